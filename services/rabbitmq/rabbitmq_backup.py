@@ -33,7 +33,6 @@ from rabbitmq_node import (
 MANIFEST = Path("data/manifest.json")
 """Has the `time` of this volume's last backup, and the `nodes` and `copies` of all instances."""
 RESTORING = Path("data/restoring")  # the node has not caught up since the restore
-PROGRAMS = Path("data/programs")
 FORCE_LOAD = DATABASE / "force_load"  # the node starts without waiting for others, once
 MEMBERS = DATABASE / "cluster_nodes.config"
 LOAD_SECONDS = 3600.0
@@ -112,13 +111,6 @@ def all_volumes() -> Volumes:
 # Backup --------------------------------------------------------------------------------------
 
 
-def keep_programs() -> None:
-    """Copy these programs to the volume. The sandbox of a stopped instance's backup is empty."""
-    PROGRAMS.mkdir(exist_ok=True)
-    for file in Path().glob("*.py"):
-        shutil.copy(file, PROGRAMS)
-
-
 def write_manifest() -> None:
     """Add the manifest to the volume of the stopped node."""
     advice = "No backup was made. `holdfast explain` tells what they wait for."
@@ -180,7 +172,7 @@ def require_addresses(manifest: Mapping[str, Any]) -> None:
     if missing := sorted(manifest["nodes"].keys() - {instance.NAME, *instance.peers()}):
         instance.fail(
             f"the restored node starts when these instances have agents: {', '.join(missing)}."
-            f" A new service needs FROM_BACKUP=true and NODE_COUNT={len(manifest['nodes'])}."
+            f" A new service needs NODE_COUNT={len(manifest['nodes'])}."
         )
 
 

@@ -160,7 +160,6 @@ def run() -> None:
         )
     if backup.RESTORING.exists():
         backup.prepare()
-    backup.keep_programs()
     adopt_feature_flags()
     use_node(NODE.read_text())
     for file, text in (("own.conf", settings()), ("users.json", json.dumps(users()))):

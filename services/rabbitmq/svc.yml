@@ -11,7 +11,6 @@
 #   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made. A backup restarts each node
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
 #   BACKUP_MEM (512 MB): for a backup, and for the node that verifies it
-#   FROM_BACKUP: set it to true for a new service that begins with a backup, and for no other
 #
 # Secrets: <service>/password, that of the user rabbitmq; <service>/cookie, that of the nodes among themselves.
 name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}rabbitmq{{/FRAMEWORK_NAME}}
@@ -130,12 +129,7 @@ endpoints:
 plans:
   deploy:
     phases:
-      # One after the other: each node joins those before it. But restored nodes wait for each other.
-      rabbitmq:
-        pod: rabbitmq
-        strategy: {{#FROM_BACKUP}}parallel{{/FROM_BACKUP}}{{^FROM_BACKUP}}serial{{/FROM_BACKUP}}
-  update:
-    phases:
+      # One after the other: each node joins those before it.
       rabbitmq: {pod: rabbitmq, strategy: serial}
 {{#BACKUP_REPOSITORY}}
 backups:
@@ -145,7 +139,7 @@ backups:
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     # RabbitMQ cannot export messages, and its files are consistent only while the node is stopped.
     snapshot: stop
-    before: exec python3 -B data/programs/server.py manifest
+    before: exec python3 server.py manifest
     restore: tar --extract --keep-directory-symlink && touch data/restoring
     verify:
       every: 7d

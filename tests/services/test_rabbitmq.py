@@ -273,7 +273,6 @@ def test_a_backup_begins_a_copy_with_other_secrets_and_is_restored_again(service
         **{f"{name}_PORT": str(port) for port, name in enumerate(ports, 16000)},
         **{f"HOLDFAST_SECRET_COPY_{name}": "changed" for name in ("PASSWORD", "COOKIE")},
         "FRAMEWORK_NAME": "copy",
-        "FROM_BACKUP": "true",
     }
     options = (
         f"--state-key-file={folder / 'state.key'}",

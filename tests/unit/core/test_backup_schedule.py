@@ -180,6 +180,20 @@ def test_an_instance_is_stopped_for_its_backup_and_no_other_meanwhile() -> None:
     assert world.status("recovery") is world.status(PLAN) is Status.COMPLETE
 
 
+def test_only_the_backup_of_a_stopped_instance_writes_its_config_files() -> None:
+    """Its sandbox is a new one. A trial runs next to the server, which may have changed them."""
+    configs = "configs: {app: {template: app.conf, dest: app.conf}}"
+    world = deployed(STOPPED.replace("cmd: serve", f"cmd: serve, {configs}"))
+    world.behaviour["nightly"] = ENDS[:1]
+    for plan, files in (("verify-nightly", []), (PLAN, ["app.conf"])):
+        assert world.order(ev.Verb.PLAN_START, plan) == 200
+        for name in ALL:
+            world.settle(20)
+            assert [each.destination for each in world.launch_of(name).templates] == files
+            world.end(name, TaskState.FINISHED)
+        world.settle(20)
+
+
 def test_an_instance_is_not_stopped_again_and_again_for_a_backup_that_fails() -> None:
     world = deployed(STOPPED)
     world.behaviour["nightly"] = FAILS

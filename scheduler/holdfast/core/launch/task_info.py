@@ -272,9 +272,10 @@ def _data(
         volumes = confidential.reference_volumes(launch.spec)
         container["volumes"] = [*container.get("volumes", ()), *volumes]
     rlimits = () if container else launch.spec.rlimits
-    # A backup is restored before the tasks are there that the files belong to.
+    # A restore, and a backup that stops the instance, run without the tasks that have the files.
     restores = spec.backup is not None and launch.pod.source is not None
-    owners = launch.spec.tasks if restores else (spec,)
+    stops = launch.spec.stops_for(task.run.rpartition("/")[0])
+    owners = launch.spec.tasks if restores or stops else (spec,)
     configs = [config for owner in owners for config in owner.configs]
     alone = len([task for task in launch.spec.tasks if task.backup is None]) == 1
     made = TaskLaunch(

@@ -208,3 +208,15 @@ def test_one_that_is_about_to_begin_empty_waits_for_the_data_after_all(world: Wo
     world.free_cpus = 8.0
     world.settle(20)
     assert world.names_launched() == [RESTORED]
+
+
+def test_all_begin_with_their_backups_at_once_also_if_the_deployment_is_serial() -> None:
+    """Restored members wait for each other, so none is ready before all run."""
+    serial = EACH_FOR_ITSELF.replace("{strategy: parallel, pod", "{strategy: serial, pod")
+    check = "readiness-check: {cmd: has-quorum, interval: 1, delay: 0, timeout: 1}"
+    service = model(serial.replace("cmd: serve\n", f"cmd: serve\n        {check}\n"))
+    world = World(service, 6, {f"db-{index}": SOURCE for index in range(3)})
+    world.behaviour, world.ready = {"nightly": ENDS}, False
+    world.settle(40)
+    assert world.running() == {f"db-{index}-server" for index in range(3)}
+    assert world.status() is not Status.COMPLETE
