@@ -87,7 +87,7 @@ class Bench:
         names = ("member", "before", "after", "verify", "snapshot", "new_identity")
         usual: dict[str, Any] = dict.fromkeys(names, "")
         usual |= dict.fromkeys(("keep", "others", "clone", "volumes"), ())
-        usual |= {"backup": "b", "instance": "i", "folder": folder, "trial": None}
+        usual |= {"backup": "b", "instance": "i", "folder": folder, "run": "1", "trial": None}
         usual |= {"files": False, "unpacks": False}
         begun = time.perf_counter()
         done = subprocess.run(

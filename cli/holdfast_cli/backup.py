@@ -46,12 +46,12 @@ def _table(found: dict[str, Any]) -> None:
     now = time.time()
     if found["backups"]:
         output.show_table(
-            ("id", "backup", "pod", "age", "restorable", "repository"),
+            ("id", "backup", "run", "pod", "began", "age", "restorable", "repository"),
             (
                 (
-                    *(each["id"], each["name"], each["instance"]),
-                    *(output.age(now - each["at"]), _RESTORABLE[each["verified"]]),
-                    each["repository"],
+                    *(each["id"], each["name"], str(each["run"]), each["instance"]),
+                    *(output.moment(each["at"]), output.age(now - each["at"])),
+                    *(_RESTORABLE[each["verified"]], each["repository"]),
                 )
                 for each in found["backups"]
             ),

@@ -25,6 +25,7 @@ from holdfast.backup.choice import (
     FindBackups,
     backups_of_all,
     check_time,
+    of_other_runs,
     parse_time,
 )
 from holdfast.backup.restic import Backup, Found
@@ -83,8 +84,8 @@ def add_backups(
         /v1/volumes/{id}/restore` returns to them. Refused if more than `max-unavailable` instances
         would be down, or if the `disruption-check` of the pod does not allow it; `force` ignores
         both. With `all` every instance of the type stops. Each is restored from its own backup of
-        the same time; if one backs up for all (`member`), the first is restored, and the others get
-        their data from it.
+        the same run, or else its last one before; if one backs up for all (`member`), the first is
+        restored, and the others get their data from it.
         """
         insists = {FORCE: "true"} if is_true("force", force) else {}
         found = await run_in_threadpool(find, source.view.service, "")
@@ -92,6 +93,7 @@ def add_backups(
         pod, spec = _must_fit(source.view.service, backup)
         parameters = {BACKUP: backup.name, SNAPSHOT: backup.id, **insists}
         restored = backup.instance
+        own: dict[str, Backup] = {}
         if all != (pod.type if pod.min_serving_copies is not None else None):
             raise HTTPException(409, _all_or_one(pod, backup))
         try:
@@ -110,6 +112,11 @@ def add_backups(
         answer = await ask(
             source, Verb.POD_RESTORE, restored, answer_seconds, parameters=parameters
         )
+        older = of_other_runs(backup, own.values())
+        if older and answer.status == 200:
+            return as_json(
+                {"message": ". ".join((answer.body["message"].rstrip("."), *older)) + "."}
+            )
         return as_json(answer.body, answer.status)
 
 

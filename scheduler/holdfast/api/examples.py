@@ -86,6 +86,7 @@ _BACKUP: shapes.BackupBody = {
     "at": 1700000000.0,
     "repository": "archive",
     "verified": True,
+    "run": 12,
 }
 _EXPLANATION = {
     "name": "hello-2",

@@ -373,7 +373,8 @@ class OwnerBody(TypedDict, total=False):
 
 class BackupBody(TypedDict):
     """`name` is the name in `backups` of svc.yml. `at` is its start, in seconds since the epoch.
-    `verified` tells whether it could be restored on trial, null if nobody has tried.
+    `verified` tells whether it could be restored on trial, null if nobody has tried. `run` is the
+    same for the backups of all instances that one run of the plan has made.
     """
 
     id: str
@@ -382,6 +383,7 @@ class BackupBody(TypedDict):
     at: float
     repository: str
     verified: bool | None
+    run: int
 
 
 class SizedBackupBody(BackupBody):

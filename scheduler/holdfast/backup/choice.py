@@ -1,6 +1,6 @@
 """Decides to which time a backup can be restored, and which backups a new service begins with."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -112,7 +112,17 @@ def backups_of_all(pod: PodSpec, first: Backup, found: Found) -> dict[str, Backu
     if pod.first_fills_others(first.name):
         return {f"{pod.type}-0": first}
     names = (f"{pod.type}-{index}" for index in range(pod.count))
-    return {name: _nearest(name, first, found) for name in names}
+    return {name: _of_same_run(name, first, found) for name in names}
+
+
+def of_other_runs(first: Backup, chosen: Iterable[Backup]) -> list[str]:
+    """Return a sentence for each instance that gets an older backup than those of the `first`'s
+    run."""
+    return [
+        f"{each.instance} has no backup of that run, and gets the OLDER {each.id} of {_began(each)}"
+        for each in chosen
+        if each.run != first.run
+    ]
 
 
 def _began(backup: Backup) -> str:
@@ -124,15 +134,28 @@ def _spec_of(pod: PodSpec, backup: Backup) -> BackupSpec:
     return next(spec for spec in specs if spec.name == backup.name)
 
 
-def _nearest(instance: str, first: Backup, found: Found) -> Backup:
-    """Return the backup of an instance that was made in the same run as the `first`."""
+def _of_same_run(instance: str, first: Backup, found: Found) -> Backup:
+    """Return the backup of an instance that was made in the same run as the `first`, or else its
+    last one before that. A later one may have the damage that the restore is to undo.
+
+    Only the two that are next in time count: the numbers of runs begin again with new records.
+    """
     if instance == first.instance:
         return first
     like = replace(first, instance=instance)
-    same = [each for each in found.backups if each.is_like(like)]
-    if not same:
+    own = sorted((each for each in found.backups if each.is_like(like)), key=lambda each: each.at)
+    if not own:
         raise CannotRestore(
             f"{instance} has no backup like {first.id}, and would begin with EMPTY volumes. Set"
             f" `count` of {type_of(instance)} to the number of instances that were backed up"
         )
-    return min(same, key=lambda each: abs(each.at - first.at))
+    before = [each for each in own if each.at <= first.at][-1:]
+    after = [each for each in own if each.at > first.at][:1]
+    chosen = [each for each in (*before, *after) if each.run == first.run] or before
+    if not chosen:
+        raise CannotRestore(
+            f"{instance} has no backup of the same run as {first.id}, and no earlier one. Choose a"
+            f" later backup: its first is {after[0].id} of {_began(after[0])}. If {instance} was"
+            " added since, begin a new service with the former `count` from the backup"
+        )
+    return min(chosen, key=lambda each: abs(each.at - first.at))

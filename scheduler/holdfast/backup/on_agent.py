@@ -39,6 +39,7 @@ from holdfast.backup.agent.restic import Restic, fetch, last_words, repository_o
 from holdfast.backup.agent.snapshots import (
     FAILED,
     REPORT,
+    RUN,
     VERIFIED,
     in_order,
     is_report,
@@ -149,7 +150,7 @@ def save(
     name = work["backup"]
     target = restic.start(
         *("backup", "--json", "--quiet", "--stdin", "--stdin-filename", name),
-        *("--host", work["instance"], "--tag", f"{name},{work['framework']}"),
+        *("--host", work["instance"], "--tag", f"{name},{work['framework']},{RUN}{work['run']}"),
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,

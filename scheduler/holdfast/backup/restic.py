@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from holdfast.backup.agent.restic import MISSING, last_words, repository_of
-from holdfast.backup.agent.snapshots import is_report, results, seconds
+from holdfast.backup.agent.snapshots import is_report, results, run_of, seconds
 from holdfast.backup.repositories import NONE, Repositories, Repository
 from holdfast.service.hosted import backup_folder
 from holdfast.service.model import ServiceSpec
@@ -27,7 +27,8 @@ REMOVE_SECONDS = 600.0
 class Backup:
     """A complete backup: `name` is that of svc.yml, `at` when it began, in seconds since the epoch.
 
-    `verified` tells whether it could be restored on trial, None if nobody has tried.
+    `verified` tells whether it could be restored on trial, None if nobody has tried. `run` is the
+    number of the plan's run that made it, which is the same for all instances.
     """
 
     id: str
@@ -36,6 +37,7 @@ class Backup:
     at: float
     repository: str
     verified: bool | None = None
+    run: int = 0
 
     def is_like(self, other: "Backup") -> bool:
         """Return whether both are of the same instance, made in the same way."""
@@ -135,6 +137,7 @@ def _in(
         Backup(
             *(each["short_id"], backup, instance, seconds(each["time"]), repository.name),
             verified=tried.get(each["short_id"]),
+            run=run_of(each),
         )
         for each in found
         if not is_report(each)

@@ -64,6 +64,15 @@ def test_instances_with_copies_go_back_together_or_not_at_all() -> None:
     assert (alone.status_code, "each is restored alone" in alone.text) == (409, True)
 
 
+def test_the_answer_names_an_instance_that_gets_a_backup_of_an_earlier_run() -> None:
+    each = [replace(NIGHTLY, id=f"0000000{i}", instance=f"etcd-{i}", run=2) for i in range(3)]
+    each[1] = replace(each[1], at=NIGHTLY.at - 86400, run=1)
+    client = client_of(Source(), Found(tuple(each)), min_serving_copies=2)
+    told = client.post("/v1/backups/00000002/restore?all=etcd").json()["message"]
+    assert "etcd-1 has no backup of that run, and gets the OLDER 00000001 of 2023-11-13" in told
+    assert "etcd-0 has no" not in told
+
+
 def with_log(restore: str) -> dict[str, object]:
     """Return the pod with a backup that `restore` reads."""
     task = replace(TASK, backup=BackupSpec("nightly", "archive", restore))

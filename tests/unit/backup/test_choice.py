@@ -26,9 +26,9 @@ FIRST = Backup("00000001", "nightly", "db-0", 1700000000.0, "archive")
 
 def run(number: int) -> list[Backup]:
     """Return the backups of one day, of each instance one, the second a few minutes later."""
-    at = FIRST.at - number * 86400
+    first = replace(FIRST, at=FIRST.at - number * 86400, run=9 - number)
     return [
-        replace(FIRST, id=f"{number}{index}", instance=f"db-{index}", at=at + index * 300)
+        replace(first, id=f"{number}{index}", instance=f"db-{index}", at=first.at + index * 300)
         for index in range(2)
     ]
 
@@ -54,6 +54,30 @@ def test_instances_with_data_of_their_own_begin_with_backups_of_one_run() -> Non
             "db-0": BackupSource("nightly", "10", service="/team/db"),
             "db-1": BackupSource("nightly", "11", service="/team/db"),
         }
+
+
+def chosen_with(given: str, *backups: Backup) -> list[str]:
+    return [source.snapshot for source in choose(given, model(SVC_YML), *backups).values()]
+
+
+def test_a_run_right_after_the_damage_is_not_mixed_with_the_one_before() -> None:
+    good = run(0)
+    damaged = [replace(each, id=f"x{each.id}", at=each.at + 310, run=10) for each in good]
+    assert chosen_with("01", *good, *damaged) == ["00", "01"]
+    assert chosen_with("x00", *good, *damaged) == ["x00", "x01"]
+
+
+def test_an_instance_that_missed_the_run_gets_an_earlier_backup_and_never_a_later_one() -> None:
+    only_first, _ = run(1)
+    assert chosen_with("10", *run(0), only_first, *run(5)) == ["10", "51"]
+    with pytest.raises(CannotRestore, match=r"db-1 has no backup of the same run .* first is 01"):
+        chosen_with("10", *run(0), only_first)
+
+
+def test_a_run_of_the_same_number_under_other_records_is_another_run() -> None:
+    only_first, _ = run(2)
+    much_later = [replace(each, run=only_first.run) for each in run(0)]
+    assert chosen_with("20", *much_later, *run(1), only_first, *run(3)) == ["20", "31"]
 
 
 def test_one_that_backs_up_for_all_begins_with_it_and_fills_the_others() -> None:

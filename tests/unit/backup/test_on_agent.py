@@ -71,6 +71,7 @@ class Archive:
         usual: dict[str, Any] = {"backup": "nightly", "instance": "db-0", "keep": []}
         usual |= {
             "folder": "demo/db-0/nightly",
+            "run": "1",
             "others": [],
             "clone": [],
             "files": False,
@@ -123,6 +124,11 @@ def wait_for(file: Path) -> None:
 @pytest.fixture
 def archive(tmp_path: Path) -> Archive:
     return Archive(tmp_path)
+
+
+def test_a_backup_is_listed_with_the_number_of_its_run(archive: Archive) -> None:
+    assert archive.run("echo one", run="17") == ""
+    assert [each.run for each in archive.backups()] == [17]
 
 
 def test_what_was_backed_up_is_restored(archive: Archive) -> None:

@@ -13,6 +13,9 @@ from typing import Any, Collection, Mapping, Sequence
 REPORT, VERIFIED, FAILED = "trial__report", "verified", "failed"
 """The tags of a report, each with the id of its backup. No backup has a name with `__`."""
 
+RUN = "run="
+"""The beginning of the tag that the backups of all instances in one run of the plan share."""
+
 Snapshot = Mapping[str, Any]
 """A snapshot in the JSON of `restic snapshots`."""
 
@@ -32,6 +35,12 @@ def in_order(snapshots: Sequence[Snapshot]) -> list[Snapshot]:
 
 def is_report(snapshot: Snapshot) -> bool:
     return REPORT in (snapshot.get("tags") or ())
+
+
+def run_of(snapshot: Snapshot) -> int:
+    """Return the number of the run that made a backup; 0 if it has none."""
+    numbers = (tag[len(RUN) :] for tag in snapshot.get("tags") or () if tag.startswith(RUN))
+    return next((int(number) for number in numbers if number.isdecimal()), 0)
 
 
 def of_framework(framework: str, snapshots: Sequence[Snapshot]) -> list[Snapshot]:

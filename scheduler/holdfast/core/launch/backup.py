@@ -38,11 +38,14 @@ def as_backup(
     anyone = ANY_MEMBER in launch.environment
     volumes = [volume.path for volume in pod.reservation.volumes] if pod.reservation else []
     saves_files = backup.snapshot is not SnapshotMode.COMMAND
+    launched = pod.task(task.name)
+    plan, _, run = (launched.run if launched is not None else "").rpartition("/")
     work = {
         "backup": backup.name,
         "folder": backup_folder(service, pod.name, backup.name),
         "others": [backup_folder(service, name, backup.name) for name in others],
         "instance": pod.name,
+        "run": run,
         "trial": None,
         "verify": backup.verify,
         "volumes": volumes,
@@ -59,8 +62,7 @@ def as_backup(
         "snapshot": "",
     }
     environment = {**servers, **launch.environment}
-    run = pod.task(task.name)
-    if run is not None and run.run.startswith(f"{trial_plan(backup.name)}/"):
+    if plan == trial_plan(backup.name):
         work["trial"] = environment.get(TRIAL, "")
     elif source is not None:
         maker = source.service or service

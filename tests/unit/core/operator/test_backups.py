@@ -152,7 +152,7 @@ def test_a_new_service_begins_with_the_backup_of_another_one() -> None:
     # Its own backups go elsewhere.
     world.order(ev.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: RESTORED in world.running())
-    assert work_of(world)["folder"] == "db/db-0/nightly"
+    assert (work_of(world)["folder"], work_of(world)["run"]) == ("db/db-0/nightly", "1")
 
 
 def test_an_instance_added_later_gets_its_data_from_the_others() -> None:
