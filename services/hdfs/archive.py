@@ -26,6 +26,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import PurePosixPath
 from typing import IO, Deque, Iterator, List, Optional, Tuple
 
+import instance
 import node
 import webhdfs
 from webhdfs import Status, ask
@@ -198,4 +199,5 @@ def publish(folder: str, root: tarfile.TarInfo) -> str:
 
 
 if __name__ == "__main__":
-    node.main(snapshot, backup, clear, restore)
+    commands = (snapshot, backup, clear, restore)
+    instance.run_command("archive.py", {each.__name__: each for each in commands})

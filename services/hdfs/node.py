@@ -21,16 +21,16 @@ import re
 import shlex
 import shutil
 import socket
-import sys
 import threading
 import time
 import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, BinaryIO, Callable, Dict, Iterator, List, NoReturn, Sequence
-from urllib.error import URLError
+from typing import Any, BinaryIO, Dict, Iterator, List, Sequence
 from xml.sax.saxutils import escape
 
+import instance
+from instance import fail
 from zookeeper_client import ZooKeeper, servers
 
 KIND, _, INDEX = os.environ["POD_INSTANCE"].rpartition("-")
@@ -82,10 +82,6 @@ MAIN = {
     "data": "org.apache.hadoop.hdfs.server.datanode.DataNode",
     "failover": "org.apache.hadoop.hdfs.tools.DFSZKFailoverController",
 }
-
-
-def fail(text: str) -> NoReturn:
-    sys.exit(f"{os.environ['POD_INSTANCE']}: {text}")
 
 
 # Addresses ----------------------------------------------------------------------------------
@@ -510,22 +506,10 @@ def follow_nodes() -> None:
                 write_hosts(zookeeper)
                 time.sleep(HOSTS_SECONDS)
         except OSError as error:
-            print(f"node.py: no addresses from ZooKeeper: {error}", file=sys.stderr, flush=True)
+            instance.say(f"no addresses from ZooKeeper: {error}")
             time.sleep(HOSTS_SECONDS)
 
 
-def main(*known: Callable[[], None]) -> None:
-    """Run the function that the first argument names."""
-    commands = {command.__name__: command for command in known}
-    if len(sys.argv) != 2 or sys.argv[1] not in commands:
-        sys.exit(f"usage: python3 {sys.argv[0]} {'|'.join(commands)}")
-    try:
-        commands[sys.argv[1]]()
-    except (ConnectionError, socket.timeout, URLError) as error:
-        fail(f"no answer: {error}")
-    except OSError as error:
-        fail(str(error))
-
-
 if __name__ == "__main__":
-    main(prepare, run, failover, ready, watch, client)
+    commands = (prepare, run, failover, ready, watch, client)
+    instance.run_command("node.py", {each.__name__: each for each in commands})

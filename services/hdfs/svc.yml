@@ -79,6 +79,7 @@ pods:
           http: {port: *journal-http}
         configs: &files
           node: {template: node.py, dest: node.py, render: false}
+          instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           zookeeper: {template: ../shared/zookeeper_client.py, dest: zookeeper_client.py, render: false}
           site: {template: hdfs-site.xml, dest: hdfs-site.xml}
           log4j: {template: log4j.properties, dest: log4j.properties, render: false}
@@ -207,6 +208,7 @@ pods:
         env: *settings
         configs:
           node: {template: node.py, dest: node.py, render: false}
+          instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           zookeeper: {template: ../shared/zookeeper_client.py, dest: zookeeper_client.py, render: false}
           site: {template: hdfs-site.xml, dest: hdfs-site.xml}
           log4j: {template: log4j.properties, dest: log4j.properties, render: false}

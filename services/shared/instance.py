@@ -8,6 +8,7 @@ import json
 import os
 import shlex
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -15,6 +16,7 @@ import time
 import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Callable, Dict, Mapping, NamedTuple, NoReturn, Optional, Sequence, Tuple
+from urllib.error import URLError
 from urllib.parse import parse_qs, urlsplit
 
 NAME = os.environ["POD_INSTANCE"]
@@ -202,6 +204,8 @@ def run_command(program: str, commands: Mapping[str, Callable[[], None]]) -> Non
     try:
         commands[sys.argv[1]]()
     except FileNotFoundError as error:
-        fail(f"this agent has no {error.filename}")
-    except OSError as error:
+        fail(f"{error.filename} is missing on this agent")
+    except (ConnectionError, socket.timeout, URLError) as error:
         fail(f"no answer: {error}")
+    except OSError as error:
+        fail(str(error))

@@ -97,8 +97,11 @@ class ZooKeeper:
             self._create(path, b"")
 
     def write(self, path: str, data: bytes) -> None:
-        if not self._create(path, data):
-            self._ask(self.SET, path, self._text(data) + struct.pack(">i", -1))
+        """Set the data of a node, which is created if there is none."""
+        any_version = self._text(data) + struct.pack(">i", -1)
+        while not self._ask(self.SET, path, any_version, [self.NO_NODE]):
+            if self._create(path, data):
+                return
 
     def read(self, path: str) -> Optional[Node]:
         """Return the node, None if there is none."""

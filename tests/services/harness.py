@@ -5,6 +5,7 @@ its machines are lost, and its instances are restarted and replaced.
 import itertools
 import json
 import os
+import re
 import shutil
 import sys
 import tarfile
@@ -12,10 +13,10 @@ import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from functools import partial
 from pathlib import Path
 
 import pytest
+import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
@@ -54,8 +55,16 @@ class Service(Scheduler):
         options: Sequence[str],
     ) -> None:
         self.svc_yml = SERVICES / name / "svc.yml"
-        self.settings = settings
+        self.name, self.settings = name, settings
         super().__init__(cluster, self.svc_yml, folder, environment=settings, options=options)
+
+
+def write_secrets(folder: Path, service: str, secrets: Mapping[str, str]) -> None:
+    """Write these values by name where a scheduler in the folder finds those of the service."""
+    for secret, value in secrets.items():
+        file = folder / "secrets" / service / secret
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(value)
 
 
 @contextmanager
@@ -70,10 +79,7 @@ def deployed(
 
     `secrets` are values by name, below the folder of the service. Its backups go to `archive`.
     """
-    for secret, value in secrets.items():
-        file = folder / "secrets" / name / secret
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(value)
+    write_secrets(folder, name, secrets)
     (folder / "state.key").write_text("11" * 32)
     options = [f"--state-key-file={folder / 'state.key'}"]
     options += [f"--secrets-dir={folder / 'secrets'}"] if secrets else []
@@ -92,6 +98,42 @@ def deployed(
         service.start()
         service.wait_well(2 * DEPLOY_SECONDS)  # HDFS starts ten JVMs, most one after the other
         yield service
+
+
+def other_ports(service: Service, shift: int) -> dict[str, str]:
+    """Return the settings of all ports for a second service on the same agents."""
+    usual = re.findall(r"{{\^(\w+_PORT)}}(\d+)", service.svc_yml.read_text())
+    return {name: str(int(port) + shift) for name, port in usual}
+
+
+@contextmanager
+def copied(
+    service: Service, backup: str, secrets: Mapping[str, str], **settings: str
+) -> Iterator[Scheduler]:
+    """Run the service `copy` next to the original, from the backup with that id, until it serves.
+
+    It has its own `secrets` and ports, and other `settings`. Its tasks end with the context.
+    """
+    folder = service.log_file.parent
+    (folder / "copy").mkdir()
+    write_secrets(folder, "copy", secrets)
+    options = (
+        f"--from-backup={service.name}/{backup}",
+        f"--state-key-file={folder / 'state.key'}",
+        f"--secrets-dir={folder / 'secrets'}",
+        f"--backup-repositories={folder / 'repositories.yml'}",
+    )
+    variables = {**service.settings, **other_ports(service, 200), "FRAMEWORK_NAME": "copy"}
+    with Scheduler(
+        *(service.cluster, service.svc_yml, folder / "copy"),
+        environment=variables | settings,
+        port=8090,
+        options=options,
+    ).start() as copy:
+        copy.wait_well(4 * DEPLOY_SECONDS)
+        framework = {"frameworkId": copy.get("state/frameworkId")[0]}
+        yield copy
+    requests.post(f"{service.cluster.leader()}/teardown", framework, timeout=60).raise_for_status()
 
 
 def authority(service: Scheduler, instance: str, file: str) -> Path:
@@ -222,33 +264,45 @@ def _record(service: str, *cells: str) -> None:
     PAGE.write_text(text + RULE + "".join(f"{known[name]}\n" for name in sorted(known)))
 
 
+def wait_complete(service: Scheduler, plan: str) -> None:
+    """Return when the plan is complete."""
+
+    def is_complete() -> bool:
+        return bool(service.told(f"plans/{plan}")["status"] == "COMPLETE")
+
+    wait_until(f"{plan} is complete", is_complete, 2 * DEPLOY_SECONDS, every=0.5)
+
+
+def change_volumes(service: Service, *command: str) -> str:
+    """Type a command that gives instances other volumes, and wait until they serve with them.
+
+    Return one of the volumes that they have left.
+    """
+    former = volumes(service)
+    holdfast(service.url, *command)
+    wait_until(
+        f"the service is well after {command}",
+        lambda: volumes(service) != former and service.is_well(),
+        2 * DEPLOY_SECONDS,
+        every=0.5,
+    )
+    return min(former - volumes(service))
+
+
 def return_to_backup(service: Service, damage: Callable[[], object]) -> None:
     """Make a backup, do the damage, and return all instances to the backup, then to their data from
     before, and to the data of the backup again."""
     holdfast(service.url, "backup", "now", "nightly", "--watch", "--timeout", "100")
     backup, *_ = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
     damage()
-    former = volumes(service)
     pod_type = backup["instance"].rpartition("-")[0]
-    holdfast(service.url, "restore", backup["id"], "--yes-all", pod_type)
-    wait_until(
-        "all instances were restored",
-        lambda: service.is_well() and former.isdisjoint(volumes(service)),
-        DEPLOY_SECONDS,
-    )
-    for _ in range(2):
-        left, wanted = volumes(service), former
-        holdfast(service.url, "volumes", "restore", min(wanted), "--yes")
-        wait_until(
-            "all instances have returned",
-            partial(_is_well_on, service, wanted),
-            DEPLOY_SECONDS,
-        )
-        former = left
-
-
-def _is_well_on(service: Service, wanted: set[str]) -> bool:
-    return service.is_well() and volumes(service) == wanted
+    had = [volumes(service)]
+    left = change_volumes(service, "restore", backup["id"], "--yes-all", pod_type)
+    had.append(volumes(service))
+    assert had[0].isdisjoint(had[1])
+    for wanted in had:
+        left = change_volumes(service, "volumes", "restore", left, "--yes")
+        assert volumes(service) == wanted
 
 
 def _replaces(service: Service, instance: str) -> bool:

@@ -192,9 +192,8 @@ def test_no_acknowledged_file_is_lost(service: Service) -> None:
     cluster = service.cluster
     files = Files(service)
     with Writes(lambda: nullcontext(files.write), ERRORS) as writes:
-        place = service.instances()[active(service)[0]]["agent"]
-        number = next(agent.number for agent in cluster.agents if agent.ip == place)
-        before = service.task_ids()
+        leader = active(service)[0]
+        place, number = service.instances()[leader]["agent"], harness.agent_of(service, leader)
         cluster.agent_kill(number)
         writes.note("loss of an agent")
         wait_until("no other data node may stop", lambda: not may_stop(service, "data-0"))
@@ -202,13 +201,12 @@ def test_no_acknowledged_file_is_lost(service: Service) -> None:
         cluster.agent_start(number)
         service.wait_well(DEPLOY_SECONDS)
         writes.note("return of the agent")
+        before = harness.running_tasks(service)
         changed = settings(**{"dfs.namenode.handler.count": "11"})
         holdfast(service.url, "update", "start", str(service.svc_yml), variables=changed)
         wait_until(
             "all nodes were restarted",
-            lambda: (
-                service.is_well() and not set(service.task_ids().values()) & set(before.values())
-            ),
+            lambda: service.is_well() and before.isdisjoint(harness.running_tasks(service)),
             600,
         )
         writes.note("rolling update")

@@ -15,7 +15,7 @@ from pika.exceptions import AMQPError
 
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.services import harness
-from tests.services.harness import Service, Write, Writes
+from tests.services.harness import Service, Write, Writes, change_volumes
 
 PASSWORD = "pass # 'word\" \\"
 NUMBERS = "numbers"
@@ -179,19 +179,6 @@ def await_backups(service: Service, count: int) -> str:
     return str(json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"][0]["id"])
 
 
-def change_volumes(service: Service, *command: str) -> str:
-    """Type the command, and wait until the service runs on other volumes. Return a former one."""
-    former = harness.volumes(service)
-    holdfast(service.url, *command)
-    wait_until(
-        f"the service is well after {command}",
-        lambda: harness.volumes(service) != former and service.is_well(),
-        SECONDS,
-        every=0.5,
-    )
-    return min(former)
-
-
 def await_copies(service: Service, name: str) -> None:
     wait_until(
         f"all instances have the queue {name}",
@@ -229,11 +216,7 @@ def test_backups_of_different_times_become_one_cluster(service: Service) -> None
         service.post("plans/backup-nightly/continue")
         backup = await_backups(service, 3)
     holdfast(service.url, "backup", "verify", backup)
-    wait_until(
-        "the backup is verified",
-        lambda: service.get("plans/verify-nightly")["status"] == "COMPLETE",
-        SECONDS,
-    )
+    harness.wait_complete(service, "verify-nightly")
     delete(service, "written", "classic")
     declare(service, "later", "quorum", range(7))
 
@@ -265,35 +248,10 @@ def test_a_backup_begins_a_copy_with_other_secrets_and_is_restored_again(service
     holdfast(service.url, "backup", "now", "nightly")
     backup = await_backups(service, 3)
 
-    folder = service.log_file.parent
-    (folder / "copy").mkdir()
-    ports = ("CLIENT", "MANAGEMENT", "METRICS", "PEER", "WATCH")
-    settings = {
-        **service.settings,
-        **{f"{name}_PORT": str(port) for port, name in enumerate(ports, 16000)},
-        **{f"HOLDFAST_SECRET_COPY_{name}": "changed" for name in ("PASSWORD", "COOKIE")},
-        "FRAMEWORK_NAME": "copy",
-    }
-    options = (
-        f"--state-key-file={folder / 'state.key'}",
-        f"--backup-repositories={folder / 'repositories.yml'}",
-        f"--from-backup=rabbitmq/{backup}",
-    )
-    copy = Scheduler(
-        service.cluster,
-        service.svc_yml,
-        folder / "copy",
-        environment=settings,
-        port=8090,
-        options=options,
-    )
-    with copy.start():
-        copy.wait_well(SECONDS)
+    with harness.copied(service, backup, {"password": "changed", "cookie": "changed"}) as copy:
         for kind in kinds:
             assert stored(copy, kind, "changed") == set(range(50))
             assert stored(service, kind) == set(range(50)), "the copy has taken none of these"
-        framework = {"frameworkId": copy.get("state/frameworkId")[0]}
-    requests.post(f"{service.cluster.leader()}/teardown", framework, timeout=30).raise_for_status()
 
     for _ in range(2):
         change_volumes(service, "restore", backup, "--yes-all", "rabbitmq")

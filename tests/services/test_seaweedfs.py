@@ -4,7 +4,6 @@ import io
 import json
 import random
 import re
-import shutil
 import subprocess
 from collections import Counter
 from collections.abc import Iterator
@@ -25,7 +24,7 @@ from urllib3.exceptions import HTTPError
 from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.services import harness
-from tests.services.harness import Service, Write, Writes
+from tests.services.harness import Service, Write, Writes, change_volumes, wait_complete
 
 KEY = "pass # 'word\" $KEY\\"
 BUCKET = "numbers"
@@ -201,10 +200,6 @@ def test_a_backup_needs_one_good_copy_of_each_object(service: Service) -> None:
     gateway.remove_bucket("rotten")
 
 
-def wait_complete(service: Service, plan: str) -> None:
-    wait_until(plan, lambda: service.told(f"plans/{plan}")["status"] == "COMPLETE", SECONDS)
-
-
 def listed(service: Service) -> Any:
     return json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
 
@@ -257,17 +252,6 @@ def must_have_two_copies(service: Scheduler) -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_all_instances_return_to_a_backup(service: Service, backup: Backup) -> None:
-    def change_volumes(*command: str) -> str:
-        """Return one of the former volumes, when all instances serve with others."""
-        former = harness.volumes(service)
-        holdfast(service.url, *command)
-        wait_until(
-            f"the service is well after {command}",
-            lambda: former.isdisjoint(harness.volumes(service)) and service.is_well(),
-            SECONDS,
-        )
-        return min(former)
-
     holdfast(service.url, "backup", "verify", backup.id)
     wait_complete(service, "verify-nightly")
     assert [each["verified"] for each in listed(service) if each["id"] == backup.id] == [True]
@@ -276,13 +260,13 @@ def test_all_instances_return_to_a_backup(service: Service, backup: Backup) -> N
         gateway.remove_object("files", name, version_id=version)
     store(gateway, "later", "1", b"1")
 
-    later = change_volumes("restore", backup.id, "--yes-all", "seaweedfs")
+    later = change_volumes(service, "restore", backup.id, "--yes-all", "seaweedfs")
     backup.must_be_in(service)
     must_have_two_copies(service)
 
-    restored = change_volumes("volumes", "restore", later, "--yes")
+    restored = change_volumes(service, "volumes", "restore", later, "--yes")
     assert (versions(service), kept(patient(service), "later")) == ({}, {1})
-    change_volumes("volumes", "restore", restored, "--yes")
+    change_volumes(service, "volumes", "restore", restored, "--yes")
     backup.must_be_in(service)
 
 
@@ -309,28 +293,8 @@ def test_strangers_are_refused(service: Service) -> None:
 @pytest.mark.long
 @pytest.mark.timeout(1800)
 def test_a_new_service_begins_with_a_backup(service: Service, backup: Backup) -> None:
-    folder = service.log_file.parent
-    (folder / "copy").mkdir()
-    shutil.copytree(folder / "secrets" / "seaweedfs", folder / "secrets" / "copy")
-    usual = re.findall(r"{{\^(\w+_PORT)}}(\d+)", service.svc_yml.read_text())
-    ports = {name: str(int(port) + 200) for name, port in usual}
-    settings = {**service.settings, **ports, "FRAMEWORK_NAME": "copy", "NODE_COUNT": "4"}
-    options = [
-        f"--from-backup=seaweedfs/{backup.id}",
-        f"--state-key-file={folder / 'state.key'}",
-        f"--secrets-dir={folder / 'secrets'}",
-        f"--backup-repositories={folder / 'repositories.yml'}",
-    ]
     before = harness.running_tasks(service), versions(service)
-    with Scheduler(
-        service.cluster,
-        service.svc_yml,
-        folder / "copy",
-        environment=settings,
-        port=8090,
-        options=options,
-    ) as copy:
-        copy.start().wait_well(2 * SECONDS)
+    with harness.copied(service, backup.id, {"secret-key": KEY}, NODE_COUNT="4") as copy:
         backup.must_be_in(copy)
         must_have_two_copies(copy)
         store(patient(copy), "files", "large", b"only in the copy")

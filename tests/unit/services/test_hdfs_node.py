@@ -28,6 +28,7 @@ def node(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Node:
     def load(instance: str, **variables: str) -> ModuleType:
         for name, value in {
             "POD_INSTANCE": instance,
+            "POD_INSTANCE_INDEX": instance.rpartition("-")[2],
             "POD_PEERS": "",
             "MESOS_CONTAINER_IP": "10.0.0.4",
             "FRAMEWORK_NAME": "hdfs",
@@ -120,7 +121,7 @@ class Journals:
 
 
 def test_only_an_unused_service_gets_a_new_file_system(
-    node: Node, monkeypatch: pytest.MonkeyPatch
+    node: Node, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     made: list[str] = []
     program = node("name-0")
@@ -129,8 +130,9 @@ def test_only_an_unused_service_gets_a_new_file_system(
     monkeypatch.setattr(program, "get", Journals(nothing).get)
     program.prepare()
     monkeypatch.setattr(program, "get", Journals({**nothing, "journal-2": [FINISHED]}).get)
-    with pytest.raises(SystemExit, match="journal-2 has the edits of a file system"):
+    with pytest.raises(SystemExit):
         program.prepare()
+    assert "journal-2 has the edits of a file system" in capsys.readouterr().err
     monkeypatch.setenv("POD_PEERS", "name-1=10.0.0.5")
     program.prepare()
     Path("data/name").mkdir()
@@ -138,14 +140,17 @@ def test_only_an_unused_service_gets_a_new_file_system(
     assert made == ["-format", "-bootstrapStandby"], "and nothing where there is one"
 
 
-def test_an_interrupted_format_leaves_nothing(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_interrupted_format_leaves_nothing(
+    node: Node, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     """A name node with VERSION and no image never started again (stackable hdfs-operator 750)."""
     program = node("name-1")
     monkeypatch.setattr(
         program, "java", lambda *_what: ["sh", "-c", "mkdir data/unfinished; exit 1"]
     )
-    with pytest.raises(SystemExit, match="Nothing was started"):
+    with pytest.raises(SystemExit):
         program.prepare()
+    assert "Nothing was started" in capsys.readouterr().err
     assert not Path("data/name").exists()
     monkeypatch.setattr(program, "java", lambda *_what: ["mkdir", "data/unfinished"])
     program.prepare()
@@ -171,13 +176,16 @@ def test_a_replaced_journal_node_gets_all_that_any_other_has(
     assert program.last_segment([*held, NEXT]) == 9
 
 
-def test_a_journal_node_waits_for_new_edits(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_journal_node_waits_for_new_edits(
+    node: Node, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     """Else edits that only the lost one and one other had could be missing."""
     program = node("journal-1", REPLACE_WAIT_S="0")
     old = {"journal-0": ["VERSION", WRITTEN], "journal-2": ["VERSION", WRITTEN]}
     monkeypatch.setattr(program, "get", Journals(old).get)
-    with pytest.raises(SystemExit, match="get no new edits"):
+    with pytest.raises(SystemExit):
         program.prepare()
+    assert "get no new edits" in capsys.readouterr().err
     assert not Path("data/journal").exists()
 
 
