@@ -255,8 +255,7 @@ def whole_batches(segment: Segment) -> int:
 
 def serve_on_trial(manifest: Manifest) -> None:
     """Return when a broker leads all partitions of the backup. The servers end with the trial."""
-    os.environ.pop("TLS", None)
-    memory, port = int(os.environ["BACKUP_MEM"]), int(os.environ["BROKER_PORT"])
+    memory, port = int(os.environ["BACKUP_MEM"]), int(os.environ["PEER_PORT"])
     Path("hosts").write_text(f"{LOOPBACK} localhost {socket.gethostname()}\n")
     Path("trial.properties").write_text(
         f"broker.id={broker.BROKER}\nlog.dirs={LOGS}\nlisteners=PLAINTEXT://{LOOPBACK}:{port}\n"
@@ -272,7 +271,8 @@ def serve_on_trial(manifest: Manifest) -> None:
         return ""
 
     def offline() -> str:
-        led = {str(each) for each in broker.ask(LOOPBACK).partitions if each.leader >= 0}
+        partitions = broker.ask(LOOPBACK, encrypted=False).partitions
+        led = {str(each) for each in partitions if each.leader >= 0}
         left = [each for each in manifest.held if str(each) not in led]
         return f"Partitions have no leader: {named(left)}." if left else ""
 

@@ -17,6 +17,7 @@ import struct
 from pathlib import Path
 from typing import Dict, Iterator, List, NamedTuple, Sequence
 
+import access
 import chroots
 import instance
 from chroots import LOGS
@@ -24,6 +25,7 @@ from manifests import UNCLEAN, named
 
 BROKER = instance.INDEX
 SERVED = Path("data/served")  # this volume has served clients
+JAVA = "*/bin/java"  # of JRE_URI
 METADATA, OLDEST_VERSION = 3, 0  # the request that all releases of Kafka with ZooKeeper understand
 REPLICA_NOT_AVAILABLE = 9
 SECONDS = 5.0
@@ -76,11 +78,11 @@ class Answer:
         return [self.number() for _ in range(self.number())]
 
 
-def ask(host: str) -> Cluster:
-    """Return what the broker at `host` knows. Raises OSError."""
-    port = int(os.environ["BROKER_PORT"])
+def ask(host: str, encrypted: bool = True) -> Cluster:
+    """Return what the broker at `host` tells another broker. Raises OSError."""
+    port = int(os.environ["PEER_PORT"])
     with socket.create_connection((host, port), SECONDS) as plain:
-        connection = secured(plain, host) if os.environ.get("TLS") else plain
+        connection = secured(plain, host) if encrypted else plain
         request = struct.pack(">hhihi", METADATA, OLDEST_VERSION, 1, -1, 0)
         connection.sendall(struct.pack(">i", len(request)) + request)
         with connection.makefile("rb") as stream:
@@ -129,11 +131,14 @@ def run() -> None:
     LOGS.mkdir(exist_ok=True)
     heap = min(int(os.environ["MEMORY_MB"]) // 2, MOST_HEAP_MB)
     command = java(heap, *os.environ["JVM_OPTIONS"].split(), "kafka.Kafka", "server.properties")
-    properties = {**own_properties(), "zookeeper.connect": chroots.enter()}
+    access.write_client_files(home(), first(JAVA))
+    properties = {**access.broker_properties(), **own_properties()}
+    properties["zookeeper.connect"] = chroots.enter()
     if is_restoring():
         properties[UNCLEAN] = "false"
+    os.chmod("server.properties", 0o600)
     with open("server.properties", "a") as file:
-        file.writelines(f"{name}={value}\n" for name, value in properties.items())
+        file.write(access.as_properties(properties))
     try:
         os.execvp(command[0], command)
     except FileNotFoundError:
@@ -147,16 +152,21 @@ def is_restoring() -> bool:
     return chroots.RESTORED.exists() and not SERVED.exists()
 
 
-def java(heap: int, *arguments: str) -> List[str]:
-    """Return the command of a program in Kafka's archive, with so many MB."""
-    home = first("*/libs/kafka_*.jar")
-    if not home:
+def home() -> Path:
+    """Return the folder of Kafka's release."""
+    library = first("*/libs/kafka_*.jar")
+    if not library:
         instance.fail(
             "there is no Kafka in the sandbox. KAFKA_URI must be the address of its archive."
         )
-    command = [first("*/bin/java") or "java", f"-Xms{heap}m", f"-Xmx{heap}m", "-XX:+UseG1GC"]
+    return Path(library).parents[1]
+
+
+def java(heap: int, *arguments: str) -> List[str]:
+    """Return the command of a program in Kafka's archive, with so many MB."""
+    command = [first(JAVA) or "java", f"-Xms{heap}m", f"-Xmx{heap}m", "-XX:+UseG1GC"]
     command += ["-XX:+ExitOnOutOfMemoryError", "-Dlog4j.configuration=file:log4j.properties"]
-    return [*command, "-cp", os.path.join(os.path.dirname(home), "*"), *arguments]
+    return [*command, "-cp", str(home() / "libs/*"), *arguments]
 
 
 def first(pattern: str) -> str:
@@ -166,7 +176,7 @@ def first(pattern: str) -> str:
 def own_properties() -> Dict[str, str]:
     """Return what the variables KAFKA_... set: KAFKA_LOG_RETENTION_HOURS is log.retention.hours."""
     return {
-        name[len("KAFKA_") :].lower().replace("_", "."): value.replace("\\", "\\\\")
+        name[len("KAFKA_") :].lower().replace("_", "."): value
         for name, value in sorted(os.environ.items())
         if name.startswith("KAFKA_")
     }

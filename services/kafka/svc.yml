@@ -2,14 +2,14 @@
 #
 # Settings, all optional, are variables of the scheduler's environment:
 #   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   KAFKA_URI: the archive of a release up to 3.9; default: Apache's of 3.9.1
+#   KAFKA_URI: the archive of a release from 2.3 to 3.9; default: Apache's of 3.9.1
 #   JRE_URI: the archive of a Java runtime; default: the agent's own `java`
 #   KAFKA_ZOOKEEPER (/NAME in the ZooKeeper of FRAMEWORK_ZOOKEEPER): host:port,.../path
 #   NODE_COUNT (3), NODE_CPUS (1), NODE_MEM (2048 MB; half is for Java), NODE_DISK (10240 MB),
 #   NODE_DISK_TYPE (ROOT; MOUNT for a disk of its own)
 #   REPLICATION_FACTOR (3), MIN_INSYNC_REPLICAS (2): of new topics
-#   BROKER_PORT (9092), METRICS_PORT (9308)
-#   TLS (true: encrypt all traffic), CLIENT_CERTIFICATES (true: and ask clients for a certificate)
+#   BROKER_PORT (9092; for clients), PEER_PORT (9093; among brokers), METRICS_PORT (9308)
+#   SECURITY_PROTOCOL (SASL_SSL: clients need a password; SSL: a certificate; PLAINTEXT: nothing, not encrypted)
 #   JVM_OPTIONS: more options for Java
 #   TASKCFG_ALL_KAFKA_...: any property; TASKCFG_ALL_KAFKA_LOG_RETENTION_HOURS: log.retention.hours
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
@@ -17,6 +17,8 @@
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
 #   BACKUP_MEM (1024 MB): for a backup, and for the broker that verifies it
 #   RESTORE_KEEP_MESSAGES (true: restored topics get retention.ms=-1, so that old messages stay)
+#
+# Secret: <service>/password, that of the user kafka.
 name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}kafka{{/FRAMEWORK_NAME}}
 scheduler:
   user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
@@ -47,6 +49,10 @@ pods:
       {{#JRE_URI}}
       - {{{JRE_URI}}}
       {{/JRE_URI}}
+    secrets:
+      password:
+        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}kafka{{/FRAMEWORK_NAME}}/password
+        env-key: PASSWORD
     rlimits:
       # Each segment of each partition is an open file, and each client a connection.
       RLIMIT_NOFILE: {soft: 100000, hard: 100000}
@@ -71,24 +77,21 @@ pods:
           {{#ACCEPT_LOSS}}
           ACCEPT_LOSS: {{ACCEPT_LOSS}}
           {{/ACCEPT_LOSS}}
-          {{#TLS}}
-          TLS: 'true'
-          {{/TLS}}
-          {{#CLIENT_CERTIFICATES}}
-          CLIENT_CERTIFICATES: 'true'
-          {{/CLIENT_CERTIFICATES}}
+          SECURITY_PROTOCOL: '{{#SECURITY_PROTOCOL}}{{SECURITY_PROTOCOL}}{{/SECURITY_PROTOCOL}}{{^SECURITY_PROTOCOL}}SASL_SSL{{/SECURITY_PROTOCOL}}'
         ports:
           broker:
             port: {{#BROKER_PORT}}{{BROKER_PORT}}{{/BROKER_PORT}}{{^BROKER_PORT}}9092{{/BROKER_PORT}}
             env-key: BROKER_PORT
             advertise: true
-        {{#TLS}}
+          peer:
+            port: &peer-port {{#PEER_PORT}}{{PEER_PORT}}{{/PEER_PORT}}{{^PEER_PORT}}9093{{/PEER_PORT}}
+            env-key: PEER_PORT
         transport-encryption:
           - {name: broker, type: TLS}
           - {name: broker, type: KEYSTORE}
-        {{/TLS}}
         configs:
           broker: {template: broker.py, dest: broker.py, render: false}
+          access: {template: access.py, dest: access.py, render: false}
           chroots: {template: chroots.py, dest: chroots.py, render: false}
           manifests: {template: manifests.py, dest: manifests.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
@@ -111,10 +114,7 @@ pods:
         memory: 64
         kill-grace-period: 1
         env:
-          BROKER_PORT: {{#BROKER_PORT}}{{BROKER_PORT}}{{/BROKER_PORT}}{{^BROKER_PORT}}9092{{/BROKER_PORT}}
-          {{#TLS}}
-          TLS: 'true'
-          {{/TLS}}
+          PEER_PORT: *peer-port
         ports:
           metrics:
             port: {{#METRICS_PORT}}{{METRICS_PORT}}{{/METRICS_PORT}}{{^METRICS_PORT}}9308{{/METRICS_PORT}}
@@ -122,6 +122,7 @@ pods:
             advertise: true
         configs:
           broker: {template: broker.py, dest: broker.py, render: false}
+          access: {template: access.py, dest: access.py, render: false}
           chroots: {template: chroots.py, dest: chroots.py, render: false}
           manifests: {template: manifests.py, dest: manifests.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
@@ -154,6 +155,8 @@ validation:
   - path: pods.kafka.tasks.broker.env.ZOOKEEPER
     unchanged: true
     message: at another address brokers would begin a new cluster, without any topic
+  - path: pods.kafka.tasks.broker.env.SECURITY_PROTOCOL
+    one-of: [SASL_SSL, SSL, PLAINTEXT]
 endpoints:
   connect: {template: connect.txt}
 plans:

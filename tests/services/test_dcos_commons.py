@@ -136,11 +136,11 @@ def test_kafka(cluster: Cluster, tmp_path: Path) -> None:
     unused = tmp_path / "unused-statsd.jar"
     unused.touch()
     software = {
-        "KAFKA_URI": str(kafka_software.archive()),
+        "KAFKA_URI": str(kafka_software.old_archive()),
         "KAFKA_JAVA_URI": str(java(tmp_path)),
         **{f"{name}_URI": str(unused) for name in ("KAFKA_STATSD", "CLIENT_STATSD")},
         **{f"{name}_URI": str(unused) for name in ("EXECUTOR", "LIBMESOS")},
-        "KAFKA_VERSION_PATH": kafka_software.FOLDER,
+        "KAFKA_VERSION_PATH": kafka_software.OLD_FOLDER,
         "TASKCFG_ALL_KAFKA_INTER_BROKER_PROTOCOL_VERSION": "0.9.0.X",
         "TASKCFG_ALL_KAFKA_GC_LOG_OPTS": "-verbose:gc",  # its own are for Java 8
     }

@@ -1,6 +1,9 @@
 """services/kafka on a real cluster: no acknowledged message is lost, whatever happens."""
 
 import json
+import os
+import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -16,19 +19,22 @@ from kazoo.client import KazooClient
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.services import harness, kafka_software
-from tests.services.harness import DEPLOY_SECONDS, Service, Write, Writes, said
+from tests.services.harness import DEPLOY_SECONDS, Service, Write, Writes, said, wait_complete
 
 SERVICE = Path(__file__).parents[2] / "services/kafka/svc.yml"
 FORMER = Path(__file__).parents[1] / "definitions/kafka/svc.yml"
 TOPIC = "orders"
-SPEAKS: Any = {"api_version": (0, 9)}
+PASSWORD = "päss # 'word\" \\ +:,;=$x/"
+"""Such characters broke the JAAS configuration of kafka-gitops (43), camel-kamelets (2972),
+kloadgen (303) and kafka-ui (2116)."""
 
-pytestmark = harness.needs("java", "npm", "restic")
+pytestmark = harness.needs("java", "micromamba", "restic")
 
 
 def settings() -> dict[str, str]:
     small = {"NODE_CPUS": "0.5", "NODE_MEM": "512", "NODE_DISK": "600"}
-    return small | {"KAFKA_URI": str(kafka_software.archive())}
+    quick = {"JVM_OPTIONS": "-XX:TieredStopAtLevel=1"}
+    return small | quick | {"KAFKA_URI": str(kafka_software.archive())}
 
 
 @pytest.fixture(scope="module")
@@ -37,13 +43,15 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
         "BACKUP_REPOSITORY": "archive",
         "BACKUP_MEM": "512",
         "RESTORE_KEEP_MESSAGES": "true",
-        "JVM_OPTIONS": "-XX:TieredStopAtLevel=1",
+        "TASKCFG_ALL_KAFKA_AUTHORIZER_CLASS_NAME": "kafka.security.auth.SimpleAclAuthorizer",
+        "TASKCFG_ALL_KAFKA_TRANSACTION_STATE_LOG_NUM_PARTITIONS": "2",
         "TASKCFG_ALL_KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS": "2",
         "TASKCFG_ALL_KAFKA_LOG_SEGMENT_BYTES": "20000",
-        "TASKCFG_ALL_KAFKA_DELETE_TOPIC_ENABLE": "true",
     }
     folder, spec = tmp_path_factory.mktemp("kafka"), ClusterSpec(agents=4, ping_timeout_seconds=2)
-    with harness.deployed("kafka", folder, settings() | more, {}, spec) as service:
+    with harness.deployed(
+        "kafka", folder, settings() | more, {"password": PASSWORD}, spec
+    ) as service:
         yield service
 
 
@@ -60,21 +68,47 @@ def zookeeper(cluster: Cluster) -> Iterator[KazooClient]:
         client.stop()
 
 
-def brokers_of(service: Scheduler) -> list[str]:
-    return list(service.get("endpoints/broker")["address"])
+Access = dict[str, Any]
+"""The options of a client."""
+
+
+def access(service: Scheduler, user: str = "kafka", password: str = PASSWORD) -> Access:
+    return {
+        "bootstrap_servers": service.get("endpoints/broker")["address"],
+        "api_version": (2, 3),
+        "security_protocol": "SASL_SSL",
+        "ssl_cafile": str(harness.authority(service, "kafka-0", "broker.ca")),
+        "sasl_mechanism": "PLAIN" if user == "kafka" else "SCRAM-SHA-512",
+        "sasl_plain_username": user,
+        "sasl_plain_password": password,
+    }
+
+
+def is_accepted(options: Access, topic: str = "first") -> bool:
+    """Return whether a client with these options can send a message."""
+    try:
+        with closing(KafkaProducer(**options, max_block_ms=8000, enable_idempotence=False)) as one:
+            one.send(topic, b"0").get(8)
+    except KafkaError:
+        return False
+    return True
+
+
+def tool(service: Scheduler, *words: str) -> str:
+    """Return the output of one of Kafka's programs, as operators run them."""
+    return holdfast(service.url, "exec", "kafka-0", "--", "./kafka", *words)
 
 
 @contextmanager
-def sending(brokers: list[str], topic: str = TOPIC) -> Iterator[Write]:
+def sending(options: Access, topic: str = TOPIC) -> Iterator[Write]:
     """Send numbers, which are acknowledged once all brokers in sync have them."""
     producer = KafkaProducer(
-        bootstrap_servers=brokers,
+        **options,
         acks="all",
         retries=100,
         retry_backoff_ms=200,
         request_timeout_ms=10000,
         max_block_ms=60000,
-        **SPEAKS,
     )
     try:
         yield lambda number: producer.send(topic, b"%d" % number).get(60)
@@ -82,15 +116,15 @@ def sending(brokers: list[str], topic: str = TOPIC) -> Iterator[Write]:
         producer.close()
 
 
-def reader(brokers: list[str], group: str | None = None) -> "closing[Any]":
-    options: Any = {"auto_offset_reset": "earliest", "enable_auto_commit": False, **SPEAKS}
-    return closing(KafkaConsumer(bootstrap_servers=brokers, group_id=group, **options))
+def reader(options: Access, group: str | None = None) -> "closing[Any]":
+    from_start: Any = {"auto_offset_reset": "earliest", "enable_auto_commit": False}
+    return closing(KafkaConsumer(**options, **from_start, group_id=group))
 
 
-def received(brokers: list[str], topic: str = TOPIC, group: str | None = None) -> dict[int, int]:
+def received(options: Access, topic: str = TOPIC, group: str | None = None) -> dict[int, int]:
     """Return the messages that a new consumer gets, by offset."""
     found: dict[int, int] = {}
-    with reader(brokers, group) as consumer:
+    with reader(options, group) as consumer:
         partitions = [TopicPartition(topic, 0)]
         consumer.assign(partitions)
         (end,) = consumer.end_offsets(partitions).values()
@@ -98,7 +132,7 @@ def received(brokers: list[str], topic: str = TOPIC, group: str | None = None) -
         def has_all() -> bool:
             for messages in consumer.poll(500).values():
                 found.update({each.offset: int(each.value) for each in messages})
-            return end - 1 in found
+            return bool(consumer.position(partitions[0]) >= end)
 
         wait_until(f"all {end} messages of {topic} are read", has_all, 120, every=0)
     return found
@@ -106,10 +140,10 @@ def received(brokers: list[str], topic: str = TOPIC, group: str | None = None) -
 
 def send(service: Scheduler, topic: str, numbers: range) -> dict[int, int]:
     """Return all messages of the topic, after these were added."""
-    with sending(brokers_of(service), topic) as write:
+    with sending(access(service), topic) as write:
         for number in numbers:
             write(number)
-    return received(brokers_of(service), topic)
+    return received(access(service), topic)
 
 
 def ask(service: Scheduler, instance: int, action: str) -> dict[str, Any]:
@@ -130,16 +164,9 @@ def wait_until_replicated(service: Scheduler) -> None:
     wait_until("all copies are in sync", lambda: all(map(is_whole, addresses)), DEPLOY_SECONDS)
 
 
-def change_volumes(service: Service, *command: str) -> set[str]:
-    """Type a command that gives all brokers other volumes; return the former ones."""
-    former = harness.volumes(service)
-    holdfast(service.url, *command)
-    wait_until(
-        "all brokers serve with other volumes",
-        lambda: former.isdisjoint(harness.volumes(service)) and service.is_well(),
-        DEPLOY_SECONDS,
-        every=0.5,
-    )
+def change_volumes(service: Service, *command: str) -> str:
+    """Type a command that gives all brokers other volumes; return one of the former ones."""
+    former = harness.change_volumes(service, *command)
     wait_until_replicated(service)
     return former
 
@@ -147,16 +174,9 @@ def change_volumes(service: Service, *command: str) -> set[str]:
 def back_up(service: Service) -> str:
     """Back up all brokers; return the id of the backup of kafka-1."""
     holdfast(service.url, "backup", "now", "nightly")
-    complete(service, "backup-nightly")
+    wait_complete(service, "backup-nightly")
     backups = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
     return str(next(each["id"] for each in backups if each["instance"] == "kafka-1"))
-
-
-def complete(service: Service, plan: str) -> None:
-    def is_complete() -> bool:
-        return bool(service.told(f"plans/{plan}")["status"] == "COMPLETE")
-
-    wait_until(f"{plan} is complete", is_complete, DEPLOY_SECONDS, every=0.5)
 
 
 def chroot_of(zookeeper: KazooClient, root: str) -> str:
@@ -171,7 +191,83 @@ def segments(service: Service, instance: str, topic: str) -> list[Path]:
 
 
 @pytest.mark.slow
+def test_the_commands_for_a_first_message_work_as_pasted(service: Service, tmp_path: Path) -> None:
+    told = holdfast(service.url, "endpoints", "connect")
+    script = "\n".join(line for line in told.splitlines() if line.startswith("    "))
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    variables = {**os.environ, "HOLDFAST_URL": service.url, "PATH": path}
+    output = subprocess.check_output(["sh", "-ec", script], cwd=tmp_path, env=variables, text=True)
+    assert output.endswith("hello\n")
+    files = {"kafka.ca", "client.properties", "broker.truststore"}
+    assert {file.name for file in tmp_path.iterdir()} == files
+    assert is_accepted(access(service) | {"ssl_cafile": str(tmp_path / "kafka.ca")})
+
+
+@pytest.mark.slow
+def test_strangers_are_refused(service: Service) -> None:
+    right = access(service)
+    peers = [address.replace(":9092", ":9093") for address in right["bootstrap_servers"]]
+    assert not is_accepted(access(service, password="wrong"))
+    assert not is_accepted(right | {"security_protocol": "PLAINTEXT"})
+    assert not is_accepted(right | {"security_protocol": "SSL", "bootstrap_servers": peers})
+    assert is_accepted(right)
+    assert "päss" not in said(service.cluster, "kafka") + holdfast(service.url, "logs", "kafka-0")
+
+
+@pytest.mark.slow
+def test_a_broker_with_a_new_password_stays_in_the_cluster(service: Service) -> None:
+    """Elsewhere a new password had no effect (bitnami/charts 20357, 27097), or brokers needed the
+    former one for each other (24725, 32637)."""
+    send(service, "kept", range(1))
+    for password in ("changed", PASSWORD):
+        former = harness.running_tasks(service, "kafka-1")
+        harness.write_secrets(service.log_file.parent, "kafka", {"password": password})
+        wait_until("it may stop", lambda: ask(service, 1, "restart")["allow"])
+        holdfast(service.url, "pod", "restart", "kafka-1", "--watch", "--timeout", "110")
+        assert former.isdisjoint(harness.running_tasks(service))
+        wait_until_replicated(service)
+        options = access(service, password=password)
+        options["bootstrap_servers"] = options["bootstrap_servers"][1:2]
+        with reader(options) as consumer:
+            assert "kept" in consumer.topics()
+
+
+@pytest.fixture(scope="module")
+def shop(service: Service) -> Access:
+    """A user that may only write to the topic `shop`."""
+    # Before release 2.7 the program adds users only by ZooKeeper.
+    add = f"*/bin/kafka-configs.sh --zookeeper {service.cluster.zookeeper_address}/kafka --alter"
+    add += " --entity-type users --entity-name shop --add-config SCRAM-SHA-512=[password=secret]"
+    holdfast(service.url, "exec", "kafka-0", "--", "sh", "-c", add)
+    tool(service, "acls", "--add", "--allow-principal=User:shop", "--producer", "--topic=shop")
+    return access(service, "shop", "secret")
+
+
+@pytest.mark.slow
+def test_acls_limit_users_but_not_brokers_and_their_checks(service: Service, shop: Access) -> None:
+    """Elsewhere brokers refused each other (cp-docker-images 859), and the operator saw no topics
+    during a rolling update (strimzi 2590)."""
+    send(service, "private", range(1))
+    assert is_accepted(shop, "shop")
+    assert not is_accepted(shop, "private")
+    wait_until_replicated(service)
+    assert "still has partitions" in ask(service, 2, "decommission")["reason"]
+
+
+def send_transactions(service: Service) -> None:
+    """Commit the numbers 1 and 3 in the topic `paid`, and abort 2."""
+    with closing(KafkaProducer(**access(service), transactional_id="till")) as producer:
+        producer.init_transactions()
+        commit, abort = producer.commit_transaction, producer.abort_transaction
+        for number, end in enumerate((commit, abort, commit), 1):
+            producer.begin_transaction()
+            producer.send("paid", b"%d" % number).get(60)
+            end()
+
+
+@pytest.mark.slow
 @pytest.mark.timeout(1500)
+@pytest.mark.usefixtures("shop")
 def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: KazooClient) -> None:
     """Restores elsewhere lacked partitions, settings of topics and positions of consumers
     (kafka-backup 32, 86, 75), or met half a message (87)."""
@@ -181,24 +277,28 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
         node = json.dumps({"version": 1, **value}).encode()
         zookeeper.create(f"/kafka/{path}/topics/single", node)
     single, letters = send(service, "single", range(60)), send(service, "letters", range(100))
-    with reader(brokers_of(service), "readers") as consumer:
+    with reader(access(service), "readers") as consumer:
         consumer.commit({TopicPartition("letters", 0): OffsetAndMetadata(40, "", -1)})
     with segments(service, "kafka-1", "single")[-1].open("r+b") as file:
         file.write(file.read()[:20])
+    send_transactions(service)
     wait_until_replicated(service)
 
-    with Writes(lambda: sending(brokers_of(service), "busy"), (KafkaError,)) as writes:
+    with Writes(lambda: sending(access(service), "busy"), (KafkaError,)) as writes:
         before = set(writes.acknowledged)
         backup = back_up(service)
         writes.wait_for_more()
-    later = received(brokers_of(service), "busy")
+    later = received(access(service), "busy")
     zookeeper.create("/kafka/admin/delete_topics/letters")
     wait_until("it is deleted", lambda: not segments(service, "kafka-2", "letters"), 120)
     holdfast(service.url, "backup", "verify")
-    complete(service, "verify-nightly")
+    wait_complete(service, "verify-nightly")
 
     def check_restored(restored: Scheduler, root: str) -> None:
-        brokers = brokers_of(restored)
+        brokers = access(restored)
+        committed = received(brokers | {"isolation_level": "read_committed"}, "paid")
+        assert list(committed.values()) == [1, 3]
+        assert is_accepted(access(restored, "shop", "secret"), "shop"), "users and ACLs are back"
         busy = received(brokers, "busy")
         assert before <= set(busy.values())
         assert busy.items() < later.items()
@@ -216,31 +316,22 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
 
     former = change_volumes(service, "restore", backup, "--yes-all", "kafka")
     check_restored(service, "/kafka")
-    restored = change_volumes(service, "volumes", "restore", min(former), "--yes")
-    assert received(brokers_of(service), "busy") == later
+    restored = change_volumes(service, "volumes", "restore", former, "--yes")
+    assert received(access(service), "busy") == later
 
-    folder = service.log_file.parent
-    other = {"FRAMEWORK_NAME": "copy", "BROKER_PORT": "9392", "METRICS_PORT": "9508"}
-    options = [f"--backup-repositories={folder}/repositories.yml", f"--from-backup=kafka/{backup}"]
-    variables = {**service.settings, **other}
-    with Scheduler(
-        service.cluster, SERVICE, folder, environment=variables, options=options, port=8084
-    ).start() as copy:
-        copy.wait_well(DEPLOY_SECONDS)
+    with harness.copied(service, backup, {"password": PASSWORD}) as copy:
         wait_until_replicated(copy)
         check_restored(copy, "/copy")
         send(copy, "busy", range(3))
-        framework = copy.get("state/frameworkId")[0]
-    requests.post(f"{service.cluster.leader()}/teardown", {"frameworkId": framework}, timeout=60)
-    assert received(brokers_of(service), "busy") == later
+    assert received(access(service), "busy") == later
 
-    change_volumes(service, "volumes", "restore", min(restored), "--yes")
-    assert received(brokers_of(service), "letters") == letters | {len(letters): 7}
+    change_volumes(service, "volumes", "restore", restored, "--yes")
+    assert received(access(service), "letters") == letters | {len(letters): 7}
     change_volumes(service, "restore", backup, "--yes-all", "kafka")
     check_restored(service, "/kafka")
 
     with segments(service, "kafka-1", "single")[0].open("r+b") as file:
-        file.seek(12)  # the checksum of the first message
+        file.seek(17)  # the checksum of the first batch
         file.write(b"flaw")
     damaged = back_up(service)
     holdfast(service.url, "backup", "verify", damaged)
@@ -262,7 +353,7 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_no_acknowledged_message_is_lost(service: Service) -> None:
-    cluster, brokers = service.cluster, service.get("endpoints/broker")["address"]
+    cluster, brokers = service.cluster, access(service)
     for volume in cluster.directory.glob("agent-*/agents/0/work/volumes/roles/kafka-role/*"):
         (volume / "lost+found").mkdir()  # as on a disk of its own: Kafka refuses it in its logs
     with Writes(lambda: sending(brokers), (KafkaError,)) as writes:
@@ -287,7 +378,7 @@ def test_no_acknowledged_message_is_lost(service: Service) -> None:
         assert all(service.task_ids()[name] == before[name] for name in others), "it waits"
 
         cluster.agent_start(number)
-        complete(service, "deploy")
+        wait_complete(service, "deploy")
         assert not harness.running_tasks(service) & set(before.values())
         writes.note("rolling update")
 
@@ -300,52 +391,53 @@ def test_no_acknowledged_message_is_lost(service: Service) -> None:
             "no second broker 1 starts", lambda: "still registered" in said(cluster, "kafka")
         )
         cluster.agent_remove(number)
-        complete(service, "recovery")
+        wait_complete(service, "recovery")
         writes.note("replacement")
         answer = ask(service, 2, "decommission")
         assert "still has partitions" in answer["reason"], "they would lack a copy for ever"
         address = service.get("endpoints/metrics")["address"][0]
         lines = requests.get(f"http://{address}/metrics").text.splitlines()
         assert {"kafka_up 1", "kafka_brokers 3"} <= set(lines)
-    writes.judge("kafka", received(brokers_of(service)).values())
+    writes.judge("kafka", received(access(service)).values())
+
+
+def certificate(folder: Path, name: str) -> Access:
+    """Return the options of a client with a certificate, which the one named `ca` signs."""
+    files = [str(folder / f"{name}.{ending}") for ending in ("crt", "key")]
+    command = ["openssl", "req", "-x509", "-newkey=rsa:2048", "-nodes", f"-subj=/CN={name}"]
+    command += [] if name == "ca" else ["-CA=ca.crt", "-CAkey=ca.key"]
+    subprocess.run([*command, "-out", files[0], "-keyout", files[1]], cwd=folder, check=True)
+    return {"ssl_certfile": files[0], "ssl_keyfile": files[1]}
 
 
 @pytest.mark.slow
-def test_clients_without_a_certificate_are_refused(cluster: Cluster, tmp_path: Path) -> None:
-    (tmp_path / "state.key").write_text("5" * 64)
+@pytest.mark.timeout(600)
+def test_the_protocol_of_clients_can_change(service: Service, tmp_path: Path) -> None:
+    certificate(tmp_path, "ca")
+    of_other_service = certificate(tmp_path, "app-0-server.other")
     one = {"NODE_COUNT": "1", "REPLICATION_FACTOR": "1", "MIN_INSYNC_REPLICAS": "1"}
-    ports = {"BROKER_PORT": "9192", "METRICS_PORT": "9408"}
-    secure = {"FRAMEWORK_NAME": "secure", "TLS": "true", "CLIENT_CERTIFICATES": "true"}
+    variables = settings() | one | harness.other_ports(service, 100) | {"FRAMEWORK_NAME": "a.b"}
     with Scheduler(
-        cluster,
-        SERVICE,
-        tmp_path,
-        environment=settings() | one | ports | secure,
-        options=("--state-key-file", str(tmp_path / "state.key")),
+        *(service.cluster, SERVICE, tmp_path),
+        environment=variables | {"SECURITY_PROTOCOL": "SSL", "HOLDFAST_SECRET_A_B_PASSWORD": "x"},
+        options=(f"--tls-ca-certificate={tmp_path}/ca.crt", f"--tls-ca-key={tmp_path}/ca.key"),
         port=8082,
-    ).start() as scheduler:
-        scheduler.wait_well(DEPLOY_SECONDS)
-        brokers = scheduler.get("endpoints/broker")["address"]
-        sandboxes = "agent-*/agents/0/work/slaves/*/frameworks/*/executors/*/runs/latest"
-        (authority,) = cluster.directory.glob(f"{sandboxes}/broker.ca")
-        trusted: Any = {
-            "bootstrap_servers": brokers,
-            "security_protocol": "SSL",
-            "ssl_cafile": str(authority),
-            "max_block_ms": 10000,
-            **SPEAKS,
-        }
-        named = {
-            "ssl_certfile": str(authority.with_name("broker.crt")),
-            "ssl_keyfile": str(authority.with_name("broker.key")),
-        }
-        producer = KafkaProducer(**trusted, **named)
-        assert producer.send("first", b"hello").get(30).offset == 0
-        producer.close()
-        with pytest.raises(KafkaError):
-            KafkaProducer(**trusted).send("first", b"stranger").get(30)
+    ).start() as single:
+        single.wait_well(DEPLOY_SECONDS)
+        unknown = access(single) | {"security_protocol": "SSL"}
+        assert is_accepted(unknown | of_other_service)
+        assert not is_accepted(unknown)
+        peers = [address.replace(":9192", ":9193") for address in unknown["bootstrap_servers"]]
+        assert not is_accepted(unknown | of_other_service | {"bootstrap_servers": peers})
+        assert "first" in tool(single, "topics", "--list")
+
+        plain = variables | {"SECURITY_PROTOCOL": "PLAINTEXT"}
+        holdfast(single.url, "update", "start", str(SERVICE), "--watch", variables=plain)
+        assert is_accepted(unknown | {"security_protocol": "PLAINTEXT"})
+        assert "first" in tool(single, "topics", "--list")
 
 
+@harness.needs("npm")
 def test_a_definition_for_dcos_commons_runs_with_its_bootstrap(
     cluster: Cluster, tmp_path: Path
 ) -> None:
@@ -353,8 +445,8 @@ def test_a_definition_for_dcos_commons_runs_with_its_bootstrap(
         "FRAMEWORK_NAME": "former",
         "FRAMEWORK_PRINCIPAL": "former-principal",
         "FRAMEWORK_USER": "root",
-        "KAFKA_URI": str(kafka_software.archive()),
-        "KAFKA_PATH": kafka_software.FOLDER,
+        "KAFKA_URI": str(kafka_software.old_archive()),
+        "KAFKA_PATH": kafka_software.OLD_FOLDER,
         "BROKERS": "1",
         "BROKER_PLACEMENT": '[["hostname", "UNIQUE"]]',
         "BROKER_CPUS": "0.5",
@@ -370,6 +462,6 @@ def test_a_definition_for_dcos_commons_runs_with_its_bootstrap(
     with Scheduler(cluster, FORMER, tmp_path, environment=variables, port=8083).start() as former:
         former.wait_well(DEPLOY_SECONDS)
         brokers = former.get("endpoints/broker")["address"]
-        producer = KafkaProducer(bootstrap_servers=brokers, acks="all", **SPEAKS)
+        producer = KafkaProducer(bootstrap_servers=brokers, acks="all", api_version=(0, 9))
         assert producer.send("first", b"hello").get(30).offset == 0
         producer.close()
