@@ -334,7 +334,7 @@ class Supervisor:
 
     # What tasks tell
 
-    def starting(self, task_id: str, message: str | None = None) -> None:
+    def starting(self, task_id: str, message: str) -> None:
         self._send(task_id, "TASK_STARTING", message)
 
     def running(self, task_id: str) -> None:

@@ -73,7 +73,7 @@ class TaskPlan:
 class Owner(Protocol):
     """Receives reports from a task. The last call is `ended`, when nothing is left of the task."""
 
-    def starting(self, task_id: str, message: str | None = None) -> None: ...
+    def starting(self, task_id: str, message: str) -> None: ...
 
     def running(self, task_id: str) -> None: ...
 
@@ -164,7 +164,7 @@ class Task:
         if launch.hook is None:
             self._start_command()
             return
-        self._owner.starting(self._plan.task_id)
+        self._owner.starting(self._plan.task_id, f"the {launch.hook.name} hook runs")
         self._gate.enter(self)
 
     def run_hook(self) -> None:

@@ -29,3 +29,9 @@ def test_what_hangs_while_it_is_stopped_is_told() -> None:
     assert known == replace(STOPPED, message="SIGKILL does not end it")
     latest = replace(hangs, message="Reconciliation: Latest task state", source="SOURCE_MASTER")
     assert task_after(known, latest, latest.message, 9.0) == known
+
+
+def test_each_step_of_a_start_is_told() -> None:
+    task = Task("node", "node-1", "new", TaskState.STARTING, message="unpacking", since=1.0)
+    hook = TaskStatus(task.id, task.state, message="the create hook runs", source="SOURCE_EXECUTOR")
+    assert task_after(task, hook, hook.message, 9.0) == replace(task, message=hook.message)

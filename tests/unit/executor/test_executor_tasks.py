@@ -353,6 +353,7 @@ def test_a_hook_runs_once_before_the_command(agent: FakeAgent, executor: Running
     executor.launch(TaskLaunch("echo command >> trace", {"NAME": "n"}, hook=hook))
     assert executor.wait() == 0
     assert agent.states() == ["TASK_STARTING", "TASK_RUNNING", "TASK_FINISHED"]
+    assert agent.status("TASK_STARTING")["message"] == "the create hook runs"
     assert executor.read("trace") == "hook n\ncommand\n"
 
 

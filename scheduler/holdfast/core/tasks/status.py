@@ -82,8 +82,9 @@ def task_after(task: Task, status: TaskStatus, message: str, now: float) -> Task
         ready = passed or (task.ready and task.proving is None)
     elif status.state not in UNCERTAIN:
         ready = False
+    starts_or_stops = task.stopping or status.state is TaskState.STARTING
     tells = message != task.message and (
-        (task.stopping and status.source == FROM_EXECUTOR and message)
+        (starts_or_stops and status.source == FROM_EXECUTOR and message)
         or (not ready and status.reason == CHECKED)
     )
     if status.state is task.state and ready == task.ready and not tells:
