@@ -105,6 +105,7 @@ def test_nothing_serves_while_the_backup_cannot_be_read(world: World) -> None:
     restore(world)
     world.settle(40, after=10.0)
     assert set(world.names_launched()) == {"db-0-backup-nightly"}
+    assert [phase.name for phase in world.plan("recovery").phases] == ["restore db-0"]
     pod = world.pod("db-0")
     assert pod_from_json(json.loads(json.dumps(pod_to_json(pod)))) == pod
 

@@ -35,6 +35,8 @@ UPDATE = "update"
 RECOVERY = "recovery"
 DECOMMISSION = "decommission"
 BUILT_IN = frozenset({DEPLOY, RECOVERY, DECOMMISSION})
+RESTORE = "restore"
+"""The beginning of the name of the phase of recovery in which an instance gets a backup's data."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +214,8 @@ def paused_recovery(orders: PlanOverrides | None, name: str) -> tuple[str, ...]:
     """
     if orders is None or orders.interrupted:
         return (RECOVERY,) if orders else ()
-    own = (p for p in sorted(orders.phases) if p.startswith(f"{name}:") or p == f"{REPLACE} {name}")
+    anew = (f"{REPLACE} {name}", f"{RESTORE} {name}")
+    own = (p for p in sorted(orders.phases) if p.startswith(f"{name}:") or p in anew)
     return next(((RECOVERY, phase) for phase in own), ())
 
 
@@ -244,7 +247,7 @@ def recovery_phase(situation: PlanInputs, name: str) -> Phase | None:
             )
             for names in by_steps
         )
-        title = f"{REPLACE} {name}"
+        title = f"{RESTORE if pod.source else REPLACE} {name}"
         return Phase(title, Strategy.SERIAL, steps, title in orders.phases)
     tasks = _recovery_tasks(situation, pod)
     if tasks:
