@@ -22,6 +22,7 @@ from typing import Any, Dict, List, Mapping, Set
 import instance
 from rabbitmq_node import (
     DATABASE,
+    FEATURE_FLAGS,
     NODE,
     ask,
     evaluate,
@@ -113,6 +114,11 @@ def all_volumes() -> Volumes:
 
 def write_manifest() -> None:
     """Add the manifest to the volume of the stopped node."""
+    if FEATURE_FLAGS.exists() and "khepri_db" in FEATURE_FLAGS.read_text():
+        instance.fail(
+            "the feature flag khepri_db is on, so a backup could not be restored, and none was"
+            " made. Save the definitions with `rabbitmqctl export_definitions`."
+        )
     advice = "No backup was made. `holdfast explain` tells what they wait for."
     volumes = all_volumes()
     nodes = set(re.findall(r"[\w-]+@[\w-]+", MEMBERS.read_text()))
@@ -210,8 +216,9 @@ def become_successor(nodes: Mapping[str, str]) -> None:
     for each in DATABASE.iterdir():
         if each.is_dir():
             shutil.rmtree(each)
-        elif each.name != "schema_version":  # without it, the node begins a new cluster
+        elif each.name != "schema_version":
             each.unlink()
+    (DATABASE / "successor").touch()  # with an empty folder, the node begins a new cluster
     names = ", ".join(f"'{node}'" for node in nodes.values())
     MEMBERS.write_text(f"{{[{names}], [{names}]}}.\n")
     NODE.write_text(nodes[instance.NAME])

@@ -8,12 +8,13 @@ import hashlib
 import json
 import math
 import os
+import re
 import shlex
 import subprocess
 import sys
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, Iterator
+from typing import Any, Iterator, Tuple
 
 import instance
 
@@ -23,11 +24,12 @@ node of the same name for one that still knows what it voted for."""
 DATABASE = Path("data/database")
 FEATURE_FLAGS = Path("data/feature_flags")
 HOSTS = Path("hosts")
-COMMANDS = ("rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues")
+COMMANDS = ("rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues", "rabbitmq-streams")
 MONITOR = "holdfast"  # the user of this program
+LAST_WITH_MNESIA = (4, 2)
 
 BEHIND = """
-Running = mnesia:system_info(running_db_nodes),
+Running = rabbit_nodes:all_running(),
 Queues = [{element(1, amqqueue:get_pid(Q)), maps:get(nodes, amqqueue:get_type_state(Q))}
     || Q <- rabbit_amqqueue:list(), amqqueue:is_quorum(Q)],
 Ask = fun(Query, Id) -> ra:Query({Id, node()}, fun erlang:is_atom/1, 2000) end,
@@ -72,7 +74,8 @@ def use_node(node: str) -> None:
     variables = {
         "HOME": os.getcwd(),
         "ERL_INETRC": os.path.abspath("resolver.erl"),
-        "ERL_FLAGS": f"-start_epmd false -erl_epmd_port {os.environ['PEER_PORT']}"
+        # The programs of RabbitMQ 4 overwrite ERL_FLAGS.
+        "ERL_AFLAGS": f"-start_epmd false -erl_epmd_port {os.environ['PEER_PORT']}"
         f" -proto_dist inet_tls -ssl_dist_optfile {shlex.quote(os.path.abspath('peers.erl'))}",
         "ERL_CRASH_DUMP_SECONDS": "0",  # it would have passwords, and delay the next start
         "RABBITMQ_NODENAME": node,
@@ -83,12 +86,12 @@ def use_node(node: str) -> None:
     # Nodes cannot connect to these programs, which have no port, so those connect to all nodes.
     nodes = f"['{node}'|rpc:call('{node}',erlang,nodes,[])]"
     connect = f"catch([net_kernel:connect_node(N)||N<-{nodes}])"
-    options = f"-dist_listen false -sname cli-$$@{instance.NAME} -eval {connect}"
+    options = rf"-dist_listen false -sname cli-$$@{instance.NAME} -eval \"{connect}\""
     options += " +sbwt none +sbwtdcpu none +sbwtdio none"  # they use no CPU while they wait
     for command in COMMANDS:
         script = Path(command)
         script.write_text(
-            f'#!/bin/sh\n{exports}export RABBITMQ_CTL_ERL_ARGS="{options}"\n'
+            f'#!/bin/sh\n{exports}ERL_AFLAGS="$ERL_AFLAGS {options}"\n'
             f'exec {shlex.quote(program(command))} "$@"\n'
         )
         script.chmod(0o700)
@@ -114,8 +117,27 @@ def program(name: str) -> str:
     return f"{os.environ['RABBITMQ_BIN']}/{name}"
 
 
+def release() -> Tuple[int, ...]:
+    """Return the first two numbers of the agent's release; () if its files do not tell."""
+    plugins = Path(program("rabbitmq-server")).resolve().parents[1] / "plugins"
+    found = (re.match(r"rabbit-(\d+)\.(\d+)", each.name) for each in plugins.glob("rabbit-*"))
+    return max((tuple(map(int, each.groups())) for each in found if each), default=())
+
+
+def keep_mnesia() -> None:
+    """Keep definitions in Mnesia. With Khepri the first restored node could not start alone."""
+    if release() > LAST_WITH_MNESIA:
+        instance.fail(
+            "this agent has RabbitMQ {}.{}, which would move the data to Khepri for good. Nothing"
+            " was started, and no data was changed. Install a release up to 4.2.".format(*release())
+        )
+    if release() == LAST_WITH_MNESIA:  # earlier ones use Khepri only on request
+        os.environ["RABBITMQ_FEATURE_FLAGS"] = "-khepri_db"
+
+
 def server_command(node: str) -> str:
     """Return the command of a node, and set its variables."""
+    keep_mnesia()
     schedulers = max(2, math.ceil(float(os.environ["CPUS"])))
     os.environ.update(
         {

@@ -20,10 +20,11 @@ It needs Python 3.8 or later and nothing else but RabbitMQ.
 
 import json
 import os
+import re
 import subprocess
 import time
 from pathlib import Path
-from typing import Any, Callable, Dict, Mapping, Sequence
+from typing import Any, Callable, Dict, Iterable, Mapping, Sequence, Set
 from urllib.error import HTTPError
 
 import instance
@@ -36,6 +37,7 @@ from rabbitmq_node import (
     NODE,
     ask,
     control,
+    evaluate,
     hosts,
     monitor_password,
     require_caught_up,
@@ -46,6 +48,35 @@ from rabbitmq_node import (
 
 SERVED = Path("data/served")  # this volume has served clients
 NEW = Path("data/new")  # the node is in the cluster, but not yet in its queues
+
+JOIN_STREAMS = """
+{All, Running} = {rabbit_nodes:all(), rabbit_nodes:all_running()},
+C = rabbit_stream_coordinator,
+Offsets = fun(Q) -> catch osiris_writer:query_replication_state(amqqueue:get_pid(Q)) end,
+Streams = [{Q, Id, Nodes, Offsets(Q)} || Q <- rabbit_amqqueue:list(),
+    amqqueue:get_type(Q) =:= rabbit_stream_queue,
+    #{name := Id, nodes := Nodes} <- [amqqueue:get_type_state(Q)],
+    2 * length(Nodes -- Running) < length(Nodes)],
+timer:sleep(500),
+Waits = fun(Q, Id, Nodes, Before) -> case {Nodes -- All, lists:member(node(), Nodes)} of
+    {[Lost | _], _} -> C:delete_replica(Id, Lost), true;
+    {[], false} when length(All) =< 3; length(Nodes) rem 2 =:= 0 -> C:add_replica(Q, node()), true;
+    {[], false} -> false;
+    {[], true} -> try
+        {Wanted, _} = maps:get(node(amqqueue:get_pid(Q)), Before),
+        element(1, maps:get(node(), Offsets(Q))) < Wanted
+    catch error:_ -> true end
+end end,
+Views = [{M, Leader} || Streams =/= [], N <- nodes(), {ok, M, Leader} <- [ra:members({C, N})]],
+[begin ra:cast_aux_command(Leader, maybe_resize_coordinator_cluster), C end
+    || {M, Leader} <- lists:sublist(Views, 1),
+    not lists:member({C, node()}, M) orelse [N || {_, N} <- M] -- All =/= []]
+++ [rabbit_misc:rs(amqqueue:get_name(Q)) || {Q, Id, Nodes, Before} <- Streams,
+    Waits(Q, Id, Nodes, Before)].
+"""
+"""Takes the next step to put this node in place of a lost one in each stream, and in their
+coordinator. Returns those in which it has not caught up yet. RabbitMQ has no `grow` for streams,
+and 3.10 no command that removes a lost node from them."""
 
 
 def belongs_to(node: str, pod: str) -> bool:
@@ -217,6 +248,8 @@ def ready() -> None:
         # Queues have three members by default. Those of larger clusters may have lost one.
         which = "all" if len(ask(instance.HOST, "nodes?columns=name")) <= 3 else "even"
         control(node, "rabbitmq-queues", "grow", node, which)
+        if (streams := evaluate(JOIN_STREAMS)) != "[]":
+            instance.fail(f"the node has not caught up with these streams yet: {streams}")
         require_caught_up()  # a backup may stop it as soon as it is ready
         NEW.unlink()
     SERVED.touch()
@@ -236,13 +269,16 @@ def may_stop(question: instance.Question) -> str:
         queues = ", ".join(each["readable_name"] for each in told.get("queues", ()))
         return f"{told['reason']}: {queues}"
     if question.action == "replace":
-        queues = ", ".join(only_copies(host))
+        kept = streams_at(question.others.values())
+        queues = ", ".join(
+            each for each in led_without_quorum(host) if stream_folder(each) not in kept
+        )
         return f"only it has the messages of these queues: {queues}" if queues else ""
     return ""
 
 
-def only_copies(host: str) -> Sequence[str]:
-    """Return the queues with messages that only the node there has: classic ones.
+def led_without_quorum(host: str) -> Sequence[str]:
+    """Return the labels of the classic queues and streams with messages that the node there leads.
 
     The API tells of queues only to users with permissions for their virtual host, these numbers of
     all. A node has those of quorum queues of which it has a copy, and of all queues that it leads.
@@ -258,6 +294,21 @@ def only_copies(host: str) -> Sequence[str]:
         if line.startswith("rabbitmq_detailed_queue_messages{") and not line.endswith(" 0")
         if labels(line) not in replicated
     ]
+
+
+def streams_at(hosts: Iterable[str]) -> Set[str]:
+    """Return the streams that the volumes there have, as `stream_folder` names them."""
+    port = os.environ["WATCH_PORT"]
+    told = (instance.get_json(f"http://{host}:{port}/volume") for host in hosts)
+    folders = (Path(folder) for volume in told for folder in volume["copies"])
+    return {each.name.rpartition("_")[0] for each in folders if each.parent.name == "stream"}
+
+
+def stream_folder(labels: str) -> str:
+    """Return the name of the folder of a stream with these labels, without the time at its end."""
+    values = dict(re.findall(r'(\w+)=("(?:[^"\\]|\\.)*")', labels))
+    name = "_".join(json.loads(values[key], strict=False) for key in ("vhost", "queue"))
+    return re.sub(rb"[^\w=-]", b"_", name.encode()).decode()
 
 
 def labels(line: str) -> str:

@@ -84,8 +84,7 @@ def stored(service: Scheduler, name: str = NUMBERS, password: str = PASSWORD) ->
     """Take all messages out of the queue, and return them. A stream keeps them."""
     found: set[int] = set()
     last = -1 - next(turns)
-    # Only a node with a copy of a stream delivers it, and a replaced one has none.
-    with connected(service, password, on="rabbitmq-1" if name == "stream" else "") as channel:
+    with connected(service, password) as channel:
 
         def take(_channel: Any, delivery: Any, _properties: Any, body: bytes) -> None:
             channel.basic_ack(delivery.delivery_tag)
@@ -93,7 +92,7 @@ def stored(service: Scheduler, name: str = NUMBERS, password: str = PASSWORD) ->
 
         channel.basic_publish("", name, b"%d" % last, PERSISTENT)
         channel.basic_qos(prefetch_count=1000)
-        offset = {"x-stream-offset": "first"} if name == "stream" else {}
+        offset = {"x-stream-offset": "first"} if "stream" in name else {}
         channel.basic_consume(name, take, arguments=offset)
         wait_until(f"the consumer has all messages of {name}", lambda: last in found, 180)
     return {number for number in found if number >= 0}
@@ -113,18 +112,18 @@ def told(service: Scheduler, name: str = NUMBERS) -> Any:
     raise AssertionError("no node tells of the queue")
 
 
-def leader(service: Service) -> str:
-    return str(told(service)["leader"]).partition("@")[2]
+def leader(service: Service, name: str = NUMBERS) -> str:
+    return str(told(service, name)["node"]).partition("@")[2]
 
 
 def instances(members: list[str]) -> set[str]:
     return {each.partition("@")[2] for each in members}
 
 
-def rabbitmqctl(service: Service, *words: str, given: str | None = None) -> str:
+def rabbitmqctl(service: Service, *words: str) -> str:
     """Return all that the command of an operator prints."""
-    command = ("exec", "rabbitmq-0", "-i", "--", "./rabbitmqctl", "--quiet", *words)
-    return holdfast(service.url, *command, given=given, warns=True)
+    command = ("exec", "rabbitmq-0", "--", "./rabbitmqctl", "--quiet", *words)
+    return holdfast(service.url, *command, warns=True)
 
 
 @pytest.mark.slow
@@ -140,7 +139,8 @@ def test_saved_definitions_bring_back_a_queue(service: Service) -> None:
         channel.queue_declare("saved", durable=True)
         saved = rabbitmqctl(service, "export_definitions", "-")
         channel.queue_delete("saved")
-        rabbitmqctl(service, "import_definitions", given=saved)
+        command = ("exec", "rabbitmq-0", "-i", "--", "./rabbitmqctl", "import_definitions")
+        holdfast(service.url, *command, given=saved)  # with an option, 4.2 reads no input
         channel.queue_declare("saved", passive=True)
 
 
@@ -210,7 +210,7 @@ def test_backups_of_different_times_become_one_cluster(service: Service) -> None
         delete(service, "again", "gone")
         for name in ("again", "new"):
             declare(service, name, "quorum", range(5))
-        change_volumes(service, "pod", "replace", "rabbitmq-0", "--yes", "--force")
+        change_volumes(service, "pod", "replace", "rabbitmq-0", "--yes")
         writes.wait_for_more()
         acknowledged = set(writes.acknowledged)
         service.post("plans/backup-nightly/continue")
@@ -228,7 +228,7 @@ def test_backups_of_different_times_become_one_cluster(service: Service) -> None
     with publishing(service, "bound", "amq.direct", seconds=60) as write:
         write(50)
     assert stored(service, "classic") == set(range(51))
-    for name in ("written", "again", "new"):
+    for name in ("written", "again", "new", "stream"):
         await_copies(service, name)
     delete(service, "classic", "stream")
 
@@ -267,7 +267,16 @@ def test_no_acknowledged_message_is_lost(service: Service) -> None:
     with connected(service) as channel:
         channel.queue_declare(NUMBERS, durable=True)
     assert told(service)["type"] == "quorum", "clients need not ask for it"
+    stream = "a stream.ä"
+    declare(service, stream, "stream", range(50))
     with Writes(lambda: publishing(service), ERRORS) as writes:
         harness.survive(service, writes, lambda: leader(service))
     writes.judge("rabbitmq", stored(service))
     await_copies(service, NUMBERS)
+
+    # Elsewhere a lost node stayed a member of streams (rabbitmq-server 9282, 9360, 10331).
+    await_copies(service, stream)
+    wait_until("it has no other member", lambda: len(told(service, stream).get("members", [])) == 3)
+    change_volumes(service, "pod", "replace", leader(service, stream), "--yes")
+    await_copies(service, stream)
+    assert stored(service, stream) == set(range(50))

@@ -58,6 +58,15 @@ def test_no_backup_is_made_while_nodes_change(
     assert "joining or leaving: rabbit@node-2. No backup was made" in capsys.readouterr().err
 
 
+def test_no_backup_is_made_that_could_not_be_restored(
+    backup: ModuleType, capsys: pytest.CaptureFixture[str]
+) -> None:
+    backup.FEATURE_FLAGS.write_text("[khepri_db,stream_queue].\n")
+    with pytest.raises(SystemExit):
+        backup.write_manifest()
+    assert "khepri_db is on" in capsys.readouterr().err
+
+
 def test_a_node_waits_only_for_later_backups(backup: ModuleType, volumes: Volumes) -> None:
     volumes["node-0"]["restoring"] = True
     assert backup.why_wait(volumes) == ""
@@ -94,4 +103,4 @@ def test_a_replaced_node_becomes_its_successor(backup: ModuleType, volumes: Volu
     volumes["node-2"]["manifest"]["nodes"]["node-1"] = "rabbit-17@node-1"
     backup.prepare()
     assert backup.NODE.read_text() == "rabbit-17@node-1"
-    assert list(backup.DATABASE.iterdir()) == [backup.MEMBERS]
+    assert set(backup.DATABASE.iterdir()) == {backup.MEMBERS, backup.DATABASE / "successor"}

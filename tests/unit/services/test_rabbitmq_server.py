@@ -2,7 +2,9 @@
 
 import io
 import json
+import os
 from collections.abc import Callable
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 from urllib.error import HTTPError
@@ -30,14 +32,16 @@ MayStop = Callable[..., str]
 def may_stop(server: ModuleType, monkeypatch: pytest.MonkeyPatch) -> MayStop:
     """Return what the check answers about node-1, which runs and has these metrics."""
 
-    def answer(action: str, metrics: str = "", critical: bool = False) -> str:
+    def answer(action: str, metrics: str = "", critical: bool = False, copy: str = "") -> str:
         def ask(_host: str, page: str) -> Any:
             if critical:
                 body = io.BytesIO(json.dumps(CRITICAL).encode())
                 raise HTTPError(page, 503, "Service Unavailable", None, body)  # type: ignore[arg-type]
 
         monkeypatch.setenv("METRICS_PORT", "15692")
+        monkeypatch.setenv("WATCH_PORT", "15670")
         monkeypatch.setattr(server, "ask", ask)
+        monkeypatch.setattr(server.instance, "get_json", lambda _url: {"copies": [copy]})
         monkeypatch.setattr(server.instance, "get", lambda _url: metrics)
         return str(server.may_stop(server.instance.Question("node-1", action, HOSTS)))
 
@@ -59,6 +63,26 @@ def test_the_only_copy_of_a_message_is_not_given_up(may_stop: MayStop) -> None:
     assert may_stop("replace", classic.replace(" 7", " 0")) == ""
     assert may_stop("replace", quorum) == ""
     assert may_stop("replace", "rabbitmq_detailed_raft_term_total 1") == "", "that is no queue"
+
+
+def test_the_leader_of_a_stream_may_be_replaced_if_another_node_has_it(may_stop: MayStop) -> None:
+    led = 'rabbitmq_detailed_queue_messages{vhost="/",queue="a.\\"ä"} 7'
+    assert may_stop("replace", led, copy="data/database/stream/__a_____1694433841988") == ""
+    assert "only it has" in may_stop("replace", led, copy="data/database/stream/__b_169443384")
+
+
+@pytest.mark.parametrize(("release", "flags"), [("3.10.8", None), ("4.2.5", "-khepri_db")])
+def test_definitions_stay_in_mnesia(
+    program: Program, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, release: str, flags: str
+) -> None:
+    node = program("rabbitmq", "rabbitmq_node")
+    monkeypatch.setattr(os, "environ", {"RABBITMQ_BIN": str(tmp_path / "sbin")})
+    (tmp_path / f"plugins/rabbit-{release}").mkdir(parents=True)
+    node.keep_mnesia()
+    assert os.environ.get("RABBITMQ_FEATURE_FLAGS") == flags
+    (tmp_path / "plugins/rabbit-4.3.0").mkdir()
+    with pytest.raises(SystemExit):
+        node.keep_mnesia()
 
 
 def test_a_node_that_is_down_may_be_replaced(server: ModuleType) -> None:
