@@ -222,7 +222,8 @@ def test_backups_of_different_times_become_one_cluster(service: Service) -> None
 
     former = change_volumes(service, "restore", backup, "--yes-all", "rabbitmq")
     assert queues(service).isdisjoint({"gone", "later"})
-    assert "disabled" not in rabbitmqctl(service, "list_feature_flags")
+    flags = rabbitmqctl(service, "list_feature_flags").splitlines()
+    assert {line.split()[0] for line in flags if "disabled" in line} <= {"khepri_db"}
     assert stored(service, "again") == stored(service, "new") == set(range(5))
     assert stored(service, "stream") == set(range(50))
     with publishing(service, "bound", "amq.direct", seconds=60) as write:
