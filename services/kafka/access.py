@@ -15,21 +15,7 @@ import instance
 USER = "kafka"
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 COMMON_NAME_MAX = 64
-
-TOOLS = """\
-#!/bin/sh
-# Runs a program of Kafka as the user kafka, with the addresses of the brokers.
-servers=--bootstrap-server config=--command-config
-case $1 in
-console-producer) servers=--broker-list config=--producer.config ;;
-console-consumer) config=--consumer.config ;;
-esac
-program={home}/bin/kafka-$1.sh
-[ -x "$program" ] || {{ echo 'usage: ./kafka topics|configs|acls|... OPTION...' >&2; exit 2; }}
-shift
-export KAFKA_HEAP_OPTS=-Xmx256m {java_home}
-exec "$program" $servers {brokers} $config client.properties "$@"
-"""
+USERS_WITHOUT_ZOOKEEPER = (2, 7)  # from this release on, kafka-configs.sh asks brokers for all
 
 
 def as_properties(values: Mapping[str, str]) -> str:
@@ -56,9 +42,8 @@ def broker_properties() -> Dict[str, str]:
     }
 
 
-def client_properties() -> Dict[str, str]:
+def client_properties(protocol: str) -> Dict[str, str]:
     """Return the properties of a client. It needs the stores that they name in its folder."""
-    protocol = os.environ["SECURITY_PROTOCOL"]
     found = {"security.protocol": protocol}
     if protocol == "SASL_SSL":
         found["sasl.mechanism"] = "PLAIN"
@@ -70,20 +55,26 @@ def client_properties() -> Dict[str, str]:
     return found
 
 
-def write_client_files(home: Path, java: str) -> None:
-    """Write client.properties, and ./kafka, which runs the programs of the release at `home`.
+def write_client_files(library: Path, java: str, zookeeper: str) -> None:
+    """Write the files for clients, and those of ./kafka, which is tools.sh.
 
-    `java` is the path of a fetched runtime's program, "" for that of the agent.
+    `library` is Kafka's own in its release. `java` is the program of a fetched runtime, "" for
+    that of the agent. `zookeeper` is where the metadata is: elsewhere after each restore.
     """
-    Path("client.properties").touch(0o600)
-    Path("client.properties").write_text(as_properties(client_properties()))
+    release = tuple(map(int, library.name.split("-")[1].split(".")[:2]))  # kafka_2.13-3.9.1.jar
     hosts = (instance.HOST, *instance.peers().values())
-    script = Path("kafka")
-    script.write_text(
-        TOOLS.format(
-            home=shlex.quote(str(home)),
-            java_home=java and f"JAVA_HOME={shlex.quote(str(Path(java).absolute().parents[1]))}",
-            brokers=",".join(f"{host}:{os.environ['BROKER_PORT']}" for host in hosts),
-        )
-    )
-    script.chmod(0o700)
+    variables = {
+        "PROGRAMS": str(library.parents[1] / "bin"),
+        "BROKERS": ",".join(f"{host}:{os.environ['PEER_PORT']}" for host in hosts),
+        "CONFIGS_BY": zookeeper if release < USERS_WITHOUT_ZOOKEEPER else "",
+        **({"JAVA_HOME": str(Path(java).absolute().parents[1])} if java else {}),
+    }
+    for name, text in {
+        "client.properties": as_properties(client_properties(os.environ["SECURITY_PROTOCOL"])),
+        "broker.address": f"{instance.HOST}:{os.environ['BROKER_PORT']}\n",
+        "tools.properties": as_properties(client_properties("SSL")),
+        "tools.env": "".join(f"export {key}={shlex.quote(variables[key])}\n" for key in variables),
+    }.items():
+        Path(name).touch(0o600)
+        Path(name).write_text(text)
+    Path("kafka").chmod(0o700)

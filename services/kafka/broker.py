@@ -131,9 +131,9 @@ def run() -> None:
     LOGS.mkdir(exist_ok=True)
     heap = min(int(os.environ["MEMORY_MB"]) // 2, MOST_HEAP_MB)
     command = java(heap, *os.environ["JVM_OPTIONS"].split(), "kafka.Kafka", "server.properties")
-    access.write_client_files(home(), first(JAVA))
-    properties = {**access.broker_properties(), **own_properties()}
-    properties["zookeeper.connect"] = chroots.enter()
+    zookeeper = chroots.enter()
+    access.write_client_files(library(), first(JAVA), zookeeper)
+    properties = {**access.broker_properties(), **own_properties(), "zookeeper.connect": zookeeper}
     if is_restoring():
         properties[UNCLEAN] = "false"
     os.chmod("server.properties", 0o600)
@@ -152,21 +152,21 @@ def is_restoring() -> bool:
     return chroots.RESTORED.exists() and not SERVED.exists()
 
 
-def home() -> Path:
-    """Return the folder of Kafka's release."""
-    library = first("*/libs/kafka_*.jar")
-    if not library:
+def library() -> Path:
+    """Return Kafka's own library in its release."""
+    found = first("*/libs/kafka_*.jar")
+    if not found:
         instance.fail(
             "there is no Kafka in the sandbox. KAFKA_URI must be the address of its archive."
         )
-    return Path(library).parents[1]
+    return Path(found)
 
 
 def java(heap: int, *arguments: str) -> List[str]:
     """Return the command of a program in Kafka's archive, with so many MB."""
     command = [first(JAVA) or "java", f"-Xms{heap}m", f"-Xmx{heap}m", "-XX:+UseG1GC"]
     command += ["-XX:+ExitOnOutOfMemoryError", "-Dlog4j.configuration=file:log4j.properties"]
-    return [*command, "-cp", str(home() / "libs/*"), *arguments]
+    return [*command, "-cp", str(library().with_name("*")), *arguments]
 
 
 def first(pattern: str) -> str:

@@ -2,7 +2,7 @@
 #
 # Settings, all optional, are variables of the scheduler's environment:
 #   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   KAFKA_URI: the archive of a release from 2.3 to 3.9; default: Apache's of 3.9.1
+#   KAFKA_URI: the archive of a release from 2.3 to 3.9, as a URL or a path on all agents; default: Apache's of 3.9.1
 #   JRE_URI: the archive of a Java runtime; default: the agent's own `java`
 #   KAFKA_ZOOKEEPER (/NAME in the ZooKeeper of FRAMEWORK_ZOOKEEPER): host:port,.../path
 #   NODE_COUNT (3), NODE_CPUS (1), NODE_MEM (2048 MB; half is for Java), NODE_DISK (10240 MB),
@@ -16,7 +16,7 @@
 #   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
 #   BACKUP_MEM (1024 MB): for a backup, and for the broker that verifies it
-#   RESTORE_KEEP_MESSAGES (true: restored topics get retention.ms=-1, so that old messages stay)
+#   RESTORE_KEEP_MESSAGES (false): with true, restored topics get retention.ms=-1, so that old messages stay
 #
 # Secret: <service>/password, that of the user kafka.
 name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}kafka{{/FRAMEWORK_NAME}}
@@ -97,6 +97,7 @@ pods:
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           zookeeper: {template: ../shared/zookeeper_client.py, dest: zookeeper_client.py, render: false}
           backup: {template: backup.py, dest: backup.py, render: false}
+          tools: {template: tools.sh, dest: kafka, render: false}
           server: {template: server.properties, dest: server.properties}
           log4j: {template: log4j.properties, dest: log4j.properties, render: false}
         # There is no health check: a broker that reads its files after a crash, or is busy, must

@@ -4,6 +4,7 @@ No package registry has a current one. conda-forge's Presto has the libraries of
 and npm has all of 0.9.0.1, with the scripts that definitions for dcos-commons use.
 """
 
+import hashlib
 import subprocess
 import tarfile
 import tempfile
@@ -41,6 +42,7 @@ PROGRAMS = {
     "console-consumer": "kafka.tools.ConsoleConsumer",
     "console-producer": "kafka.tools.ConsoleProducer",
     "consumer-groups": "kafka.admin.ConsumerGroupCommand",
+    "mirror-maker": "kafka.tools.MirrorMaker",
     "topics": "kafka.admin.TopicCommand",
 }
 SCRIPT = """#!/bin/sh
@@ -61,7 +63,8 @@ OLD_PACKED_AT = "package/kafka"
 
 def archive() -> Path:
     """Return Kafka 2.3.1. The first call needs micromamba, and downloads 1.3 GB."""
-    return _cached(f"{FOLDER}.tar", _make)
+    version = hashlib.sha256(Path(__file__).read_bytes()).hexdigest()[:8]
+    return _cached(f"{FOLDER}-{version}.tar", _make)
 
 
 def old_archive() -> Path:

@@ -198,7 +198,7 @@ def test_the_commands_for_a_first_message_work_as_pasted(service: Service, tmp_p
     variables = {**os.environ, "HOLDFAST_URL": service.url, "PATH": path}
     output = subprocess.check_output(["sh", "-ec", script], cwd=tmp_path, env=variables, text=True)
     assert output.endswith("hello\n")
-    files = {"kafka.ca", "client.properties", "broker.truststore"}
+    files = {"kafka.ca", "client.properties", "broker.truststore", "broker.address"}
     assert {file.name for file in tmp_path.iterdir()} == files
     assert is_accepted(access(service) | {"ssl_cafile": str(tmp_path / "kafka.ca")})
 
@@ -232,13 +232,15 @@ def test_a_broker_with_a_new_password_stays_in_the_cluster(service: Service) -> 
             assert "kept" in consumer.topics()
 
 
+def set_password(service: Scheduler, user: str, password: str) -> None:
+    named = ("--entity-type", "users", "--entity-name", user)
+    tool(service, "configs", "--alter", *named, f"--add-config=SCRAM-SHA-512=[password={password}]")
+
+
 @pytest.fixture(scope="module")
 def shop(service: Service) -> Access:
     """A user that may only write to the topic `shop`."""
-    # Before release 2.7 the program adds users only by ZooKeeper.
-    add = f"*/bin/kafka-configs.sh --zookeeper {service.cluster.zookeeper_address}/kafka --alter"
-    add += " --entity-type users --entity-name shop --add-config SCRAM-SHA-512=[password=secret]"
-    holdfast(service.url, "exec", "kafka-0", "--", "sh", "-c", add)
+    set_password(service, "shop", "secret")
     tool(service, "acls", "--add", "--allow-principal=User:shop", "--producer", "--topic=shop")
     return access(service, "shop", "secret")
 
@@ -252,6 +254,28 @@ def test_acls_limit_users_but_not_brokers_and_their_checks(service: Service, sho
     assert not is_accepted(shop, "private")
     wait_until_replicated(service)
     assert "still has partitions" in ask(service, 2, "decommission")["reason"]
+
+
+@contextmanager
+def copying(source: Scheduler, target: Scheduler, topic: str) -> Iterator[None]:
+    """Copy a topic as the README says, until the context ends."""
+    command, kafka = (sys.executable, "-m", "holdfast_cli.main", "--url"), ("--", "./kafka")
+    files = subprocess.check_output(
+        [*command, source.url, "exec", "kafka-0", *kafka, "client-files"]
+    )
+    copy = [*command, target.url, "exec", "kafka-0", "-i", *kafka, "copy-topic", topic]
+    with subprocess.Popen(copy, stdin=subprocess.PIPE) as process:
+        assert process.stdin is not None
+        process.stdin.write(files)
+        process.stdin.close()
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+def letters_of(service: Scheduler) -> dict[int, int]:
+    return received(access(service), "letters")
 
 
 def send_transactions(service: Service) -> None:
@@ -323,12 +347,21 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
         wait_until_replicated(copy)
         check_restored(copy, "/copy")
         send(copy, "busy", range(3))
+        with copying(copy, service, "letters"):
+            wait_until(
+                "the deleted topic is back",
+                lambda: segments(service, "kafka-2", "letters") and len(letters_of(service)) > 100,
+                120,
+            )
+        assert letters_of(service) == letters_of(copy)
     assert received(access(service), "busy") == later
 
     change_volumes(service, "volumes", "restore", restored, "--yes")
-    assert received(access(service), "letters") == letters | {len(letters): 7}
+    assert letters_of(service) == letters | {len(letters): 7}
     change_volumes(service, "restore", backup, "--yes-all", "kafka")
     check_restored(service, "/kafka")
+    set_password(service, "shop", "changed")  # in the restored metadata, not in the former
+    wait_until("it counts", lambda: is_accepted(access(service, "shop", "changed"), "shop"))
 
     with segments(service, "kafka-1", "single")[0].open("r+b") as file:
         file.seek(17)  # the checksum of the first batch
