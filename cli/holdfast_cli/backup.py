@@ -72,10 +72,12 @@ def show_backup(api: Connection, id: str) -> Shown:
 
 
 def _show(found: dict[str, Any]) -> None:
+    from rich.filesize import decimal
+
     click.echo(f"Backup {found['id']} of {found['instance']}, made by {found['name']}")
     click.echo(f"began       {output.moment(found['at'])}")
     click.echo(f"restorable  {_RESTORABLE[found['verified']]}")
-    size, stored = (f"{found[key] / 1e6:,.1f} MB" for key in ("size", "stored"))
+    size, stored = (decimal(found[key]) for key in ("size", "stored"))
     click.echo(f"size        {size}, {stored} in the repository {found['repository']}")
 
 
@@ -168,7 +170,7 @@ def _effect(pod: dict[str, Any], as_of: str) -> str:
     if pod.get("shared_volumes") or any(each["volumes"] for each in parts):
         return (
             f"with data {as_of}, without later writes. The current volumes are kept, so agents need"
-            " the same room again for the new ones."
+            " the same room again for the new ones. Addresses may change."
         )
     return (
         f"after its command `restore` has written the data {as_of}. It has no persistent volume:"

@@ -209,9 +209,8 @@ def forget_volumes(api: Connection, name: str, yes: bool) -> Reply:
     """
     if not yes:
         left = [one for one in api.get("retired").data if name in _names_of(one)]
-        if left:
-            told = "\n".join(map(_left, left))
-            output.confirm(f"{told}\n{_IF_IT_RETURNS}", f"Forget {name}?", "--yes")
+        if len(left) == 1:  # of several, the scheduler forgets none, and names them
+            output.confirm(f"{_left(left[0])}\n{_IF_IT_RETURNS}", f"Forget {name}?", "--yes")
         for volume in api.get("volumes").data if not left else ():
             if volume["id"] == name and volume["state"] == "quarantined":
                 told = (

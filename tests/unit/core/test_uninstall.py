@@ -363,6 +363,16 @@ def test_what_is_on_a_lost_machine_can_be_forgotten(by: str) -> None:
     assert "DESTROY" not in world.operations()
 
 
+def test_of_several_places_that_an_instance_left_each_is_named_with_its_agent() -> None:
+    world = deployed()
+    replaced(world)
+    world.order(Verb.POD_REPLACE, "db-0", parameters={"empty": "db-0"})
+    assert world.order(Verb.VOLUMES_FORGET, "db-0") == 409
+    first, second = (left.reservation for left in world.core.ledger.retired.values())
+    for held in (first, second):
+        assert f"{held.volumes[0].id} (agent {held.hostname})" in world.answer
+
+
 def test_only_what_is_retired_can_be_forgotten() -> None:
     world = deployed()
     pod = world.pod("db-1").reservation

@@ -23,6 +23,7 @@ from holdfast.core.updates.update import (
 )
 from holdfast.core.view import View
 from holdfast.service.hosted import HOSTED_PATH, Hosted, hosted_to_json, record_path
+from holdfast.service.instance_names import service_key
 from holdfast.state.store import LAST_RECORD
 
 RECORD_FOLDERS = (
@@ -116,7 +117,10 @@ class HostedService:
         """Answer the order that added the service, and begin."""
         name = self.ledger.service.name
         yield ef.Write(HOSTED_PATH, hosted_to_json(order.hosted))
-        text = f"{name} was added. `holdfast plan show deploy` shows the progress"
+        text = (
+            f"{name} was added. Its URL ends with /v1/service/{service_key(name)}: there `holdfast"
+            " plan show deploy` shows the progress"
+        )
         yield from self._journal(ev.Verb.SERVICE_ADD, order.id, order.by, OK, text, now)
         yield from self._step(self._known(), now)
 

@@ -237,7 +237,11 @@ def forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quaran
             " can be forgotten. Nothing was changed",
         )
     if len(found) > 1:
-        ids = ", ".join(left.reservation.resource_id for left in found)
+        held = (left.reservation for left in found)
+        ids = ", ".join(
+            f"{each.volumes[0].id if each.volumes else each.resource_id} (agent {each.hostname})"
+            for each in held
+        )
         raise CommandRefused(
             409, f"{target} left several reservations: name one of {ids}. Nothing was changed"
         )
