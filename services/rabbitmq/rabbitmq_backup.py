@@ -24,6 +24,7 @@ from rabbitmq_node import (
     DATABASE,
     FEATURE_FLAGS,
     NODE,
+    START_COORDINATOR,
     ask,
     evaluate,
     require_caught_up,
@@ -51,18 +52,6 @@ end || File <- filelib:wildcard("*/*/names.dets")],
 halt().
 """
 """Removes the Raft members without a folder from the list of those that the node restarts."""
-
-START_COORDINATOR = """
-C = rabbit_stream_coordinator,
-Views = [M || N <- nodes(), {ok, M, _} <- [ra:members({local, {C, N}}, 600000)]],
-[begin
-    [ok = ra:start_server(coordination, C, {C, node()}, {module, C, #{}}, Members)
-        || whereis(C) =:= undefined],
-    {C, [N || {_, N} <- Members]}
-end || Members <- lists:sublist(Views, 1), lists:member({C, node()}, Members)].
-"""
-"""Starts the node's member of the stream coordinator if its backup has none: RabbitMQ does that
-only for quorum queues. Returns a list with this Raft group if the node belongs to it."""
 
 UNREADABLE = """
 Loaded = fun(Q) -> case amqqueue:get_pid(Q) of

@@ -28,6 +28,19 @@ COMMANDS = ("rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues", "rabbitmq-
 MONITOR = "holdfast"  # the user of this program
 LAST_WITH_MNESIA = (4, 2)
 
+START_COORDINATOR = """
+C = rabbit_stream_coordinator,
+Views = [M || N <- nodes(), {ok, M, _} <- [ra:members({local, {C, N}}, 600000)]],
+[begin
+    [ok = ra:start_server(coordination, C, {C, node()}, {module, C, #{}}, Members)
+        || whereis(C) =:= undefined],
+    {C, [N || {_, N} <- Members]}
+end || Members <- lists:sublist(Views, 1), lists:member({C, node()}, Members)].
+"""
+"""Starts the node's member of the stream coordinator if it has none: RabbitMQ does that only for
+quorum queues. It is missing in a backup from before the first stream, and after a loss of power
+right after that. Returns a list with this Raft group if the node belongs to it."""
+
 BEHIND = """
 Running = rabbit_nodes:all_running(),
 Queues = [{element(1, amqqueue:get_pid(Q)), maps:get(nodes, amqqueue:get_type_state(Q))}

@@ -1,12 +1,13 @@
 """One RabbitMQ node, on the volume ./data.
 
-Usage: python3 server.py create|replace|run|ready|alive|watch|manifest|verify
+Usage: python3 server.py create|replace|run|ready|health|alive|watch|manifest|verify
 
 create   hook of a first instance: only the first of all begins a cluster, the others join it
 replace  hook of an instance that takes over from a lost one: removes the lost node from the cluster
          and its queues, and joins; never begins a cluster
 run      starts the node
 ready    readiness check: the node serves clients; a new one first gets members of the queues
+health   health check: fails only if Erlang runs, and RabbitMQ in it has stopped for good
 alive    succeeds while the node answers
 watch    answers the disruption check
 manifest before a backup: notes on the volume which nodes and queues the cluster has
@@ -23,8 +24,9 @@ import os
 import re
 import subprocess
 import time
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, Callable, Dict, Iterable, Mapping, Sequence, Set
+from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Set
 from urllib.error import HTTPError
 
 import instance
@@ -35,6 +37,7 @@ from rabbitmq_node import (
     HOSTS,
     MONITOR,
     NODE,
+    START_COORDINATOR,
     ask,
     control,
     evaluate,
@@ -48,6 +51,11 @@ from rabbitmq_node import (
 
 SERVED = Path("data/served")  # this volume has served clients
 NEW = Path("data/new")  # the node is in the cluster, but not yet in its queues
+
+AT_WORK = """
+rabbit:is_running() orelse rabbit:is_booting() orelse is_pid(whereis(rabbit_outside_app_process)).
+"""
+"""Returns whether RabbitMQ serves, starts, or pauses until it reaches a majority."""
 
 JOIN_STREAMS = """
 {All, Running} = {rabbit_nodes:all(), rabbit_nodes:all_running()},
@@ -177,7 +185,7 @@ def tell_address(known: str) -> None:
     control(known, "rabbitmqctl", "eval", write)
 
 
-# run, ready ----------------------------------------------------------------------------------
+# run, ready, health --------------------------------------------------------------------------
 
 
 def run() -> None:
@@ -243,6 +251,8 @@ def ready() -> None:
     ask(instance.HOST, f"health/checks/port-listener/{os.environ['CLIENT_PORT']}")
     if backup.RESTORING.exists():
         backup.finish()
+    elif any(DATABASE.glob("stream/*")):
+        evaluate(START_COORDINATOR)
     if NEW.exists():
         node = NODE.read_text()
         # Queues have three members by default. Those of larger clusters may have lost one.
@@ -255,6 +265,17 @@ def ready() -> None:
     SERVED.touch()
 
 
+def health() -> None:
+    """End the program if the node needs a restart. If its start after a pause fails, RabbitMQ
+    neither tries again nor ends."""
+    try:
+        ask(instance.HOST, "whoami")
+    except OSError:
+        with suppress(OSError):  # Erlang does not run yet, or is busy
+            if evaluate(AT_WORK) == "false":
+                instance.fail("RabbitMQ has stopped, and does not wait for other nodes either")
+
+
 # watch ---------------------------------------------------------------------------------------
 
 
@@ -265,61 +286,68 @@ def may_stop(question: instance.Question) -> str:
     try:
         ask(host, "health/checks/node-is-quorum-critical")
     except HTTPError as error:
+        if error.code != 503:
+            return f"it does not tell whether its queues can do without it: {error}"
         told: Dict[str, Any] = json.load(error)
         queues = ", ".join(each["readable_name"] for each in told.get("queues", ()))
         return f"{told['reason']}: {queues}"
     if question.action == "replace":
         kept = streams_at(question.others.values())
-        queues = ", ".join(
-            each for each in led_without_quorum(host) if stream_folder(each) not in kept
-        )
+        alone = [each for each in led_without_quorum(host) if kept.isdisjoint(each.folders)]
+        queues = ", ".join(f"'{each.name}' in vhost '{each.vhost}'" for each in alone)
         return f"only it has the messages of these queues: {queues}" if queues else ""
     return ""
 
 
-def led_without_quorum(host: str) -> Sequence[str]:
-    """Return the labels of the classic queues and streams with messages that the node there leads.
+class Queue(NamedTuple):
+    vhost: str
+    name: str
+
+    @property
+    def folders(self) -> Set[str]:
+        """The names that its folder may have if it is a stream, without the time at their end.
+
+        Release 3.10 has `_` for each byte of an unusual character, 4.2 for each character.
+        """
+        name = f"{self.vhost}_{self.name}"
+        spellings = (name, name.encode().decode("latin-1"))
+        return {re.sub(r"[^A-Za-z0-9=-]", "_", each) for each in spellings}
+
+
+def queue_of(metric: str) -> Queue:
+    """Return the queue that the labels of a line name. Other Raft groups have no names."""
+    pairs = re.findall(r'(\w+)=("(?:[^"\\]|\\.)*")', metric)
+    labels = {name: json.loads(value, strict=False) for name, value in pairs}
+    return Queue(labels.get("vhost", ""), labels.get("queue", ""))
+
+
+def led_without_quorum(host: str) -> List[Queue]:
+    """Return the classic queues and streams with messages that the node there leads.
 
     The API tells of queues only to users with permissions for their virtual host, these numbers of
     all. A node has those of quorum queues of which it has a copy, and of all queues that it leads.
     """
     page = f"http://{host}:{os.environ['METRICS_PORT']}/metrics/detailed"
-    families = "family=ra_metrics&family=queue_coarse_metrics"
-    lines = instance.get(f"{page}?{families}").splitlines()
+    lines = instance.get(f"{page}?family=ra_metrics&family=queue_coarse_metrics").splitlines()
     terms = (line for line in lines if line.startswith("rabbitmq_detailed_raft_term"))
-    replicated = {labels(line) for line in terms if "{" in line}  # the stream coordinator has none
-    return [
-        labels(line)
-        for line in lines
-        if line.startswith("rabbitmq_detailed_queue_messages{") and not line.endswith(" 0")
-        if labels(line) not in replicated
-    ]
+    counts = (line for line in lines if line.startswith("rabbitmq_detailed_queue_messages{"))
+    filled = {queue_of(line) for line in counts if not line.endswith(" 0")}
+    return sorted(filled - set(map(queue_of, terms)))
 
 
 def streams_at(hosts: Iterable[str]) -> Set[str]:
-    """Return the streams that the volumes there have, as `stream_folder` names them."""
+    """Return the streams that the volumes there have, as `Queue.folders` names them."""
     port = os.environ["WATCH_PORT"]
     told = (instance.get_json(f"http://{host}:{port}/volume") for host in hosts)
     folders = (Path(folder) for volume in told for folder in volume["copies"])
     return {each.name.rpartition("_")[0] for each in folders if each.parent.name == "stream"}
 
 
-def stream_folder(labels: str) -> str:
-    """Return the name of the folder of a stream with these labels, without the time at its end."""
-    values = dict(re.findall(r'(\w+)=("(?:[^"\\]|\\.)*")', labels))
-    name = "_".join(json.loads(values[key], strict=False) for key in ("vhost", "queue"))
-    return re.sub(rb"[^\w=-]", b"_", name.encode()).decode()
-
-
-def labels(line: str) -> str:
-    return line[line.index("{") : line.rindex("}") + 1]
-
-
 if __name__ == "__main__":
     instance.run_command(
         "server.py",
         {
-            **{"create": create, "replace": replace, "run": run, "ready": ready},
+            **{"create": create, "replace": replace, "run": run, "ready": ready, "health": health},
             "alive": lambda: ask(instance.HOST, "overview?columns=node"),
             "watch": lambda: instance.watch(
                 may_stop, {"/node": NODE.read_text, "/volume": backup.describe}

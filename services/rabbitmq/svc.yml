@@ -89,7 +89,14 @@ pods:
           backup: {template: rabbitmq_backup.py, dest: rabbitmq_backup.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           rabbitmq: {template: rabbitmq.conf, dest: rabbitmq.conf}
-        # There is no health check: a node that waits for the others after a crash must not be killed for that.
+        # A node that waits for the others, or is busy, passes this check.
+        health-check:
+          cmd: exec python3 server.py health
+          interval: 10
+          grace-period: 0
+          max-consecutive-failures: 3
+          delay: 10
+          timeout: 600
         readiness-check:
           cmd: exec python3 server.py ready
           interval: 2

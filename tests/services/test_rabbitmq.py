@@ -144,6 +144,19 @@ def test_saved_definitions_bring_back_a_queue(service: Service) -> None:
         channel.queue_declare("saved", passive=True)
 
 
+@pytest.mark.slow
+def test_a_node_that_has_stopped_for_good_is_restarted(service: Service) -> None:
+    """As one whose start has failed after a pause in the minority."""
+    former = harness.running_tasks(service, "rabbitmq-0")
+    rabbitmqctl(service, "stop_app")
+    wait_until(
+        "it serves again",
+        lambda: not former <= harness.running_tasks(service) and service.is_well(),
+        harness.DEPLOY_SECONDS,
+        every=0.5,
+    )
+
+
 def declare(service: Service, name: str, kind: str, numbers: range = range(0)) -> None:
     """Declare a queue with these messages. A classic one is on rabbitmq-1."""
     with connected(service, on="rabbitmq-1") as channel:

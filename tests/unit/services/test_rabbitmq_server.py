@@ -59,15 +59,18 @@ def test_the_only_copy_of_a_message_is_not_given_up(may_stop: MayStop) -> None:
     classic = f"rabbitmq_detailed_queue_messages{orders} 7"
     quorum = f"rabbitmq_detailed_raft_term_total{orders} 4\n{classic}"
     assert may_stop("restart", classic) == "", "it comes back with its messages"
-    assert f"only it has the messages of these queues: {orders}" in may_stop("replace", classic)
+    assert may_stop("replace", classic).endswith("of these queues: 'orders' in vhost '/'")
     assert may_stop("replace", classic.replace(" 7", " 0")) == ""
     assert may_stop("replace", quorum) == ""
+    of_4_2 = f'rabbitmq_detailed_raft_term{{queue="orders",vhost="/"}} 4.0\n{classic}'
+    assert may_stop("replace", of_4_2) == ""
     assert may_stop("replace", "rabbitmq_detailed_raft_term_total 1") == "", "that is no queue"
 
 
 def test_the_leader_of_a_stream_may_be_replaced_if_another_node_has_it(may_stop: MayStop) -> None:
     led = 'rabbitmq_detailed_queue_messages{vhost="/",queue="a.\\"ä"} 7'
-    assert may_stop("replace", led, copy="data/database/stream/__a_____1694433841988") == ""
+    for folder in ("__a_____1694433841988", "__a____1694433841988"):
+        assert may_stop("replace", led, copy=f"data/database/stream/{folder}") == ""
     assert "only it has" in may_stop("replace", led, copy="data/database/stream/__b_169443384")
 
 
@@ -83,6 +86,21 @@ def test_definitions_stay_in_mnesia(
     (tmp_path / "plugins/rabbit-4.3.0").mkdir()
     with pytest.raises(SystemExit):
         node.keep_mnesia()
+
+
+def test_a_node_that_waits_or_does_not_answer_is_not_killed(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def silent(*_question: str) -> None:
+        raise ConnectionError("refused")
+
+    monkeypatch.setattr(server, "ask", silent)
+    for evaluate in (silent, lambda _code: "true"):
+        monkeypatch.setattr(server, "evaluate", evaluate)
+        server.health()
+    monkeypatch.setattr(server, "evaluate", lambda _code: "false")
+    with pytest.raises(SystemExit):
+        server.health()
 
 
 def test_a_node_that_is_down_may_be_replaced(server: ModuleType) -> None:
