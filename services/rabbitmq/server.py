@@ -51,6 +51,7 @@ from rabbitmq_node import (
 
 SERVED = Path("data/served")  # this volume has served clients
 NEW = Path("data/new")  # the node is in the cluster, but not yet in its queues
+STARTING = Path("starting")  # not ready since its start; afterwards the check must be cheap
 
 AT_WORK = """
 rabbit:is_running() orelse rabbit:is_booting() orelse is_pid(whereis(rabbit_outside_app_process)).
@@ -199,6 +200,7 @@ def run() -> None:
         )
     if backup.RESTORING.exists():
         backup.prepare()
+    STARTING.touch()
     adopt_feature_flags()
     use_node(NODE.read_text())
     for file, text in (("own.conf", settings()), ("users.json", json.dumps(users()))):
@@ -251,7 +253,7 @@ def ready() -> None:
     ask(instance.HOST, f"health/checks/port-listener/{os.environ['CLIENT_PORT']}")
     if backup.RESTORING.exists():
         backup.finish()
-    elif any(DATABASE.glob("stream/*")):
+    elif STARTING.exists() and any(DATABASE.glob("stream/*")):
         evaluate(START_COORDINATOR)
     if NEW.exists():
         node = NODE.read_text()
@@ -262,6 +264,7 @@ def ready() -> None:
             instance.fail(f"the node has not caught up with these streams yet: {streams}")
         require_caught_up()  # a backup may stop it as soon as it is ready
         NEW.unlink()
+    STARTING.unlink(missing_ok=True)
     SERVED.touch()
 
 

@@ -88,6 +88,21 @@ def test_definitions_stay_in_mnesia(
         node.keep_mnesia()
 
 
+def test_the_readiness_check_starts_no_program_once_it_has_succeeded(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    evaluated: list[str] = []
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CLIENT_PORT", "5671")
+    monkeypatch.setattr(server, "ask", lambda *_question: {})
+    monkeypatch.setattr(server, "evaluate", evaluated.append)
+    (server.DATABASE / "stream/__events_1").mkdir(parents=True)
+    server.STARTING.touch()
+    server.ready()
+    server.ready()
+    assert evaluated == [server.START_COORDINATOR]
+
+
 def test_a_node_that_waits_or_does_not_answer_is_not_killed(
     server: ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:
