@@ -19,6 +19,7 @@ def program(monkeypatch: pytest.MonkeyPatch) -> Program:
         "POD_PEERS": "node-0=10.0.0.5,node-2=10.0.0.7",
     }.items():
         monkeypatch.setenv(name, value)
+    importlib.import_module("instance")  # it keeps these variables, for all tests
     return lambda service, name: importlib.import_module(
         f"holdfast.ready_made.services.{service}.{name}"
     )

@@ -11,6 +11,8 @@ from typing import Any
 
 import pytest
 
+from tests.unit.services.conftest import Program
+
 Node = Callable[..., ModuleType]
 FINISHED, WRITTEN = (
     "edits_0000000000000000001-0000000000000000004",
@@ -20,7 +22,7 @@ NEXT = "edits_inprogress_0000000000000000009"
 
 
 @pytest.fixture
-def node(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Node:
+def node(program: Program, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Node:
     """Load the program as that of one instance, in an empty sandbox."""
     monkeypatch.chdir(tmp_path)
     Path("data").mkdir()
@@ -28,7 +30,6 @@ def node(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Node:
     def load(instance: str, **variables: str) -> ModuleType:
         for name, value in {
             "POD_INSTANCE": instance,
-            "POD_INSTANCE_INDEX": instance.rpartition("-")[2],
             "POD_PEERS": "",
             "MESOS_CONTAINER_IP": "10.0.0.4",
             "FRAMEWORK_NAME": "hdfs",
