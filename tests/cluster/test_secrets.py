@@ -375,4 +375,4 @@ def test_references_need_a_resolver(
     with service(one_agent, tmp_path, REFERENCES % how, **settings).start() as scheduler:
         wait_until("the API answers", scheduler.answers)
         wait_until("it is told why", lambda: said in str(scheduler.get("explain/app-0")))
-        assert said in scheduler.log
+        wait_until("the log has it, a moment after the API", lambda: said in scheduler.log)

@@ -113,7 +113,8 @@ def told(service: Scheduler, name: str = NUMBERS) -> Any:
 
 
 def leader(service: Service, name: str = NUMBERS) -> str:
-    return str(told(service, name)["node"]).partition("@")[2]
+    node = wait_until(f"nodes have statistics of {name}", lambda: told(service, name).get("node"))
+    return str(node).partition("@")[2]
 
 
 def instances(members: list[str]) -> set[str]:
