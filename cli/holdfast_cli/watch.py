@@ -57,14 +57,15 @@ def remaining(seconds: float, done_before: int, done: int, all_steps: int) -> fl
     return seconds / (done - done_before) * (all_steps - done)
 
 
-def changes(before: Plan, after: Plan) -> Iterator[str]:
-    """Yield a line for each changed status of a step, and for that of the plan."""
+def changes(name: str, before: Plan, after: Plan) -> Iterator[str]:
+    """Yield a line for each changed status of a step, and for that of the plan `name`."""
     was = steps_of(before)
     for (phase, step), status in steps_of(after).items():
         if was.get((phase, step)) != status:
-            yield f"{phase} {step} {status}"
+            names = dict.fromkeys((name, phase, step))  # each once: in a recovery they are equal
+            yield " ".join((*names, status))
     if before["status"] != after["status"]:
-        yield _told(after)
+        yield f"{name} {_told(after)}"
 
 
 def _told(plan: Plan) -> str:
@@ -92,8 +93,8 @@ class Lines:
             if plan is not NOT_KNOWN:
                 self._print(f"{self.name} {_told(plan)}")
         else:
-            for line in changes(self.last, plan):
-                self._print(f"{self.name} {line}")
+            for line in changes(self.name, self.last, plan):
+                self._print(line)
         notes = first_reason(plan), note
         for before, text in zip(self.notes, notes, strict=True):
             if text and _NUMBERS.sub("", text) != _NUMBERS.sub("", before):

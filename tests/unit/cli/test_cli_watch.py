@@ -190,9 +190,9 @@ def test_an_order_for_a_pod_instance_is_followed_until_it_runs(
     assert (result.exit_code, result.stderr) == (0, "")
     assert [line.split(" ", 1)[1] for line in result.stdout.splitlines()[1:]] == [
         "etcd-0 IN_PROGRESS, 0 of 1 steps complete",
-        "etcd-0 etcd-0 etcd-0:[member] STARTED",
-        "etcd-0 etcd-0 etcd-0:[member] COMPLETE",
-        "etcd-0 etcd-0 etcd-0 STARTING",
+        "etcd-0 etcd-0:[member] STARTED",
+        "etcd-0 etcd-0:[member] COMPLETE",
+        "etcd-0 STARTING",
         "etcd-0 COMPLETE, 1 of 1 steps complete",
     ]
 
