@@ -113,7 +113,13 @@ def destroy_volume(api: Connection, id: str, yes_destroy: str | None, owner: str
     refuse_others(id, volume.get("owner"), owner)
     if yes_destroy is None:
         question = "To destroy it with all data, type its id"
-        output.confirm_by_name(_description(volume), question, "id", id, f"--yes-destroy {id}")
+        text = _description(volume)
+        if together := volume.get("together"):
+            text += (
+                f"\n{', '.join(sorted(together))} return to their former data only together."
+                " Without this volume, that may be impossible for ALL."
+            )
+        output.confirm_by_name(text, question, "id", id, f"--yes-destroy {id}")
     return api.delete("volumes", id, query={"owner": owner} if owner else None)
 
 

@@ -102,7 +102,17 @@ class VolumeRestores:
                 " return to former data only together. Nothing was changed, and the volume is kept."
                 " Restore a backup instead",
             )
-        return returning if left.pod in names else [left]
+        if left.pod not in names:
+            return [left]
+        spec = self._ledger.service.pod(left.former.type)
+        if len(returning) == 1 and spec.count > 1 and spec.min_serving_copies is not None:
+            raise CommandRefused(
+                409,
+                f"no other instance has its data of that time any more. Alone, {left.pod} would"
+                " join the others, and they would overwrite the volume. Nothing was changed, and"
+                " the volume is kept. Restore a backup instead",
+            )
+        return returning
 
     def _left_with(self, volume_id: str) -> Retired:
         ledger = self._ledger

@@ -100,3 +100,15 @@ def test_without_the_former_data_of_the_first_a_backup_is_needed(
     assert restore(world, former["db-1"]) == 409
     assert "Restore a backup instead" in world.answer
     assert world.killed == []
+
+
+@pytest.mark.parametrize("kept", ["db-0", "db-2"])
+def test_the_last_former_volume_does_not_join_the_others(
+    world: World, former: dict[str, str], kept: str
+) -> None:
+    for name in former.keys() - {kept}:
+        assert world.order(ev.Verb.VOLUMES_DESTROY, former[name]) == 200
+    world.settle(10)
+    assert restore(world, former[kept]) == 409
+    assert "they would overwrite the volume" in world.answer
+    assert world.killed == []
