@@ -229,7 +229,9 @@ class Core:
         down = first_down(
             self._coordinator.down, self._coordinator.down_names, pods, self._unreachable.silent
         )
-        explanations = self._waits.explanations(down, now, quotas, absent, view.retired.values())
+        explanations = self._waits.explanations(
+            down, now, quotas, absent, view.retired.values(), view.intents
+        )
         plans = LazyPlans(
             self._coordinator.situation(
                 now, Reasons(explanations), self._errors, self._waits.sought()

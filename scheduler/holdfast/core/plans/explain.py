@@ -118,9 +118,11 @@ class Explanations(Mapping[str, Explanation]):
         quotas: QuotaLimits,
         absent: AbsentAgents,
         retired: Collection[Retired],
+        destroyed: Container[str],
     ) -> None:
         self._quotas = quotas
         self._retired = retired
+        self._destroyed = destroyed
         self._waiting = waiting
         self._down = down
         self._absent = absent
@@ -163,21 +165,24 @@ class Explanations(Mapping[str, Explanation]):
         """Return how to make room where retired volumes take what an instance needs; "" if none
         do."""
         kept = [
-            left
+            (left, volumes)
             for left in self._retired
-            if left.reservation.volumes
-            and agents.get(left.reservation.hostname, "").startswith("disk: ")
+            if agents.get(left.reservation.hostname, "").startswith("disk: ")
+            and (volumes := [v for v in left.reservation.volumes if v.id not in self._destroyed])
         ]
         if not kept:
             return ""
-        size = sum(volume.size_mb for left in kept for volume in left.reservation.volumes)
-        oldest = min(kept, key=lambda left: left.at)
-        id_ = oldest.reservation.volumes[0].id
-        return (
-            f"retired volumes take {size:g} MB there. To make room, type `holdfast volumes destroy"
-            f" {id_}`, which deletes former data of {oldest.pod} for good. To return to that data"
-            f" instead, type `holdfast volumes restore {id_}`"
+        size = sum(volume.size_mb for _, volumes in kept for volume in volumes)
+        oldest, volumes = min(kept, key=lambda each: each[0].at)
+        commands = " and ".join(f"`holdfast volumes destroy {volume.id}`" for volume in volumes)
+        text = (
+            f"retired volumes take {size:g} MB there. To make room, type {commands}, which deletes"
+            f" former data of {oldest.pod} for good"
         )
+        if len(volumes) < len(oldest.reservation.volumes):
+            return text
+        back = f"`holdfast volumes restore {volumes[0].id}`"
+        return f"{text}. To return to that data instead, type {back}"
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._waiting)
@@ -343,9 +348,13 @@ class Waits:
         quotas: QuotaLimits,
         absent: AbsentAgents,
         retired: Collection[Retired],
+        destroyed: Container[str],
     ) -> Explanations:
-        """In words as of now; `down` says by pod type how the first ones are down."""
-        return Explanations(self._waiting, down, now, quotas, absent, retired)
+        """In words as of now; `down` says by pod type how the first ones are down.
+
+        `destroyed` has the volumes that an operator has ordered to be destroyed.
+        """
+        return Explanations(self._waiting, down, now, quotas, absent, retired, destroyed)
 
     def starting(self) -> "Starting":
         """Return who tries to start, and since when; never changed once handed out."""

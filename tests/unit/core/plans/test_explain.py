@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from holdfast.core.events import Verb
+from holdfast.service.model import VolumeSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
 
@@ -31,3 +32,21 @@ def test_retired_volumes_that_take_the_room_are_told() -> None:
     assert "retired volumes take 100 MB there" in reason
     assert f"`holdfast volumes destroy {volume.id}`, which deletes former data of db-0" in reason
     assert f"`holdfast volumes restore {volume.id}`" in reason
+
+
+def test_the_way_to_room_names_all_volumes_that_are_still_there() -> None:
+    spec = service(1)
+    pod = replace(spec.pods[0], shared_volumes=(VolumeSpec("log", 30),))
+    world = World(replace(spec, pods=(pod,))).settle()
+    world.agents["agent-1"].free_disk = 0.0
+    small, large = sorted(world.volumes("db-0"), key=lambda volume: volume.size_mb)
+    assert world.order(Verb.POD_REPLACE, "db-0") == 200
+    world.settle()
+    reason = world.core.view(world.now).explanations["db-0"].reason
+    assert f"destroy {small.id}`" in reason
+    assert f"destroy {large.id}`" in reason
+    assert world.order(Verb.VOLUMES_DESTROY, small.id) == 200
+    world.settle()
+    reason = world.core.view(world.now).explanations["db-0"].reason
+    assert f"take 100 MB there. To make room, type `holdfast volumes destroy {large.id}`," in reason
+    assert "volumes restore" not in reason
