@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import sys
 import tarfile
 import threading
@@ -38,6 +39,15 @@ def archive_of(program: str, archive: Path, member: str) -> Path:
     with tarfile.open(archive, "w:gz", compresslevel=1) as file:
         file.add(found, member)
     return archive
+
+
+def paste(service: Scheduler, folder: Path) -> str:
+    """Run the commands of `holdfast endpoints connect` in the folder; return their output."""
+    told = holdfast(service.url, "endpoints", "connect")
+    script = "\n".join(line for line in told.splitlines() if line.startswith("    "))
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    variables = {**os.environ, "HOLDFAST_URL": service.url, "PATH": path}
+    return subprocess.check_output(["sh", "-ec", script], cwd=folder, env=variables, text=True)
 
 
 Write = Callable[[int], object]

@@ -1,7 +1,6 @@
 """services/kafka on a real cluster: no acknowledged message is lost, whatever happens."""
 
 import json
-import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -192,12 +191,7 @@ def segments(service: Service, instance: str, topic: str) -> list[Path]:
 
 @pytest.mark.slow
 def test_the_commands_for_a_first_message_work_as_pasted(service: Service, tmp_path: Path) -> None:
-    told = holdfast(service.url, "endpoints", "connect")
-    script = "\n".join(line for line in told.splitlines() if line.startswith("    "))
-    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-    variables = {**os.environ, "HOLDFAST_URL": service.url, "PATH": path}
-    output = subprocess.check_output(["sh", "-ec", script], cwd=tmp_path, env=variables, text=True)
-    assert output.endswith("hello\n")
+    assert harness.paste(service, tmp_path).endswith("hello\n")
     files = {"kafka.ca", "client.properties", "broker.truststore", "broker.address"}
     assert {file.name for file in tmp_path.iterdir()} == files
     assert is_accepted(access(service) | {"ssl_cafile": str(tmp_path / "kafka.ca")})

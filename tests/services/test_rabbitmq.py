@@ -6,6 +6,7 @@ import queue
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 import pika
@@ -132,6 +133,13 @@ def test_operators_set_any_setting(service: Service) -> None:
     for name, value in (("channel_max", 100), ("mnesia_table_loading_retry_limit", 99999)):
         told = rabbitmqctl(service, "eval", f"application:get_env(rabbit, {name}).")
         assert told == f"{{ok,{value}}}\n"
+
+
+@pytest.mark.slow
+def test_the_commands_for_a_first_message_work_as_pasted(service: Service, tmp_path: Path) -> None:
+    assert '"payload":"hello"' in harness.paste(service, tmp_path)
+    with connected(service) as channel:
+        channel.queue_delete("first")
 
 
 @pytest.mark.slow
