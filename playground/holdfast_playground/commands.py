@@ -291,6 +291,8 @@ def down(directory: Path, keep_logs: bool) -> None:
             _handed_over(cluster).unlink(missing_ok=True)
         cluster.down(keep_logs)
         click.echo("The playground has ended, and its data is deleted.")
+        if "HOLDFAST_URL" in os.environ:
+            click.echo("If HOLDFAST_URL was that of the playground, type: unset HOLDFAST_URL")
 
 
 @playground.group()

@@ -17,11 +17,14 @@ from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import Layout
 from holdfast_playground.mesos_command import basic_environment
+from holdfast_playground.spec import DEFAULT_RESOURCES
 from holdfast_playground.state import ClusterState, locked, read_state, write_state
 
 NAME: Final = "scheduler"
 REPOSITORY: Final = "archive"
 """The name of the backup repository."""
+RESOURCES: Final = DEFAULT_RESOURCES.replace("disk:20480", "disk:65536")
+"""Agents have room for several restores of each ready-made service, which keep former volumes."""
 BIN: Final = Path(sys.executable).parent
 START_SECONDS: Final = 60.0
 POLL_SECONDS: Final = 0.2
@@ -66,7 +69,7 @@ def for_many_services(directory: Path) -> tuple[str, Path]:
     Starts the playground and the scheduler unless they run. Raises PlaygroundError.
     """
     if read_state(directory) is None:
-        commands.start(directory, ClusterSpec(credentials=True))
+        commands.start(directory, ClusterSpec(credentials=True, resources=RESOURCES))
     cluster = Cluster.open(directory)
     if not cluster.agent_ids():
         raise PlaygroundError(
