@@ -18,17 +18,28 @@ def backup() -> None:
     """Make, list, verify and delete backups."""
 
 
-def _plan(api: Connection, name: str) -> watched.Watched:
-    return watched.plan(api, f"backup-{name}")
+def _plan(api: Connection, name: str | None) -> watched.Watched:
+    return watched.plan(api, f"backup-{name or _only_name(api)}")
+
+
+def _only_name(api: Connection) -> str:
+    """Return the backup that svc.yml defines. Raises UsageError if it has several."""
+    names = _names(api)
+    if len(names) > 1:
+        raise click.UsageError(f"Name one of the backups in svc.yml: {', '.join(names)}")
+    return names[0]
 
 
 @backup.command("now")
-@click.argument("name")
+@click.argument("name", required=False)
 @click.pass_obj
 @watched.orders(_plan)
-def back_up(api: Connection, name: str) -> Reply:
-    """Make the backup NAME from svc.yml now: of all its pod instances, one after the other."""
-    return order(api, f"backup-{name}", "start")
+def back_up(api: Connection, name: str | None) -> Reply:
+    """Make the backup NAME from svc.yml now: of all its pod instances, one after the other.
+
+    You can leave out NAME if svc.yml has only one backup.
+    """
+    return order(api, f"backup-{name or _only_name(api)}", "start")
 
 
 @backup.command("list")
@@ -105,7 +116,7 @@ def _names(api: Connection) -> list[str]:
     names = [name.removeprefix("backup-") for name in plans if name.startswith("backup-")]
     found = [name for name in names if f"verify-{name}" in plans]
     if not found:
-        raise Failure("svc.yml defines no `backups`, so there is nothing to verify.")
+        raise Failure("svc.yml defines no `backups`. A ready-made service needs BACKUP_REPOSITORY.")
     return found
 
 
@@ -170,7 +181,7 @@ def _effect(pod: dict[str, Any], as_of: str) -> str:
     if pod.get("shared_volumes") or any(each["volumes"] for each in parts):
         return (
             f"with data {as_of}, without later writes. The current volumes are kept, so agents need"
-            " the same room again for the new ones. Addresses may change."
+            " the same room again for the new ones. Addresses may change: see `holdfast endpoints`."
         )
     return (
         f"after its command `restore` has written the data {as_of}. It has no persistent volume:"
@@ -201,7 +212,11 @@ def _find(api: Connection, id: str) -> dict[str, Any]:
     metavar="TYPE",
     help="Do not ask. Repeat the pod type to confirm that all its instances are restored.",
 )
-@click.option("--force", is_flag=True, help="Ignore max-unavailable and the disruption check.")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Ignore max-unavailable, the disruption check, and a lack of disk.",
+)
 @click.pass_obj
 @watched.orders(_restored)
 def restore(

@@ -17,6 +17,7 @@ from holdfast.api.answers import (
     ok,
     said,
 )
+from holdfast.api.orphan_routes import AskMaster
 from holdfast.api.parameters import BackupId, is_true
 from holdfast.api.pod_routes import Force
 from holdfast.api.source import ServiceSource, ask
@@ -32,7 +33,15 @@ from holdfast.backup.restic import Backup, Found
 from holdfast.core.events import Verb
 from holdfast.core.operator.backups import ALL, BACKUP, MADE_BY, OWN, SNAPSHOT, TIME
 from holdfast.core.operator.volumes import FORCE
-from holdfast.service.model import BackupSpec, PodSpec, ServiceSpec
+from holdfast.mesos.inventory import NoInventory
+from holdfast.service.model import (
+    BackupSpec,
+    Constraint,
+    Operator,
+    PodSpec,
+    ServiceSpec,
+    VolumeKind,
+)
 
 All = Annotated[
     str | None,
@@ -53,7 +62,11 @@ PointInTime = Annotated[
 
 
 def add_backups(
-    router: APIRouter, source: ServiceSource, find: FindBackups, answer_seconds: float
+    router: APIRouter,
+    source: ServiceSource,
+    find: FindBackups,
+    ask_master: AskMaster,
+    answer_seconds: float,
 ) -> None:
     """Add the routes. `find` reads the repositories, which can take some seconds."""
 
@@ -82,10 +95,11 @@ def add_backups(
 
         The instance starts with new volumes. Its current ones are kept, and `POST
         /v1/volumes/{id}/restore` returns to them. Refused if more than `max-unavailable` instances
-        would be down, or if the `disruption-check` of the pod does not allow it; `force` ignores
-        both. With `all` every instance of the type stops. Each is restored from its own backup of
-        the same run, or else its last one before; if one backs up for all (`member`), the first is
-        restored, and the others get their data from it.
+        would be down, if the `disruption-check` of the pod does not allow it, or if the agents
+        lack the disk for the new volumes; `force` ignores these. With `all` every instance of the
+        type stops. Each is restored from its own backup of the same run, or else its last one
+        before; if one backs up for all (`member`), the first is restored, and the others get their
+        data from it.
         """
         insists = {FORCE: "true"} if is_true("force", force) else {}
         found = await run_in_threadpool(find, source.view.service, "")
@@ -109,15 +123,41 @@ def add_backups(
                 parameters[TIME] = wanted.isoformat()
         except CannotRestore as error:
             raise HTTPException(409, f"{error}. Nothing was changed.") from None
+        notes = of_other_runs(backup, own.values())
+        try:
+            if not insists:
+                await _must_have_disk(ask_master, pod, pod.count if all else 1)
+        except NoInventory as problem:
+            notes = [*notes, f"It is not known whether the agents have room: {problem}"]
         answer = await ask(
             source, Verb.POD_RESTORE, restored, answer_seconds, parameters=parameters
         )
-        older = of_other_runs(backup, own.values())
-        if older and answer.status == 200:
+        if notes and answer.status == 200:
             return as_json(
-                {"message": ". ".join((answer.body["message"].rstrip("."), *older)) + "."}
+                {"message": ". ".join((answer.body["message"].rstrip("."), *notes)) + "."}
             )
         return as_json(answer.body, answer.status)
+
+
+async def _must_have_disk(ask_master: AskMaster, pod: PodSpec, count: int) -> None:
+    """Raise HTTPException if new volumes for so many instances surely do not fit on the agents.
+
+    Only root disks count. Raises NoInventory if the master does not answer.
+    """
+    size = sum(volume.size_mb for volume in pod.volumes if volume.kind is VolumeKind.ROOT)
+    if not size:
+        return
+    agents = await run_in_threadpool(ask_master, ())
+    most = 1 if Constraint("hostname", Operator.UNIQUE) in pod.placement else count
+    fit = sum(min(most, int(left // size)) for left in agents.disk_left.values())
+    if fit < count and not agents.silent:
+        raise HTTPException(
+            409,
+            f"The present volumes are kept, so each restored instance of {pod.type} needs {size} MB"
+            f" of disk again. The agents have room for {fit} of {count}. Nothing was changed. Add"
+            " agents, or destroy retired volumes: `holdfast volumes list` shows them. With --force"
+            " the instances stop now, and wait until there is room.",
+        )
 
 
 def _all_or_one(pod: PodSpec, backup: Backup) -> str:

@@ -111,7 +111,7 @@ def api_router(
     add_certificates(router, source, answer_seconds)
     _add_volumes(router, source, answer_seconds)
     add_retired(router, source, answer_seconds)
-    add_backups(router, source, find_backups, answer_seconds)
+    add_backups(router, source, find_backups, ask_master, answer_seconds)
     add_backup_upkeep(router, source, find_backups, answer_seconds)
     add_orphans(
         *(router, alone(source), ask_master, answer_seconds),

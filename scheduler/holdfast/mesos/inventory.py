@@ -3,8 +3,8 @@
 https://mesos.apache.org/documentation/latest/operator-http-api/#get_state
 """
 
-from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import urlsplit, urlunsplit
 
@@ -48,12 +48,15 @@ class Running:
 class Inventory:
     """Reservations and tasks; `silent` has the hostnames of agents that have not yet registered
     with this master.
+
+    `disk_left` has by agent id the MB of its root disk that no persistent volume takes.
     """
 
     held: tuple[Held, ...]
     running: tuple[Running, ...]
     agents: frozenset[str]
     silent: tuple[str, ...]
+    disk_left: Mapping[str, float] = field(default_factory=dict)
 
 
 def ask_master(access: Access, master_url: str | None, roles: Collection[str]) -> Inventory:
@@ -110,17 +113,20 @@ def parse_state(state: Json, roles: frozenset[str]) -> Inventory:
     known = state.get("get_agents", {})
     agents = known.get("agents", [])
     hosts = {a["agent_info"]["id"]["value"]: a["agent_info"]["hostname"] for a in agents}
-    held = [
-        Held(agent["agent_info"]["id"]["value"], agent["agent_info"]["hostname"], resource)
-        for agent in agents
-        for resource in map(parse_resource, agent.get("total_resources", []))
-        if resource.role in roles and not resource.is_static
-    ]
+    held, disk_left = [], dict.fromkeys(hosts, 0.0)
+    for agent in agents:
+        agent_id = agent["agent_info"]["id"]["value"]
+        for resource in map(parse_resource, agent.get("total_resources", [])):
+            if resource.role in roles and not resource.is_static:
+                held.append(Held(agent_id, hosts[agent_id], resource))
+            if resource.name == "disk" and resource.is_root_disk and not resource.persistence_id:
+                disk_left[agent_id] += resource.amount
     return Inventory(
         tuple(held),
         tuple(_running(state, hosts)),
         frozenset(hosts),
         tuple(sorted(one["hostname"] for one in known.get("recovered_agents", []))),
+        disk_left,
     )
 
 

@@ -1,6 +1,7 @@
 """Backups over the API: what the repositories have, and which can be restored."""
 
 from dataclasses import replace
+from typing import Any
 
 import pytest
 from fastapi.testclient import TestClient
@@ -8,10 +9,12 @@ from pydantic import TypeAdapter
 
 from holdfast.api import shapes
 from holdfast.api.app import create_app
+from holdfast.api.orphan_routes import AskMaster, no_master
 from holdfast.backup.restic import Backup, Found
 from holdfast.core.events import Verb
 from holdfast.core.operator.backups import ALL, BACKUP, MADE_BY, OWN, SNAPSHOT, TIME
-from holdfast.service.model import BackupSpec, Goal, TaskSpec
+from holdfast.mesos.inventory import Inventory
+from holdfast.service.model import BackupSpec, Constraint, Goal, Operator, TaskSpec
 from tests.unit.api.pictures import SERVICE, Given, Source, well
 
 NIGHTLY = Backup("1a2b3c4d", "nightly", "etcd-0", 1700000000.0, "archive")
@@ -20,12 +23,17 @@ TASK = TaskSpec(
 )
 
 
-def client_of(source: Source, found: Found, **pod: object) -> TestClient:
+def client_of(
+    source: Source, found: Found, ask_master: AskMaster = no_master, **pod: object
+) -> TestClient:
     """Return a client of a service with such a backup, whose pod is otherwise as `pod` says."""
     changed = {"tasks": (*SERVICE.pods[0].tasks, TASK), "min_serving_copies": None, **pod}
     service = replace(SERVICE, pods=(replace(SERVICE.pods[0], **changed),))  # type: ignore[arg-type]
     source.view = replace(well(), service=service)
-    return TestClient(create_app(source, {}, names=["testserver"], find_backups=lambda *_: found))
+    app = create_app(
+        source, {}, names=["testserver"], find_backups=lambda *_: found, ask_master=ask_master
+    )
+    return TestClient(app)
 
 
 def test_what_is_in_the_repositories_is_listed() -> None:
@@ -73,7 +81,35 @@ def test_the_answer_names_an_instance_that_gets_a_backup_of_an_earlier_run() -> 
     assert "etcd-0 has no" not in told
 
 
-def with_log(restore: str) -> dict[str, object]:
+@pytest.mark.parametrize(
+    ("sizes_left", "unique", "fit"),
+    [((1, 1, 1), True, 3), ((2, 0.9, 0.9, 1), True, 2), ((2, 1), False, 3), ((2.9, 0), False, 2)],
+)
+def test_nothing_stops_for_a_restore_that_has_no_room(
+    sizes_left: tuple[float, ...], unique: bool, fit: int
+) -> None:
+    size = sum(volume.size_mb for volume in SERVICE.pods[0].volumes)
+    left = {f"agent-{index}": size * times for index, times in enumerate(sizes_left)}
+    each = tuple(replace(NIGHTLY, id=f"0000000{i}", instance=f"etcd-{i}") for i in range(3))
+    source = Source()
+    client = client_of(
+        *(source, Found(each), lambda _: Inventory((), (), frozenset(left), (), left)),
+        min_serving_copies=2,
+        placement=(Constraint("hostname", Operator.UNIQUE),) if unique else (),
+    )
+    answer = client.post("/v1/backups/00000002/restore?all=etcd")
+    assert answer.is_success == bool(source.commands) == (fit == 3)
+    assert answer.is_success or f"room for {fit} of 3" in answer.text
+    assert client.post("/v1/backups/00000002/restore?all=etcd&force=true").is_success
+
+
+def test_a_restore_says_that_the_room_is_not_known_without_a_master() -> None:
+    answer = client_of(Source(), Found((NIGHTLY,))).post("/v1/backups/1a2b3c4d/restore")
+    assert answer.is_success
+    assert "not known whether the agents have room: not connected" in answer.text
+
+
+def with_log(restore: str) -> dict[str, Any]:
     """Return the pod with a backup that `restore` reads."""
     task = replace(TASK, backup=BackupSpec("nightly", "archive", restore))
     return {"tasks": (*SERVICE.pods[0].tasks, task)}
@@ -122,7 +158,7 @@ def test_a_time_that_cannot_be_reached_is_refused(
     ],
 )
 def test_what_cannot_be_restored_never_reaches_the_engine(
-    backup: Backup, pod: dict[str, object], code: int, why: str
+    backup: Backup, pod: dict[str, Any], code: int, why: str
 ) -> None:
     source = Source()
     answer = client_of(source, Found((backup,)), **pod).post("/v1/backups/1a2b3c4d/restore")

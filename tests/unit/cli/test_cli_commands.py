@@ -487,6 +487,19 @@ def test_restore_tells_beforehand_that_it_needs_room(
     assert source.commands == []
 
 
+def test_the_only_backup_needs_no_name(run: Run, source: Source) -> None:
+    def define(*names: str) -> None:
+        kinds = (f"{kind}-{name}" for name in names for kind in ("backup", "verify"))
+        source.view = replace(all_well(), plans=tuple(plan(each, Status.PENDING) for each in kinds))
+
+    define("nightly", "weekly")
+    assert "backups in svc.yml: nightly, weekly" in run("backup", "now").stderr
+    assert source.commands == []
+    define("nightly")
+    assert run("backup", "now").exit_code == 0
+    assert [given.target for given in source.commands] == ["backup-nightly"]
+
+
 def test_restore_promises_no_kept_volumes_to_a_pod_without_any() -> None:
     pod: dict[str, object] = {"shared_volumes": [], "resource_sets": [], "tasks": [{"volumes": []}]}
     assert "volumes are kept" not in backup._effect(pod, "from 3 h ago")
