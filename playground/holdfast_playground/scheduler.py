@@ -17,13 +17,13 @@ from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import Layout
 from holdfast_playground.mesos_command import basic_environment
-from holdfast_playground.spec import DEFAULT_RESOURCES
+from holdfast_playground.spec import PORTS
 from holdfast_playground.state import ClusterState, locked, read_state, write_state
 
 NAME: Final = "scheduler"
 REPOSITORY: Final = "archive"
 """The name of the backup repository."""
-RESOURCES: Final = DEFAULT_RESOURCES.replace("disk:20480", "disk:65536")
+RESOURCES: Final = f"cpus:4; mem:8192; disk:65536; {PORTS}"
 """Agents have room for several restores of each ready-made service, which keep former volumes."""
 BIN: Final = Path(sys.executable).parent
 START_SECONDS: Final = 60.0

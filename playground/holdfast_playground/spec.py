@@ -14,10 +14,8 @@ State = Literal["running", "stopped", "dead", "removed"]
 
 # The port ranges of a DC/OS agent, with the fixed ports that services ask for.
 # With spaces, so that the help can break the line.
-DEFAULT_RESOURCES: Final = (
-    "cpus:4; mem:8192; disk:20480; "
-    "ports:[1025-2180, 2182-3887, 3889-5049, 5052-8079, 8082-8180, 8182-32000]"
-)
+PORTS: Final = "ports:[1025-2180, 2182-3887, 3889-5049, 5052-8079, 8082-8180, 8182-32000]"
+DEFAULT_RESOURCES: Final = f"cpus:4; mem:8192; disk:20480; {PORTS}"
 LEAST_DISK_MB: Final = 16
 NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*")
 
