@@ -200,7 +200,10 @@ def _most_common(refusals: Iterable[str]) -> str:
     for refusal in refusals:
         by_rule.setdefault(refusal.partition(": ")[0], []).append(refusal)
     found = sorted(by_rule.items(), key=lambda each: (":" in each[0], -len(each[1])))
-    told = [f"{same[0]}{f' ({len(same)} agents)' if len(same) > 1 else ''}" for _, same in found]
+    told = [
+        f"{same[0]} (one of {len(same)} such agents)" if len(same) > 1 else same[0]
+        for _, same in found
+    ]
     more = f"; {len(told) - SHOWN_RULES} more" if len(told) > SHOWN_RULES else ""
     return "; ".join(told[:SHOWN_RULES]) + more
 

@@ -49,7 +49,7 @@ def test_only_agents_that_have_left_are_said_to_have_left() -> None:
     world = World(service(1), 3).settle(4)
     world.start(with_web(Constraint("hostname", Operator.LIKE, "elsewhere")))
     world.settle(2)
-    assert reason(world).endswith("which does not match elsewhere (3 agents)")
+    assert reason(world).endswith("which does not match elsewhere (one of 3 such agents)")
     for number in (2, 3):
         world.agents[f"agent-{number}"].reachable = False
         world.step(ev.AgentFailed(f"agent-{number}"), after=60)
