@@ -25,6 +25,7 @@ from holdfast.backup.choice import (
     CannotRestore,
     FindBackups,
     backups_of_all,
+    check_disk,
     check_time,
     of_other_runs,
     parse_time,
@@ -34,14 +35,7 @@ from holdfast.core.events import Verb
 from holdfast.core.operator.backups import ALL, BACKUP, MADE_BY, OWN, SNAPSHOT, TIME
 from holdfast.core.operator.volumes import FORCE
 from holdfast.mesos.inventory import NoInventory
-from holdfast.service.model import (
-    BackupSpec,
-    Constraint,
-    Operator,
-    PodSpec,
-    ServiceSpec,
-    VolumeKind,
-)
+from holdfast.service.model import BackupSpec, PodSpec, ServiceSpec
 
 All = Annotated[
     str | None,
@@ -107,9 +101,9 @@ def add_backups(
         pod, spec = _must_fit(source.view.service, backup)
         parameters = {BACKUP: backup.name, SNAPSHOT: backup.id, **insists}
         restored = backup.instance
-        own: dict[str, Backup] = {}
         if all != (pod.type if pod.min_serving_copies is not None else None):
             raise HTTPException(409, _all_or_one(pod, backup))
+        notes = []
         try:
             if all is not None:
                 restored = f"{pod.type}-0"
@@ -117,18 +111,17 @@ def add_backups(
                 if not pod.first_fills_others(backup.name):
                     own = backups_of_all(pod, backup, found)
                     parameters[OWN] = "\n".join(f"{name} {own[name].id}" for name in own)
+                    notes = of_other_runs(backup, own.values())
             if point_in_time:
                 wanted = parse_time(point_in_time)
                 check_time(spec, backup, wanted, found.backups, time.time())
                 parameters[TIME] = wanted.isoformat()
+            if not insists:
+                check_disk(pod, pod.count if all else 1, await run_in_threadpool(ask_master, ()))
         except CannotRestore as error:
             raise HTTPException(409, f"{error}. Nothing was changed.") from None
-        notes = of_other_runs(backup, own.values())
-        try:
-            if not insists:
-                await _must_have_disk(ask_master, pod, pod.count if all else 1)
         except NoInventory as problem:
-            notes = [*notes, f"It is not known whether the agents have room: {problem}"]
+            notes.append(f"It is not known whether the agents have room: {problem}")
         answer = await ask(
             source, Verb.POD_RESTORE, restored, answer_seconds, parameters=parameters
         )
@@ -137,27 +130,6 @@ def add_backups(
                 {"message": ". ".join((answer.body["message"].rstrip("."), *notes)) + "."}
             )
         return as_json(answer.body, answer.status)
-
-
-async def _must_have_disk(ask_master: AskMaster, pod: PodSpec, count: int) -> None:
-    """Raise HTTPException if new volumes for so many instances surely do not fit on the agents.
-
-    Only root disks count. Raises NoInventory if the master does not answer.
-    """
-    size = sum(volume.size_mb for volume in pod.volumes if volume.kind is VolumeKind.ROOT)
-    if not size:
-        return
-    agents = await run_in_threadpool(ask_master, ())
-    most = 1 if Constraint("hostname", Operator.UNIQUE) in pod.placement else count
-    fit = sum(min(most, int(left // size)) for left in agents.disk_left.values())
-    if fit < count and not agents.silent:
-        raise HTTPException(
-            409,
-            f"The present volumes are kept, so each restored instance of {pod.type} needs {size} MB"
-            f" of disk again. The agents have room for {fit} of {count}. Nothing was changed. Add"
-            " agents, or destroy retired volumes: `holdfast volumes list` shows them. With --force"
-            " the instances stop now, and wait until there is room.",
-        )
 
 
 def _all_or_one(pod: PodSpec, backup: Backup) -> str:

@@ -1,4 +1,4 @@
-"""Decides to which time a backup can be restored, and which backups a new service begins with."""
+"""Decides whether a backup can be restored as asked, and which ones a new service begins with."""
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
@@ -6,8 +6,16 @@ from datetime import UTC, datetime
 
 from holdfast.backup.restic import Backup, Found
 from holdfast.core.records.pods import BackupSource
+from holdfast.mesos.inventory import Inventory
 from holdfast.service.instance_names import service_key, type_of
-from holdfast.service.model import RESTORE_TIME, BackupSpec, PodSpec, ServiceSpec
+from holdfast.service.model import (
+    RESTORE_TIME,
+    BackupSpec,
+    Operator,
+    PodSpec,
+    ServiceSpec,
+    VolumeKind,
+)
 
 NAMED = 10
 """So many backups are named to somebody who does not know an id: a lost service lists none."""
@@ -53,6 +61,26 @@ def check_time(
         raise CannotRestore(
             f"backup {backup.id} was made after {wanted.isoformat()}, and only leads to later"
             f" times. {use}"
+        )
+
+
+def check_disk(pod: PodSpec, count: int, cluster: Inventory) -> None:
+    """Raise CannotRestore if new volumes for so many instances surely do not fit on the agents.
+
+    Only root disks count. An agent that has not registered yet may have room.
+    """
+    size = sum(volume.size_mb for volume in pod.volumes if volume.kind is VolumeKind.ROOT)
+    if not size or cluster.silent:
+        return
+    limiting = (Operator.UNIQUE, Operator.MAX_PER)
+    most = min((each.limit for each in pod.placement if each.operator in limiting), default=count)
+    fit = sum(min(most, int(left // size)) for left in cluster.disk_left.values())
+    if fit < count:
+        raise CannotRestore(
+            f"The present volumes are kept, so each restored instance of {pod.type} needs {size} MB"
+            f" of disk again. The agents have room for {fit} of {count}. Add agents, or destroy"
+            " retired volumes: `holdfast volumes list` shows them. With --force the instances stop"
+            " now, and wait until there is room"
         )
 
 

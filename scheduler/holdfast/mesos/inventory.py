@@ -4,7 +4,7 @@ https://mesos.apache.org/documentation/latest/operator-http-api/#get_state
 """
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit, urlunsplit
 
@@ -56,7 +56,7 @@ class Inventory:
     running: tuple[Running, ...]
     agents: frozenset[str]
     silent: tuple[str, ...]
-    disk_left: Mapping[str, float] = field(default_factory=dict)
+    disk_left: Mapping[str, float]
 
 
 def ask_master(access: Access, master_url: str | None, roles: Collection[str]) -> Inventory:

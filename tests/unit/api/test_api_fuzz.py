@@ -65,7 +65,7 @@ def _each_code_in_turn(given: Given) -> "Future[Answer]":
 
 
 def _nothing(roles: object) -> Inventory:
-    return Inventory((), (), frozenset(), ())
+    return Inventory((), (), frozenset(), (), {})
 
 
 def _schema(path: str, app: Any) -> BaseSchema:

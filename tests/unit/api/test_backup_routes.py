@@ -82,11 +82,18 @@ def test_the_answer_names_an_instance_that_gets_a_backup_of_an_earlier_run() -> 
 
 
 @pytest.mark.parametrize(
-    ("sizes_left", "unique", "fit"),
-    [((1, 1, 1), True, 3), ((2, 0.9, 0.9, 1), True, 2), ((2, 1), False, 3), ((2.9, 0), False, 2)],
+    ("sizes_left", "rule", "fit"),
+    [
+        ((1, 1, 1), Constraint("hostname", Operator.UNIQUE), 3),
+        ((2, 0.9, 0.9, 1), Constraint("hostname", Operator.UNIQUE), 2),
+        ((2, 1), Constraint("hostname", Operator.MAX_PER, "2"), 3),
+        ((3, 0), Constraint("@zone", Operator.MAX_PER, "2"), 2),
+        ((3, 0), Constraint("@zone", Operator.IS, "a"), 3),
+        ((2.9, 0), Constraint("@zone", Operator.IS, "a"), 2),
+    ],
 )
 def test_nothing_stops_for_a_restore_that_has_no_room(
-    sizes_left: tuple[float, ...], unique: bool, fit: int
+    sizes_left: tuple[float, ...], rule: Constraint, fit: int
 ) -> None:
     size = sum(volume.size_mb for volume in SERVICE.pods[0].volumes)
     left = {f"agent-{index}": size * times for index, times in enumerate(sizes_left)}
@@ -95,7 +102,7 @@ def test_nothing_stops_for_a_restore_that_has_no_room(
     client = client_of(
         *(source, Found(each), lambda _: Inventory((), (), frozenset(left), (), left)),
         min_serving_copies=2,
-        placement=(Constraint("hostname", Operator.UNIQUE),) if unique else (),
+        placement=(rule,),
     )
     answer = client.post("/v1/backups/00000002/restore?all=etcd")
     assert answer.is_success == bool(source.commands) == (fit == 3)
