@@ -209,6 +209,7 @@ def await_copies(service: Service, name: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(2400)
 def test_backups_of_different_times_become_one_cluster(service: Service) -> None:
     """Before the last node is backed up, queues come and go, and the first node is replaced."""
