@@ -328,7 +328,6 @@ class ManyWorld(World):
     def settle(self) -> None:
         """Run until all services are whole and silent, or gone, and judge what that leaves."""
         began = next_help = self.clock.now
-        self.clock.run_until(max(began, *(part._paused_at + 40.0 for part in self.parts)))
         deadline, patience = began + CONVERGE_SECONDS, began + 240.0
         while (missing := self._what_is_missing()) and not self.judge.violations:
             if self.clock.now > deadline:

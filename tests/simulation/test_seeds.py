@@ -72,6 +72,20 @@ def test_what_was_resumed_while_it_was_cut_off_does_not_sleep_on() -> None:
     assert not outcome.violations
 
 
+def test_a_pause_that_waits_long_for_its_check_is_resumed_in_the_end() -> None:
+    faults = [
+        Fault(573.85, "pod_pause", 3453),
+        Fault(574.26, "call_lost", 3299),
+        Fault(574.92, "wipe", 5236),
+        Fault(623.41, "pod_pause", 8098),
+        Fault(623.68, "pod_pause", 3955),
+    ]
+    outcome = run(36000637, faults, service="elastic with a check")
+    assert any("no answer yet" in line for line in outcome.trace)
+    assert any("pool-1-node is being resumed" in line for line in outcome.trace)
+    assert not outcome.violations
+
+
 def test_an_order_to_recover_counts_although_its_answer_is_lost() -> None:
     faults = [Fault(145.0, "cut_long", 3301), Fault(262.0, "commit_unanswered", 0)]
     outcome = run(

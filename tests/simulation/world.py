@@ -99,7 +99,6 @@ class World:
         self._promises = Promises()
         self.uninstalling = False
         self.uninstalled_at = 0.0
-        self._paused_at = -1e9
         self.judge.agents = self.agents
         self.judge.registered = self.master.agents
         self.judge.recovery.gone = self.master.gone
@@ -286,7 +285,6 @@ class World:
         self.judge.losses.ordered(verb, pod, parameters or {})
         match verb:
             case ev.Verb.POD_PAUSE:
-                self._paused_at = self.clock.now
                 self.judge.plans.to_pause.add(pod)
             case ev.Verb.POD_REPLACE | ev.Verb.POD_RESTART | ev.Verb.VOLUMES_RESTORE:
                 if verb is not ev.Verb.POD_RESTART:
@@ -431,8 +429,6 @@ class World:
         if self.uninstalling:
             settle_uninstall(self)
             return
-        # An order that was given last is taken up first: a pause is none of what must be mended.
-        self.clock.run_until(max(self.clock.now, self._paused_at + 40.0))
         deadline = self.clock.now + CONVERGE_SECONDS
         next_help = self.clock.now + 240.0
         next_word = self.clock.now
@@ -631,6 +627,7 @@ class World:
             if plan.status is not Status.COMPLETE and not self._rests(plan)
         ]
         view = self.newest.view
+        missing += [f"`{order}` has no answer" for order in self._promises.unanswered()]
         missing += [f"{pod} is paused" for pod in view.paused]
         missing += [f"{host} is closed" for host in view.upkeep.cordons]
         orders = view.orders.get("deploy")
@@ -767,6 +764,10 @@ class Promises:
 
     def given(self, command: ev.Command, answer: "Future[Answer]") -> None:
         self._open.append((command, answer))
+
+    def unanswered(self) -> list[str]:
+        """The orders that the scheduler may still carry out, as after a disruption check."""
+        return [f"{each.verb} {each.target}" for each, answer in self._open if not answer.done()]
 
     def broken(self, orders: Mapping[str, PlanOverrides]) -> Iterator[str]:
         """What the records of a new scheduler know nothing of."""
