@@ -12,7 +12,7 @@ from starlette.responses import RedirectResponse
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from holdfast.api import plans, pods, shapes
-from holdfast.api.access import Access
+from holdfast.api.access import Access, caller_role
 from holdfast.api.answers import (
     ANSWER_SECONDS,
     BAD_REQUEST,
@@ -27,7 +27,7 @@ from holdfast.api.answers import (
 )
 from holdfast.api.app import new_app, open_app
 from holdfast.api.backup_routes import PointInTime
-from holdfast.api.credentials import CredentialsFile
+from holdfast.api.credentials import CredentialsFile, Role
 from holdfast.api.definition_bodies import SERVICE_BODY, Definitions
 from holdfast.api.definition_routes import Compared, add_check
 from holdfast.api.endpoint_routes import add_endpoints_of_all, add_names
@@ -58,7 +58,8 @@ from holdfast.mesos.agents import NO_AGENTS, Agents
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
-from holdfast.service.redact import shown_pairs, without_logins
+from holdfast.service.redact import looks_secret, shown_pairs, without_logins
+from holdfast.service.shown_definition import ShownDefinition, shown_definition
 
 FromBackup = Annotated[
     str | None,
@@ -159,9 +160,24 @@ def _definitions_of(
 
     def settings(name: str) -> Mapping[str, str]:
         hosted = source.view.hosted.get(only() or name)
-        return hosted.environment if hosted is not None else {}
+        if hosted is None:
+            return {}
+        if caller_role.get() is Role.OPERATOR:
+            return hosted.environment
+        shown = _shown(hosted).environment  # the route itself hides those with names of secrets
+        return {
+            name: value if looks_secret(name) else shown[name]
+            for name, value in hosted.environment.items()
+        }
 
     return Definitions(lambda: framework, read, many=True, settings=settings)
+
+
+def _shown(hosted: Hosted) -> ShownDefinition:
+    """Return what the caller may see. Operators get a svc.yml that they can send again."""
+    if caller_role.get() is Role.OPERATOR:
+        return ShownDefinition(without_logins(hosted.yaml), shown_pairs(hosted.environment))
+    return shown_definition(hosted.yaml, hosted.environment)
 
 
 def _compared(view: FrameworkView, spec: ServiceSpec) -> Compared:
@@ -237,14 +253,18 @@ def _add_services(
 
     @router.get("/multi/{name}", tags=["services"], responses=shown)
     async def show_service(name: ServiceName) -> Response:
-        """One service, with its svc.yml and what that is rendered with."""
+        """One service, with its svc.yml and what that is rendered with.
+
+        The role `read-only` gets no values whose names look like secrets.
+        """
         view = source.view
         hosted = view.hosted[_known(view, name)]
+        definition = await run_in_threadpool(_shown, hosted)
         return as_json(
             {
                 **_summary(view, hosted.name),
-                "yaml": without_logins(hosted.yaml),
-                "environment": shown_pairs(hosted.environment),
+                "yaml": definition.yaml,
+                "environment": definition.environment,
                 "files": sorted(hosted.files),
             }
         )
