@@ -32,12 +32,14 @@ class BadRepositories(Exception):
 @dataclass(frozen=True, slots=True)
 class Repository:
     """`environment` is what restic needs to work on it, and holds its credentials. `services` of a
-    framework of many may use it; a single service may use all repositories.
+    framework of many may use it; a single service may use all repositories. `env_file` is
+    where the credentials are from.
     """
 
     name: str
     environment: Mapping[str, str] = field(repr=False)
     services: frozenset[str] = frozenset()
+    env_file: Path | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,8 +147,9 @@ def _read(path: Path, report: Report) -> tuple[list[Repository], str]:
 def _repository(name: str, section: Section, folder: Path) -> Repository:
     url = section.words("url").rstrip("/")
     environment: dict[str, str] = {}
+    env_file = folder / section.words("env-file")
     try:
-        environment = read_env_file(folder / section.words("env-file"))
+        environment = read_env_file(env_file)
     except EnvFileError as error:
         section.error("env-file", str(error))
     else:
@@ -157,4 +160,4 @@ def _repository(name: str, section: Section, folder: Path) -> Repository:
                 " can read a backup without it",
             )
     services = frozenset(text for _, _, text in section.texts("services"))
-    return Repository(name, {**environment, "RESTIC_REPOSITORY": url}, services)
+    return Repository(name, {**environment, "RESTIC_REPOSITORY": url}, services, env_file)

@@ -11,6 +11,7 @@ from functools import partial
 from holdfast.backup.agent.restic import MISSING, last_words, repository_of
 from holdfast.backup.agent.snapshots import is_report, results, run_of, seconds
 from holdfast.backup.repositories import NONE, Repositories, Repository
+from holdfast.core.backups.faults import repository_fault
 from holdfast.service.hosted import backup_folder
 from holdfast.service.model import ServiceSpec
 
@@ -53,10 +54,13 @@ class Found:
     repositories: Repositories = field(default=NONE, repr=False)
 
 
-def find_backups(repositories: Repositories, service: ServiceSpec, made_by: str) -> Found:
+def find_backups(
+    repositories: Repositories, service: ServiceSpec, made_by: str, many: bool = False
+) -> Found:
     """Look into the repositories that the instances of the service have.
 
-    They have its own backups, or those `made_by` another service if that is not "".
+    They have its own backups, or those `made_by` another service if that is not "". As one of
+    `many` services it gets nothing from a repository that does not list it.
     """
     known = {each.name: each for each in repositories.repositories}
     asked = [
@@ -65,9 +69,17 @@ def find_backups(repositories: Repositories, service: ServiceSpec, made_by: str)
         for task in pod.tasks
         if task.backup is not None
     ]
-    wanted = [(known[name], instance, backup) for name, instance, backup in asked if name in known]
     backups: list[Backup] = []
     unreadable = {name: UNKNOWN for name, _, _ in asked if name not in known}
+    allowed = repositories.allowed(many)
+    for name in known.keys() & {name for name, _, _ in asked}:
+        if why := repository_fault(name, service.name, allowed):
+            unreadable[name] = why
+    wanted = [
+        (known[name], instance, backup)
+        for name, instance, backup in asked
+        if name not in unreadable
+    ]
 
     def look(place: tuple[Repository, str, str]) -> None:
         try:

@@ -11,9 +11,11 @@ import click
 from click.core import ParameterSource
 
 from holdfast.mesos.settings import ACCOUNT_VARIABLE
+from holdfast.service.env_file import EnvFileError, read_env_file
+from holdfast.service.redact import shown_pairs
 
 PUBLIC = frozenset(
-    {"svc_yml", "env_file", "api_tls_cert", "master_ca", "tls_ca_certificate"}
+    {"svc_yml", "api_tls_cert", "master_ca", "tls_ca_certificate"}
     | {"zookeeper_ca", "zookeeper_certificate"}
 )
 """Options for files without secrets; all other files should be readable by the scheduler only."""
@@ -67,9 +69,23 @@ def readable_by_all(given: Mapping[str, Any]) -> Iterator[Path]:
     for name, path in given.items():
         if not isinstance(path, Path) or name in PUBLIC:
             continue
+        if name == "env_file" and not _has_credentials(path):
+            continue
         for file in (path, *path.rglob("*")) if path.is_dir() else (path,):
             if file.is_file() and _is_open(file.resolve()):
                 yield file
+
+
+def _has_credentials(env_file: Path) -> bool:
+    """Return whether a file of variables has a login, or a name that looks like a secret."""
+    if not env_file.is_file():  # a pipe can be read only once
+        return False
+    try:
+        variables = {name: value for name, value in read_env_file(env_file).items() if value}
+    except EnvFileError:  # the start fails with this error when it reads the variables
+        return False
+    login = "@" in variables.get("FRAMEWORK_ZOOKEEPER", "")
+    return login or shown_pairs(variables) != variables
 
 
 def _is_open(file: Path) -> bool:

@@ -197,6 +197,9 @@ def _run(options: Options) -> None:
             repositories = read_repositories(options.backup_repositories)
         except BadRepositories as error:
             raise Fatal(str(error), EXIT_BAD_INPUT) from error
+        env_files = {str(each.env_file): each.env_file for each in repositories.repositories}
+        for warning in warnings(env_files, {}):
+            log.warning(warning)
     try:
         zk_auth, zk_tls = options.zk.auth(), options.zk.tls()
         access = options.mesos.access(framework.principal, os.environ)

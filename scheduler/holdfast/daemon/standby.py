@@ -105,7 +105,7 @@ class Prepared:
             "executors": Executors(self.awaited.call_master, *where),
             "vitals": vitals,
             "names": names,
-            "find_backups": partial(find_backups, repositories or NONE),
+            "find_backups": partial(find_backups, repositories or NONE, many=many),
             "leaders": self.leaders,
         }
         self.app: ASGIApp

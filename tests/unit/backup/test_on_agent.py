@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import Any
@@ -498,3 +499,14 @@ def test_rclone_reaches_what_restic_does_not(archive: Archive) -> None:
     finally:
         server.kill()
         server.wait()
+
+
+def test_a_service_that_a_repository_does_not_list_learns_nothing_of_it(archive: Archive) -> None:
+    assert archive.run("echo one") == ""
+    other = replace(SERVICE, name="other")
+    for service, made_by in ((SERVICE, ""), (other, "demo")):
+        found = find_backups(archive.repositories, service, made_by, many=True)
+        assert not found.backups
+        assert f"is not for {service.name}" in found.unreadable["archive"]
+    archive.file.write_text(archive.file.read_text().replace("env}", "env, services: [other]}"))
+    assert len(find_backups(archive.repositories, other, "demo", many=True).backups) == 1

@@ -2,6 +2,7 @@
 
 import os
 import resource
+import shutil
 import signal
 import subprocess
 import sys
@@ -76,3 +77,33 @@ def test_the_scheduler_dumps_no_core(tmp_path: Path) -> None:
     process.wait()
     assert os.WTERMSIG(status) == signal.SIGSEGV
     assert not os.WCOREDUMP(status)
+
+
+@pytest.mark.parametrize(
+    ("line", "warned"),
+    [
+        ("COUNT=3", False),
+        ("DB_PASSWORD=x", True),
+        ("FRAMEWORK_ZOOKEEPER=db:x@zk1:2181", True),
+        ("URI=https://db:x@host/file", True),
+    ],
+)
+def test_a_file_of_variables_is_warned_of_if_it_has_credentials(folder, line, warned):
+    (folder / "env").write_text(f"{line}\n")
+    (folder / "env").chmod(0o644)
+    assert bool(list(warnings({"env_file": folder / "env"}, {}))) is warned
+
+
+@pytest.mark.skipif(shutil.which("restic") is None, reason="needs restic")
+def test_the_credentials_of_a_repository_are_warned_of(folder):
+    (folder / "archive.env").write_text("RESTIC_PASSWORD=x\n")
+    (folder / "archive.env").chmod(0o644)
+    (folder / "all.yml").write_text("repositories: {a: {url: /nowhere, env-file: archive.env}}")
+    (folder / "invalid").write_text("[")  # ends the start before it connects
+    program = "from holdfast.daemon.main import main; main()"
+    words = ["--multi=many", "--master=127.0.0.1:1", "--zookeeper=127.0.0.1:1", "--host=127.0.0.1"]
+    words += ["--backup-repositories=all.yml", "--api-credentials=invalid"]
+    ended = subprocess.run(
+        [sys.executable, "-c", program, *words], cwd=folder, capture_output=True, timeout=60
+    )
+    assert b"chmod 600 archive.env" in ended.stderr
