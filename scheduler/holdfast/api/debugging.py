@@ -5,7 +5,9 @@ import threading
 import traceback
 from collections import Counter
 from collections.abc import Iterator
+from types import FrameType
 
+from holdfast import collector
 from holdfast.api.names import Unknown
 from holdfast.api.plans import find_phase, find_plan, find_step, step_status
 from holdfast.api.shapes import (
@@ -195,10 +197,33 @@ def offers_body(view: View, now: float) -> DebugOffersBody:
 
 def threads_text() -> str:
     """Return where each thread of the scheduler is: file, line and code, without values."""
-    frames = sys._current_frames()
+    stacks = _stacks()
     parts = []
     for thread in threading.enumerate():
-        frame = frames.get(thread.ident) if thread.ident else None
-        stack = "".join(traceback.format_stack(frame)) if frame else "  (not running)\n"
-        parts.append(f"{thread.name} (daemon={thread.daemon})\n{stack}")
+        stack = stacks.get(thread.ident) if thread.ident else None
+        lines = traceback.format_list(stack) if stack else ["  (not running)\n"]
+        parts.append(f"{thread.name} (daemon={thread.daemon})\n{''.join(lines)}")
     return "\n".join(parts)
+
+
+def _stacks() -> dict[int, list[traceback.FrameSummary]]:
+    """Return the calls of each thread, the outermost first.
+
+    In CPython 3.11, `sys._current_frames` and `f_back` allocate an object while they hold a bare
+    pointer into the other thread's stack. The allocation can start a collection, whose finalizers
+    let that thread run. If it returns or ends, the process reads freed memory and crashes; if it
+    ends during `_current_frames`, it deadlocks (python/cpython#106883).
+    """
+    with collector.paused():
+        return {ident: _calls(frame) for ident, frame in sys._current_frames().items()}
+
+
+def _calls(frame: FrameType | None) -> list[traceback.FrameSummary]:
+    calls = []
+    while frame is not None:
+        code, line = frame.f_code, frame.f_lineno or frame.f_code.co_firstlineno
+        calls.append(
+            traceback.FrameSummary(code.co_filename, line, code.co_name, lookup_line=False)
+        )
+        frame = frame.f_back
+    return calls[::-1]

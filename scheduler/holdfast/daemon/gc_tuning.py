@@ -2,6 +2,8 @@
 
 import gc
 
+from holdfast import collector
+
 NEW_OBJECTS = 10_000
 """Collect less often: a step that launches many tasks creates thousands of objects, and most are
 freed without the collector.
@@ -20,7 +22,7 @@ def settle() -> None:
 
 def fill() -> None:
     """Pause collections until `keep` is called: almost nothing read meanwhile is garbage."""
-    gc.disable()
+    collector.switch(on=False)
 
 
 def keep() -> None:
@@ -30,4 +32,4 @@ def keep() -> None:
     """
     gc.freeze()
     gc.set_threshold(NEW_OBJECTS)
-    gc.enable()
+    collector.switch(on=True)
