@@ -1,7 +1,7 @@
 """Runs one ZooKeeper server from the Debian packages, with its own directory."""
 
 import socket
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -38,10 +38,12 @@ def answers(ip: str) -> bool:
         return False
 
 
-def command(ip: str, directory: Path, settings: Mapping[str, str] | None = None) -> list[str]:
+def command(
+    ip: str, directory: Path, settings: Mapping[str, str] | None = None, jars: Sequence[Path] = ()
+) -> list[str]:
     """Write the server's configuration into `directory`; return the command that runs it.
 
-    `settings` are further lines of the configuration.
+    `settings` are further lines of the configuration. `jars` replace those of Debian.
     """
     data = directory / "data"
     data.mkdir(mode=0o700, parents=True, exist_ok=True)  # it contains the records of all services
@@ -64,7 +66,7 @@ def command(ip: str, directory: Path, settings: Mapping[str, str] | None = None)
             )
         )
     )
-    jars = ":".join(str(JARS / f"{name}.jar") for name in CLASS_PATH)
+    jars = jars or [JARS / f"{name}.jar" for name in CLASS_PATH]
     return [
         "java",
         "-Xmx128m",
@@ -76,7 +78,7 @@ def command(ip: str, directory: Path, settings: Mapping[str, str] | None = None)
         "-Dorg.slf4j.simpleLogger.showDateTime=true",
         "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
         "-cp",
-        jars,
+        ":".join(map(str, jars)),
         MAIN_CLASS,
         str(configuration),
     ]

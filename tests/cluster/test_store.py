@@ -33,6 +33,7 @@ from holdfast.state.store import (
 from holdfast.state.zookeeper import ZooKeeperStore, service_root
 from holdfast_playground import zookeeper
 from holdfast_playground.addresses import ZOOKEEPER_PORT
+from tests.cluster import zookeeper_release
 
 DEADLINE = 30.0
 
@@ -48,7 +49,9 @@ def until(condition: Callable[[], Any], seconds: float = DEADLINE) -> None:
 class ZooKeeperServer:
     """One server on a loopback address of its own, ended by its process id."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, release: bool = False) -> None:
+        release = release or os.environ.get("HOLDFAST_TEST_ZOOKEEPER") == "release"
+        self._jars = zookeeper_release.jars() if release else []
         self.ip = _free_address()
         self.hosts = f"{self.ip}:{ZOOKEEPER_PORT}"
         self.settings: dict[str, str] = {}
@@ -59,7 +62,9 @@ class ZooKeeperServer:
         log = (self._directory / "log").open("ab")
         with log:
             self._process = subprocess.Popen(
-                zookeeper.command(self.ip, self._directory, self.settings), stdout=log, stderr=log
+                zookeeper.command(self.ip, self._directory, self.settings, self._jars),
+                stdout=log,
+                stderr=log,
             )
         until(lambda: zookeeper.answers(self.ip))
 

@@ -13,7 +13,7 @@ from threading import Event
 from typing import Any
 
 import orjson
-from kazoo.exceptions import NodeExistsError, NoNodeError, NotEmptyError
+from kazoo.exceptions import NoNodeError, NotEmptyError
 from kazoo.protocol.states import ZnodeStat
 
 from holdfast.zookeeper.client import DISCONNECTED, FailFastClient
@@ -137,10 +137,7 @@ class Election:
         return sorted(names, key=lambda name: int(name.rpartition("-")[2]))
 
     def _join(self) -> None:
-        try:
-            self._client.ensure_path(self._folder)
-        except NodeExistsError:
-            return self._join()  # another scheduler created it at the same time
+        self._client.make_path(self._folder)
         self._client.create(
             f"{self._folder}/{self._name}-", self._told, ephemeral=True, sequence=True
         )

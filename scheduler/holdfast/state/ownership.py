@@ -1,9 +1,9 @@
 """Sets the ACLs of our nodes in ZooKeeper: only the scheduler's own user has access."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
-from kazoo.exceptions import NoAuthError, NodeExistsError, NoNodeError
+from kazoo.exceptions import NoAuthError, NoNodeError
 from kazoo.security import OPEN_ACL_UNSAFE, make_acl
 
 from holdfast.state.store import StoreError
@@ -24,10 +24,7 @@ def protect(client: FailFastClient, root: str) -> None:
     if not acl:
         return
     everybody = make_acl("world", "anyone", create=True, delete=True)
-    folder = root.rpartition("/")[0]
-    if client.exists(folder) is None:
-        with suppress(NodeExistsError):  # another scheduler created it just now
-            client.create(folder, acl=[*acl, everybody], makepath=True)
+    client.make_path(root.rpartition("/")[0], [*acl, everybody])
     try:
         found, _ = client.get_acls(root)
     except NoNodeError:

@@ -597,7 +597,8 @@ class ZooKeeperStore:
         digest = hashlib.sha256(raw).hexdigest()[:16]
         copy = self._at(f"backup/{path.replace('/', '__')}-{digest}")
         try:
-            self._client.create(copy, raw, makepath=True)
+            self._client.make_path(self._at("backup"))
+            self._client.create(copy, raw)
         except NodeExistsError:  # copied by an earlier start
             pass
         except (*DISCONNECTED, KazooException) as error:

@@ -6,6 +6,7 @@ import re
 import selectors
 import socket
 import ssl
+from collections.abc import Sequence
 from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any
@@ -15,6 +16,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import (
     ConnectionClosedError,
     ConnectionLoss,
+    NoAuthError,
+    NodeExistsError,
     OperationTimeoutError,
     SessionExpiredError,
     SessionMovedError,
@@ -24,7 +27,7 @@ from kazoo.handlers.utils import selector_select
 from kazoo.protocol.connection import ConnectionHandler
 from kazoo.protocol.states import KeeperState
 from kazoo.retry import KazooRetry
-from kazoo.security import make_digest_acl
+from kazoo.security import ACL, make_digest_acl
 
 from holdfast.netloc import netloc
 
@@ -97,6 +100,22 @@ class FailFastClient(KazooClient):  # type: ignore[misc]
         self._connection = _ImpatientConnection(
             self, self._conn_retry.copy(), logger=self.logger, patience=patience
         )
+
+    def make_path(self, path: str, acl: Sequence[ACL] | None = None) -> None:
+        """Create an empty node and those above it, unless they exist.
+
+        Use this instead of kazoo's `ensure_path` and `makepath`, which fail below the folder of
+        another user: since 3.8.4 and 3.9.2, ZooKeeper refuses `exists` for a node that the client
+        may not read. It never refuses that for a missing node.
+        """
+        try:
+            if self.exists(path) is not None:
+                return
+        except NoAuthError:
+            return
+        self.make_path(path.rpartition("/")[0] or "/", acl)
+        with contextlib.suppress(NodeExistsError):  # another client created it just now
+            self.create(path, acl=acl)
 
     def _call(self, request: Any, async_object: Any) -> Any:
         if self._state == KeeperState.CONNECTING:
