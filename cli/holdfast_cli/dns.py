@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from holdfast_cli.connection import Connection
+from holdfast_cli.dns_log import BadRequests
 from holdfast_cli.errors import Failure, Trouble, Unreachable
 
 if TYPE_CHECKING:
@@ -94,7 +95,19 @@ def dns(api: Connection, listen: str, ttl: int, standbys: tuple[str, ...]) -> No
     """
     from dnslib.server import DNSHandler, DNSLogger, DNSServer
 
+    bad = BadRequests(lambda line: click.echo(line, err=True))
+
+    class Logger(DNSLogger):  # type: ignore[misc]
+        def log_error(self, handler: Any, error: object) -> None:
+            bad.add(handler.client_address[0], error)
+
     class Handler(DNSHandler):  # type: ignore[misc]
+        def handle(self) -> None:
+            try:
+                super().handle()
+            except Exception as error:  # noqa: BLE001 - else socketserver prints a traceback
+                bad.add(self.client_address[0], f"{type(error).__name__}: {error}")
+
         def setup(self) -> None:
             if isinstance(self.request, socket.socket):
                 self.request.settimeout(IDLE_SECONDS)
@@ -106,9 +119,7 @@ def dns(api: Connection, listen: str, ttl: int, standbys: tuple[str, ...]) -> No
     names.refresh()
     try:
         for tcp in (False, True):
-            server = DNSServer(
-                *(names, host.strip("[]"), int(port), tcp), DNSLogger("error", logf=_log), Handler
-            )
+            server = DNSServer(names, host.strip("[]"), int(port), tcp, Logger("error"), Handler)
             server.start_thread()
     except OSError as error:
         raise Failure(f"Cannot listen on {listen}: {error.strerror or error}.") from None
@@ -116,7 +127,4 @@ def dns(api: Connection, listen: str, ttl: int, standbys: tuple[str, ...]) -> No
     while True:
         time.sleep(EVERY_SECONDS)
         names.refresh()
-
-
-def _log(text: str) -> None:
-    click.echo(text, err=True)
+        bad.flush()

@@ -2,6 +2,7 @@
 
 import random
 from collections.abc import Iterator, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass
 from ipaddress import ip_address
 from typing import Any, Self
@@ -104,12 +105,18 @@ def _record(name: Any, data: A | AAAA | SRV | SOA, ttl: int) -> RR:
 
 
 def fitting(reply: DNSRecord, request: DNSRecord) -> DNSRecord:
-    """Return the answer as it goes over UDP: without records if it is too long, so that the
-    resolver asks again over TCP.
+    """Return the answer as it goes over UDP.
+
+    If it is too long, the additional records are left out (RFC 2181, section 9). If that is not
+    enough, all are, so that the resolver asks again over TCP.
     """
     offered = next((each.edns_len for each in request.ar if each.rtype == QTYPE.OPT), 0)
-    if len(reply.pack()) <= max(PLAIN_UDP_BYTES, min(offered, MOST_UDP_BYTES)):
+    most = max(PLAIN_UDP_BYTES, min(offered, MOST_UDP_BYTES))
+    if len(reply.pack()) <= most:
         return reply
+    bare = DNSRecord(copy(reply.header), reply.questions, reply.rr, reply.auth)
+    if len(bare.pack()) <= most:
+        return bare
     short = request.reply(ra=0)
     short.header.tc = 1
     return short

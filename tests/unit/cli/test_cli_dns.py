@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import socket
+import struct
 import subprocess
 import sys
 import time
@@ -16,6 +17,7 @@ import pytest
 from dnslib import EDNS0, RCODE, DNSRecord
 
 from holdfast_cli.dns_answers import MOST_UDP_BYTES, PLAIN_UDP_BYTES, Known, answer, fitting
+from holdfast_cli.dns_log import QUIET_SECONDS, BadRequests
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import app_of, serving
 
@@ -123,6 +125,45 @@ def test_long_answers_are_asked_for_again_over_tcp(offered: int, most: int) -> N
     assert fitting(few, question) is few
 
 
+def test_additional_records_are_left_out_before_the_answer_is():
+    hosts = [f"db-{n}-node.{DOMAIN}" for n in range(6)]
+    ports = {f"_db._tcp.{DOMAIN}": [{"port": 5432, "host": host} for host in hosts]}
+    known = Known.from_body({**BODY, "addresses": {h: ["10.0.0.1"] for h in hosts}, "ports": ports})
+    question = DNSRecord.question(f"_db._tcp.{DOMAIN}", "SRV")
+    reply = DNSRecord.parse(fitting(answer(question, known, 2), question).pack())
+    assert (reply.header.tc, len(reply.rr), reply.ar) == (0, 6, [])
+
+
+def test_bad_requests_are_counted_in_one_line_a_minute():
+    lines, now = [], 0.0
+    bad = BadRequests(lines.append, lambda: now)
+    for _ in range(100):
+        bad.add("10.0.0.9", "\x1b[2J\n" + "a" * 5000)
+    assert len(lines) == 1
+    for _ in range(2):
+        now += QUIET_SECONDS
+        bad.flush()
+    assert len(lines) == 2
+    assert "99 requests, the last from 10.0.0.9" in lines[1]
+    assert all(line.isprintable() and len(line) < 300 for line in lines)
+
+
+def test_the_program_logs_one_line_for_many_bad_requests():
+    log = []
+    with serving(app_of(Source(), names=())) as url, server(url, log=log) as where:
+        for _ in range(5):
+            with socket.create_connection(where) as reset:
+                reset.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        with socket.socket(type=socket.SOCK_DGRAM) as udp:
+            for packet in (b"", b"\x1b]0;x\x07", bytes(5) + b"\1" + bytes(6) + b"\xc0\x0c") * 20:
+                udp.sendto(packet, where)
+        for tcp in (False, True):
+            reply = DNSRecord.question("example.org").send(*where, tcp=tcp, timeout=10)
+            assert code(DNSRecord.parse(reply)) == "REFUSED"
+    (line,) = log
+    assert line.startswith("Could not answer a request from 127.0.0.1")
+
+
 def free_port() -> int:
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
@@ -130,7 +171,7 @@ def free_port() -> int:
 
 
 @contextmanager
-def server(url: str, *options: str) -> Iterator[tuple[str, int]]:
+def server(url: str, *options: str, log: list[str] | None = None) -> Iterator[tuple[str, int]]:
     """`holdfast dns` as an operator starts it."""
     port = free_port()
     command = [sys.executable, "-m", "holdfast_cli.main", f"--url={url}", "dns"]
@@ -143,7 +184,10 @@ def server(url: str, *options: str) -> Iterator[tuple[str, int]]:
         yield "127.0.0.1", port
     finally:
         process.kill()
+        rest = process.stderr.read()
         process.communicate()
+        if log is not None:
+            log += rest.splitlines()
 
 
 def test_the_program_answers_over_udp_and_tcp_and_keeps_the_last_names() -> None:
