@@ -4,6 +4,7 @@ As in dcos-commons all are gauges: each datagram has current values, so a lost o
 With many services the name of the service is a DogStatsD tag, which most servers support.
 """
 
+import re
 import socket
 import threading
 from collections.abc import Callable, Iterable, Iterator
@@ -16,12 +17,15 @@ from holdfast.netloc import netloc
 
 log = structlog.get_logger("holdfast.daemon.statsd")
 
+_SEPARATORS = re.compile(r"[:|\x00-\x1f]")
+"""Of the protocol. The name of a plan can contain them."""
+
 
 def lines(metrics: MetricsBody, service: str = "") -> Iterator[str]:
     """Yield the metrics as gauges of StatsD, several for a timer, with the `service` as a tag."""
     tag = f"|#service:{service}" if service else ""
     for name, gauge in metrics["gauges"].items():
-        yield f"{name}:{gauge['value']:g}|g{tag}"
+        yield f"{_SEPARATORS.sub('_', name)}:{gauge['value']:g}|g{tag}"
     for name, counter in metrics["counters"].items():
         yield f"{name}:{counter['count']:d}|g{tag}"
     for name, timer in metrics["timers"].items():

@@ -17,6 +17,7 @@ import orjson
 import requests
 
 from holdfast.http_session import ask, open_session, proxies_for
+from holdfast.notify.markup import for_apprise, inert
 from holdfast.notify.message import Kind, Notification, Status
 from holdfast.notify.routes import BadRoutes, Route, Routes, Target, read_routes
 from holdfast.service.problems import Problem
@@ -130,14 +131,14 @@ def _opsgenie(route: Route, source: str) -> Send:
 
     def send(message: Notification) -> None:
         url = route.opsgenie_url
-        body: dict[str, Any] = {"source": source, "note": message.text}
+        body: dict[str, Any] = {"source": source, "note": inert(message.text)}
         if message.status is Status.RESOLVED:
             url = f"{url}/{message.key}/close?identifierType=alias"
         else:
             body = {
                 "message": message.title[:LONGEST_MESSAGE],
                 "alias": message.key,
-                "description": message.text[:LONGEST_DESCRIPTION],
+                "description": inert(message.text)[:LONGEST_DESCRIPTION],  # it renders HTML
                 "source": source,
                 "tags": [message.kind],
             }
@@ -188,6 +189,12 @@ def _apprise(route: Route) -> Send:
     closes = {"dedup", "action"} <= service.template_args.keys()
     if closes and Kind.COMMAND in route.events:
         raise CannotSend(f"has incidents that are resolved, which `{Kind.COMMAND}` never is")
+    schemes = service.schemas()  # type: ignore[no-untyped-call]
+    as_text = apprise.NotifyFormat.TEXT
+    plain = service.resolve_format(as_text) == as_text
+    # A service that refuses a long message would refuse it at every retry, and block the route.
+    splits = service.overflow_mode == apprise.OverflowMode.SPLIT
+    overflow = apprise.OverflowMode.SPLIT if splits else apprise.OverflowMode.TRUNCATE
 
     def send(message: Notification) -> None:
         url = route.address
@@ -195,7 +202,13 @@ def _apprise(route: Route) -> Send:
             url += f"{'&' if '?' in url else '?'}action=map&dedup={message.key}"
         to = apprise.Apprise.instantiate(url)
         type_ = types[message.status] if message.status else apprise.NotifyType.INFO
-        if to is None or not to.notify(title=message.title, body=message.text, notify_type=type_):
+        if to is None or not to.notify(
+            title=for_apprise(message.title, schemes, plain),
+            body=for_apprise(message.text, schemes, plain),
+            notify_type=type_,
+            body_format=as_text,
+            overflow=overflow,
+        ):
             raise NotSent(_without(route.address, said.take()) or "Apprise does not say why")
 
     return send

@@ -26,6 +26,11 @@ def test_everything_is_a_gauge() -> None:
     ]
 
 
+def test_the_name_of_a_plan_adds_no_metric():
+    gauges = {"plan_status.a:1|c\nconnected": {"value": 0}}
+    assert next(lines({**BODY, "gauges": gauges})) == "plan_status.a_1_c_connected:0|g"
+
+
 def test_they_arrive_until_it_is_stopped() -> None:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server:
         server.bind(("127.0.0.1", 0))

@@ -94,7 +94,8 @@ def test_apprise_is_told_what_fails_and_what_is_over(tmp_path: Path) -> None:
     assert [body["title"] for body in bodies] == [FIRING.title, RESOLVED.title]
 
 
-def test_mail_arrives(tmp_path: Path) -> None:
+@pytest.mark.parametrize("option", ["", "&format=html"])
+def test_mail_arrives_with_markup_as_text(tmp_path: Path, option: str) -> None:
     class Inbox:
         received: bytes = b""
 
@@ -109,10 +110,17 @@ def test_mail_arrives(tmp_path: Path) -> None:
     controller.start()
     try:
         mail = f"mailto://127.0.0.1:{port}?from=holdfast@example.com&to=ann@example.com"
-        target(tmp_path, apprise=mail)(FIRING)
+        target(tmp_path, apprise=mail + option)(replace(FIRING, text="It said:\n<b>MARK</b>"))
     finally:
         controller.stop()
-    assert message_from_bytes(inbox.received)["Subject"] == FIRING.title
+    received = message_from_bytes(inbox.received)
+    assert received["Subject"] == FIRING.title
+    parts = {part.get_content_type(): part.get_payload(decode=True) for part in received.walk()}
+    if option:
+        assert b"<br/>&lt;b&gt;MARK&lt;/b&gt;" in parts["text/html"]
+    else:
+        assert "text/html" not in parts
+    assert b"<b>MARK</b>" in parts["text/plain"]
 
 
 @pytest.mark.parametrize(
