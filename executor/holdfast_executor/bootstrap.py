@@ -164,17 +164,18 @@ def _render_templates(limit: int, environment: Mapping[str, str]) -> None:
             with open(path, encoding="utf-8", newline="") as stream:
                 text, missing = templates.rendered(source, stream.read(), environment)
             target = _off_volumes(destination, environment)
-            os.makedirs(os.path.dirname(target), exist_ok=True)
-            with open(
-                target, "w", encoding="utf-8", errors="surrogateescape", newline=""
-            ) as stream:
-                templates.make_private(stream.fileno(), environment)
-                stream.write(text)
+            content = text.encode(errors=templates.AS_IT_IS)
+            templates.write_file(target, content, environment, _volumes(environment))
         except (OSError, UnicodeDecodeError) as error:
             raise BootstrapError(f"{variable}: {error}") from None
         _say(f"wrote {destination} from {source} ({len(text)} characters)")
         if missing:
             _say(f"config {source}: these variables have no value: {', '.join(missing)}")
+
+
+def _volumes(environment: Mapping[str, str]) -> Volumes:
+    names = environment.get(ENV_VOLUMES, "").split(",")
+    return Volumes(environment.get(ENV_SANDBOX, ""), [name for name in names if name])
 
 
 def _off_volumes(destination: str, environment: Mapping[str, str]) -> str:
@@ -184,8 +185,7 @@ def _off_volumes(destination: str, environment: Mapping[str, str]) -> str:
     itself names the volume.
     """
     sandbox = environment.get(ENV_SANDBOX, "")
-    names = environment.get(ENV_VOLUMES, "").split(",")
-    volumes = Volumes(sandbox, [name for name in names if name])
+    volumes = _volumes(environment)
     target = os.path.abspath(destination)
     volume = volumes.strayed(target, destination)
     if volume is None:

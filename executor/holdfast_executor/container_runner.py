@@ -12,14 +12,14 @@ import os
 import signal
 from typing import Any, Callable, Mapping, Sequence
 
-from holdfast_executor import proctree
+from holdfast_executor import proctree, safe_files
 from holdfast_executor.attached_container import AttachedContainer
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.container_check import ContainerCheck, command_info
 from holdfast_executor.contract import ENV_ATTACHED, SANDBOX_IN_CONTAINER
 from holdfast_executor.nested import NestedContainer
 from holdfast_executor.operator_api import Message, OperatorApi
-from holdfast_executor.output import Pump, Sink, make_fifo, telling_line
+from holdfast_executor.output import FILE_LIMIT, Pump, Sink, make_fifo, telling_line
 from holdfast_executor.process import kill
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.runner import (
@@ -30,6 +30,7 @@ from holdfast_executor.runner import (
     Operator,
     Terminal,
 )
+from holdfast_executor.volume_paths import Volumes
 
 ASK_AGAIN = 0.1
 """Seconds between checks of what still runs in a container that was asked to end."""
@@ -83,7 +84,7 @@ class ContainerRunner:
         name = f"{self._mark}-{self._count}"
         try:
             for path, is_file in self._mount_points:
-                make_mount_point(os.path.join(self._sandbox, path), is_file)
+                make_mount_point(self._sandbox, path, is_file)
             redirection = self._open_output(name)
         except OSError as error:
             on_failure(f"cannot prepare its sandbox: {error}")
@@ -223,8 +224,7 @@ class ContainerRunner:
         """Return why Mesos could not run the command, from the container's own output file."""
         path = os.path.join(self._sandbox, "containers", name, "stderr")
         try:
-            with open(path, "rb") as stream:
-                line = telling_line(stream.read())
+            line = telling_line(safe_files.read(path, Volumes(self._sandbox, ()), FILE_LIMIT))
         except OSError:
             return ""
         return line if line.startswith("Failed to") else ""
@@ -244,13 +244,15 @@ def _is_file(source: Mapping[str, Any]) -> bool:
     return source.get("type") == "SECRET" or os.path.isfile(path)
 
 
-def make_mount_point(path: str, is_file: bool) -> None:
+def make_mount_point(sandbox: str, path: str, is_file: bool) -> None:
     """Create the folder or file if it is missing. Raises OSError."""
-    if not is_file:
-        os.makedirs(path, exist_ok=True)
-    elif not os.path.exists(path):
-        os.makedirs(os.path.dirname(path), exist_ok=True)
-        os.close(os.open(path, os.O_CREAT | os.O_WRONLY, 0o644))
+    place = os.path.join(sandbox, path)
+    if os.path.exists(place):
+        return
+    inner = place if is_file else os.path.join(place, "")
+    with safe_files.located(inner, Volumes(sandbox, ())) as (folder, name):
+        if is_file:
+            os.close(safe_files.open_own(name, os.O_WRONLY, 0o644, folder))
 
 
 def with_sandbox(container: Mapping[str, Any]) -> Message:

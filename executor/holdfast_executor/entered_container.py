@@ -52,7 +52,7 @@ class EnteredContainer:
     ) -> None:
         try:
             os.mkfifo(self._path, 0o600)
-            self._held = os.open(self._path, os.O_RDWR)
+            self._held = os.open(self._path, os.O_RDWR | os.O_NOFOLLOW)
         except OSError as error:
             on_failure(f"cannot prepare its sandbox: {error}")
             return

@@ -5,12 +5,15 @@ from __future__ import annotations
 import os
 import re
 
+from holdfast_executor import safe_files
+from holdfast_executor.volume_paths import Volumes
+
 _NAMED = re.compile(r"(\S+): (?:cannot execute|not found|No such file|bad interpreter)")
 """Matches the program in what shells say."""
 LONGEST = 256
 
 
-def missing(said: str, folder: str) -> str:
+def missing(said: str, folder: str, volumes: Volumes | None = None) -> str:
     """Return what the first line of a script names that is not there; "" if that is not the reason.
 
     `said` is the line of the shell that ran it in the folder.
@@ -19,10 +22,11 @@ def missing(said: str, folder: str) -> str:
     if named is None:
         return ""
     try:
-        with open(os.path.join(folder, named[1]), "rb") as script:
-            line = script.readline(LONGEST).rstrip(b"\n").decode("utf-8", "replace")
-    except OSError:  # it is missing itself, as the shell says
+        path = os.path.join(folder, named[1])
+        start = safe_files.read(path, volumes or Volumes(folder, ()), LONGEST)
+    except (OSError, ValueError):  # it is missing itself, as the shell says
         return ""
+    line = start.partition(b"\n")[0].decode("utf-8", "replace")
     if not line.startswith("#!"):
         return ""
     if line.endswith("\r"):

@@ -10,10 +10,13 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import stat
 import time
 from typing import Callable, Pattern, Sequence, Union
 
+from holdfast_executor import masking
 from holdfast_executor.reactor import READ, Reactor
+from holdfast_executor.safe_files import open_own
 
 FILE_LIMIT = 10 * 1024 * 1024
 """Maximum bytes of a file before it is rotated."""
@@ -39,6 +42,10 @@ def notes_of(name: str) -> str:
     return f".{name}.times"
 
 
+def _appending(path: str) -> int:
+    return open_own(path, os.O_WRONLY | os.O_APPEND, 0o644)
+
+
 class Times:
     """Records when each part of a file was written, for `holdfast logs --since`.
 
@@ -60,7 +67,7 @@ class Times:
             self._next = now + NOTE_SECONDS
             self._left -= 1
             # An error here must not stop the output itself.
-            with contextlib.suppress(OSError), open(self._path, "a") as notes:
+            with contextlib.suppress(OSError), open(_appending(self._path), "a") as notes:
                 notes.write(f"{now:.0f} {size}\n")
 
     def begin_anew(self) -> None:
@@ -109,7 +116,7 @@ class RotatingFile:
         os.close(self._fd)
 
     def _open(self) -> int:
-        fd = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
+        fd = _appending(self._path)
         self._size = os.fstat(fd).st_size
         if self._standard is not None:
             os.dup2(fd, self._standard)
@@ -157,7 +164,7 @@ def sandbox_stream(sandbox: str, name: str, standard: int) -> RotatingFile | Pas
     """
     path = os.path.join(sandbox, name)
     try:
-        ours, there = os.fstat(standard), os.stat(path)
+        ours, there = os.fstat(standard), os.lstat(path)
     except FileNotFoundError:
         return Passthrough(standard)
     if (ours.st_dev, ours.st_ino) == (there.st_dev, there.st_ino):
@@ -170,8 +177,11 @@ def make_fifo(path: str) -> tuple[int, int]:
     Raises OSError.
     """
     os.mkfifo(path, 0o600)
-    read_end = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
-    return read_end, os.open(path, os.O_WRONLY)
+    read_end = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW)
+    if not stat.S_ISFIFO(os.fstat(read_end).st_mode):
+        os.close(read_end)
+        raise OSError(f"another process replaced {path} while it was opened")
+    return read_end, os.open(f"/proc/self/fd/{read_end}", os.O_WRONLY)
 
 
 class Pump:
@@ -238,9 +248,10 @@ def telling_line(data: bytes) -> str:
     """Return what the end of an output says about a failure, in one line; empty without any text.
 
     That is the last line. If an earlier line is marked as an error, all from there on, as far as it
-    fits: servers often write more after the line with the cause.
+    fits: servers often write more after the line with the cause. Secrets are masked before
+    anything is cut.
     """
-    text = _SANDBOX.sub("", data.decode("utf-8", "replace"))
+    text = _SANDBOX.sub("", masking.known.output(data.decode("utf-8", "replace")))
     written = [line.strip() for line in text.splitlines() if line.strip()][-MOST_LINES:]
     lines = [line for line in written if not _FRAME.match(line)] or written
     for marks in (_FATAL, _ERROR, _REFUSED):

@@ -195,9 +195,9 @@ def write(sandbox: str) -> None:
         return
     program = os.path.abspath(sys.argv[0])
     text = script(sys.executable, program)
-    with open(path, "w", encoding="utf-8") as stream:
+    with open(path, "x", encoding="utf-8") as stream:
         stream.write(text)
-    os.chmod(path, 0o755)
+        os.fchmod(stream.fileno(), 0o755)
 
 
 def script(python: str, program: str) -> str:

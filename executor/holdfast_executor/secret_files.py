@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 from typing import Callable, Iterable, Mapping
 
+from holdfast_executor import masking, safe_files
 from holdfast_executor.confidential import Secret
 from holdfast_executor.contract import (
     ENV_SECRET_FILES,
@@ -17,6 +19,8 @@ from holdfast_executor.templates import ConfigError, inside
 from holdfast_executor.volume_paths import Volumes
 
 MODE = 0o600
+MOST_BYTES = 1 << 20
+"""How much of a secret file of the agent is masked."""
 
 
 class SecretFileError(Exception):
@@ -40,6 +44,24 @@ def variables(own: Mapping[str, str], secrets: Iterable[Secret]) -> dict[str, st
     found = {s.variable: os.fsdecode(s.content or b"") for s in secrets if s.variable}
     names = {*own.get(ENV_SECRET_VARIABLES, "").split(","), *found} - {""}
     return {**found, ENV_SECRET_VARIABLES: ",".join(sorted(names))} if names else found
+
+
+def mask(launch: TaskLaunch, own: Mapping[str, str], sandbox: str, volumes: Volumes) -> None:
+    """Keep the task's secrets out of all reports. `own` are the executor's variables."""
+    for secret in launch.secrets:
+        content = secret.content or b""
+        if secret.variable == masking.ENV_REPOSITORY:
+            # A secret of svc.yml can have this name too, with any content.
+            with contextlib.suppress(ValueError, LookupError, TypeError, AttributeError):
+                masking.known.add_repository(json.loads(content)["environment"])
+                continue
+        masking.known.add(content)
+    masking.known.add_variables(launch.environment)
+    for name in own.get(ENV_SECRET_VARIABLES, "").split(","):
+        masking.known.add(os.fsencode(own.get(name, "")))
+    for file in filter(None, own.get(ENV_SECRET_FILES, "").split(",")):
+        with contextlib.suppress(OSError):  # `check_agent` reports a missing file
+            masking.known.add(safe_files.read(os.path.join(sandbox, file), volumes, MOST_BYTES))
 
 
 def check_agent(sandbox: str, environment: Mapping[str, str]) -> None:
@@ -73,21 +95,23 @@ def write(sandbox: str, secrets: Iterable[Secret], volumes: Volumes) -> None:
             volume = volumes.holding(os.path.dirname(path))
             if volume is not None:
                 raise ConfigError(f"it would be on volume {volume}, and remain there")
-            os.makedirs(os.path.dirname(path), exist_ok=True)
-            _write(path, secret.content)
+            above, name = os.path.split(path)
+            with safe_files.located(f"{above}/", volumes) as (folder, _):
+                _write(folder, name, secret.content)
         except (ConfigError, OSError) as error:
             raise SecretFileError(
                 f"secret {secret.path}: cannot write {secret.file}: {error}"
             ) from None
 
 
-def _write(path: str, content: bytes) -> None:
-    partial = f"{path}.{os.getpid()}.new"
+def _write(folder: int, name: str, content: bytes) -> None:
+    partial = f"{name}.{os.getpid()}.new"
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(partial)
-    with open(os.open(partial, os.O_WRONLY | os.O_CREAT | os.O_EXCL, MODE), "wb") as stream:
+        os.unlink(partial, dir_fd=folder)
+    opened = os.open(partial, os.O_WRONLY | os.O_CREAT | os.O_EXCL, MODE, dir_fd=folder)
+    with open(opened, "wb") as stream:
         stream.write(content)
-    os.replace(partial, path)
+    os.replace(partial, name, src_dir_fd=folder, dst_dir_fd=folder)
 
 
 def remove(

@@ -10,7 +10,7 @@ import socket
 import time
 from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping, Sequence
 
-from holdfast_executor import checks, environment, port_users, secret_files, status
+from holdfast_executor import checks, environment, masking, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
 from holdfast_executor.container_runner import ContainerRunner
 from holdfast_executor.contract import (
@@ -207,6 +207,9 @@ class Supervisor:
         except (ContractError, checks.CheckError) as error:
             self._finish(task_id, "TASK_ERROR", str(error), status.TASK_INVALID)
             return
+        except OSError as error:
+            self._finish(task_id, "TASK_FAILED", f"cannot open its output files: {error}", None)
+            return
         entry.task = Task(
             self._reactor, plan, runner, self._locks, self._files, self._gate, self, self._log
         )
@@ -222,6 +225,7 @@ class Supervisor:
         if secrets or launch.secrets or ENV_SECRET_FILES in self._environment:
             dump_no_cores()  # core files would contain the secrets and stay in the sandbox
         sandbox, volumes = self._settings.sandbox, self._volumes or Volumes("", ())
+        secret_files.mask(launch, self._environment, sandbox, volumes)
         variables = {**launch.environment, **secrets}
         if volumes.paths:
             variables[ENV_VOLUMES] = ",".join(volumes.paths)
@@ -387,7 +391,7 @@ class Supervisor:
                 state,
                 status.new_uuid(),
                 time.time(),
-                message,
+                message and masking.known.message(message),
                 reason,
             )
         )

@@ -359,7 +359,7 @@ class Task:
                 said = told[1:] if state == "TASK_FINISHED" and reports else ()
                 return ": ".join(filter(None, (message, *said)))
             line = most_telling(told)
-            lacks = interpreter.missing(line, self._plan.sandbox)
+            lacks = interpreter.missing(line, self._plan.sandbox, self._plan.volumes)
             return ": ".join(filter(None, (message, *self._lacks(), line, lacks)))
 
         self._outcome = (state, complete, reason)

@@ -6,7 +6,7 @@ import os
 import re
 from typing import Iterable, Mapping
 
-from holdfast_executor import mustache
+from holdfast_executor import mustache, safe_files
 from holdfast_executor.contract import (
     CONFIG_TEMPLATE_FOLDER,
     ENV_SECRET_VARIABLES,
@@ -63,9 +63,8 @@ def write(
                     "name the volume in `dest`"
                 )
             try:
-                os.makedirs(os.path.dirname(path), exist_ok=True)
                 # Values of variables can be invalid UTF-8, and are written unchanged.
-                _write(path, content.encode(errors=AS_IT_IS), environment)
+                write_file(path, content.encode(errors=AS_IT_IS), environment, volumes)
             except OSError as error:
                 raise ConfigError(f"config {template.name}: cannot write {path}: {error}") from None
         if missing:
@@ -73,10 +72,12 @@ def write(
     return lacking
 
 
-def _write(path: str, content: bytes, environment: Mapping[str, str]) -> None:
+def write_file(path: str, content: bytes, environment: Mapping[str, str], volumes: Volumes) -> None:
     """Write the file, unless it has that content: the hook of the pod may just read it."""
-    with open(os.open(path, os.O_RDWR | os.O_CREAT, 0o666), "r+b") as stream:
-        make_private(stream.fileno(), environment)
+    with safe_files.located(path, volumes) as (folder, name):
+        opened = safe_files.open_own(name, os.O_RDWR, 0o666, folder)
+    with open(opened, "r+b") as stream:
+        _make_private(stream.fileno(), environment)
         if stream.read() != content:
             stream.seek(0)
             stream.truncate()
@@ -98,7 +99,7 @@ def left_to_command(launch: TaskLaunch) -> bool:
     )
 
 
-def make_private(descriptor: int, environment: Mapping[str, str]) -> None:
+def _make_private(descriptor: int, environment: Mapping[str, str]) -> None:
     """Make a file private to its owner before secrets are written to it."""
     if environment.get(ENV_SECRET_VARIABLES):
         os.fchmod(descriptor, 0o600)

@@ -10,11 +10,26 @@ from typing import Any, Iterable, Mapping
 
 
 class Volumes:
-    """The volumes of a sandbox, by their paths in it."""
+    """The volumes of a sandbox, by their paths in it.
+
+    `links` has the targets of the links that the agent made for them, as they were at first.
+    """
 
     def __init__(self, sandbox: str, paths: Iterable[str]) -> None:
         self.paths = tuple(os.path.normpath(path) for path in paths)
         self._sandbox = sandbox
+        self._real = os.path.realpath(sandbox)
+        places = (os.path.join(self._real, path) for path in self.paths)
+        self.links = {place: os.path.realpath(place) for place in places if os.path.islink(place)}
+
+    def in_real_sandbox(self, path: str) -> str:
+        """Return an absolute path without the links that lead to the sandbox."""
+        prefix = os.path.join(os.path.abspath(self._sandbox), "")
+        return os.path.join(self._real, path[len(prefix) :]) if path.startswith(prefix) else path
+
+    def is_of_tasks(self, real: str) -> bool:
+        """Return whether a path without links is in the sandbox or on a volume."""
+        return any(f"{real}/".startswith(f"{root}/") for root in (self._real, *self.links.values()))
 
     def holding(self, path: str) -> str | None:
         """Return the volume that contains the absolute `path`, after following links."""

@@ -139,8 +139,8 @@ def back_up(
                 snapshot, size = save(restic, work, environment)
         if work["clone"]:  # while the service goes on
             snapshot, size = save(restic, work, environment, cwd=folder)
-    unremoved = forget(restic, work, others, snapshot)
-    print(f"backup {snapshot[:8]} of {instance}: {size} bytes{paused}{unremoved}", flush=True)
+    old = forget(restic, work, others, snapshot)
+    print(f"backup {snapshot[:8]} of {instance}: {size} bytes{paused}{old}", flush=True)
 
 
 def save(
@@ -223,8 +223,8 @@ def feed(target: subprocess.Popen[bytes], source: subprocess.Popen[bytes]) -> in
 
 
 def forget(restic: Restic, work: Mapping[str, Any], others: Sequence[Restic], made: str) -> str:
-    """Remove old backups of the framework, after a new one was `made`. Return why that was not
-    possible: the new one is good all the same, and the next run tries again."""
+    """Remove old backups of the framework, after a new one was `made`. Return which, or why that
+    was not possible: the new one is good all the same, and the next run tries again."""
     if not work["keep"]:
         return ""
     kept = [word for unit, many in work["keep"] for word in ("--keep-" + unit, str(many))]
@@ -233,6 +233,8 @@ def forget(restic: Restic, work: Mapping[str, Any], others: Sequence[Restic], ma
     framework = work["framework"]
     tags = f"{work['backup']},{framework}"
     of_it = ("--host", work["instance"], "--tag", tags, "--group-by", "host")
+    removed: list[str] = []
+    why = ""
     try:
         groups = json.loads(restic.run("forget", "--dry-run", "--json", *of_it, *kept))
         chosen = [each["id"] for group in groups for each in group["remove"] or ()]
@@ -242,14 +244,13 @@ def forget(restic: Restic, work: Mapping[str, Any], others: Sequence[Restic], ma
         _must_be_last(known, made)
         if going := to_remove(known, chosen):
             restic.remove(*going)
-            old = sorted(each["short_id"] for each in known if each["id"] in going)
-            print(f"old backups removed, as `keep` says: {', '.join(old)}", flush=True)
+            removed += (each["short_id"] for each in known if each["id"] in going)
             left = [each for each in known if each["id"] not in going]
             for other in others:  # there are enough without theirs
-                expire(other, framework, seconds(in_order(left)[0]["time"]))
+                removed += expire(other, framework, seconds(in_order(left)[0]["time"]))
     except Failed as error:
-        return f". Old backups were not removed: {error}"
-    return ""
+        why = f". Old backups were not removed: {error}"
+    return f"{why}. Removed, as `keep` says: {', '.join(sorted(removed))}" if removed else why
 
 
 def _must_be_last(snapshots: Sequence[Mapping[str, Any]], made: str) -> None:
@@ -263,12 +264,13 @@ def _must_be_last(snapshots: Sequence[Mapping[str, Any]], made: str) -> None:
         )
 
 
-def expire(restic: Restic, framework: str, moment: float) -> None:
-    """Remove all that the framework has made before that."""
+def expire(restic: Restic, framework: str, moment: float) -> list[str]:
+    """Remove all that the framework has made before that; return their short ids."""
     known = of_framework(framework, restic.snapshots())
     if old := [each["id"] for each in known if seconds(each["time"]) < moment]:
         restic.unlock()
         restic.remove(*old)
+    return [each["short_id"] for each in known if each["id"] in old]
 
 
 def restore(restic: Restic, work: Mapping[str, Any], environment: Mapping[str, str]) -> None:

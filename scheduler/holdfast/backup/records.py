@@ -44,12 +44,11 @@ class RecordsArchive:
     @property
     def _restic(self) -> Restic:
         """Return restic for the folder of the framework, where no service of that name has one."""
-        known = {each.name: each.environment for each in self.repositories.repositories}
-        environment = known[self.repositories.records]
+        known = {each.name: each for each in self.repositories.repositories}
+        repository = known[self.repositories.records]
         folder = f"{service_key(self.framework)}/records"
-        return Restic(
-            str(self.repositories.restic), {**os.environ, **repository_of(environment, folder)}
-        )
+        environment = {**os.environ, **repository_of(repository.environment, folder)}
+        return Restic(str(self.repositories.restic), environment, repository.masked)
 
     def save(self, records: Mapping[str, Record]) -> None:
         """Store a copy, and remove old ones. Raises Failed."""

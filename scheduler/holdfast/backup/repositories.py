@@ -16,6 +16,7 @@ from holdfast.service.document import Null, parse
 from holdfast.service.env_file import EnvFileError, read_env_file
 from holdfast.service.problems import Report, Stopped
 from holdfast.service.section import Entry, Keys, Section, open_section
+from holdfast_executor.masking import Mask
 
 FILE = Keys(("repositories", "records"))
 REPOSITORY = Keys(("url", "env-file", "services"))
@@ -40,6 +41,12 @@ class Repository:
     environment: Mapping[str, str] = field(repr=False)
     services: frozenset[str] = frozenset()
     env_file: Path | None = None
+
+    def masked(self, text: str) -> str:
+        """Return a message of restic without the credentials."""
+        mask = Mask()
+        mask.add_repository(self.environment)
+        return mask.message(text)
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +104,7 @@ class Repositories:
             "restic_url": f"{artifacts}/{self.artifact}",
             "restic_sha256": self.restic_sha256,
         }
-        return RepositoryAccess(json.dumps(told).encode(), services)
+        return RepositoryAccess(json.dumps(told).encode(), services, repository.environment)
 
 
 NONE = Repositories((), Path(), "")

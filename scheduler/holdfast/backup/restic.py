@@ -174,5 +174,5 @@ def _run(
     except subprocess.TimeoutExpired:
         raise Unavailable(f"it did not answer within {timeout:g} s") from None
     if ended.returncode != 0:
-        raise Unavailable(last_words(ended.stderr, ended.returncode))
+        raise Unavailable(repository.masked(last_words(ended.stderr, ended.returncode)))
     return ended.stdout

@@ -20,6 +20,7 @@ from holdfast.core import events as ev
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, Shortage, needs
 from holdfast.engine.event_log import EventLog, Kind
+from holdfast.engine.masked import without_secrets
 from holdfast.engine.timer import Timer
 from holdfast.mesos import calls
 from holdfast.mesos.backoff import Backoff
@@ -220,7 +221,8 @@ class Engine:
 
     def cycle(self, events: Iterable[ev.Event]) -> None:
         """Run one step of the core, store its records, then send its calls and acknowledgements."""
-        taken = [*self._failed, *self._look_for_secrets(), *self._take_measured(), *events]
+        taken = [*self._failed, *self._look_for_secrets(), *self._take_measured()]
+        taken += (without_secrets(event, self._delivery.masked) for event in events)
         self._failed = []
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders

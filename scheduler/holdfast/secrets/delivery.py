@@ -2,7 +2,7 @@
 
 import datetime
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any
 
@@ -16,13 +16,14 @@ from holdfast.secrets.store import SecretStore, Unavailable
 from holdfast.service.name_limits import LONGEST_TEXT
 from holdfast_executor.confidential import Secret
 from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.masking import ENV_REPOSITORY, Mask
 
 NO_AUTHORITY = (
     "the scheduler has no certificate authority; start it with --state-key-file, or with"
     " --tls-ca-certificate and --tls-ca-key"
 )
 
-REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
+REPOSITORY = ENV_REPOSITORY
 """The variable that tells a task where it backs up to, with the credentials."""
 
 MOST_IN_VARIABLES = 1_000_000
@@ -39,6 +40,8 @@ class RepositoryAccess:
 
     told: bytes
     services: Collection[str] | None = None
+    environment: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """The variables of restic in `told`, whose credentials are masked in messages."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +85,13 @@ class Delivery:
         self._clock = clock
         self._repositories = repositories
         self._looked_at: dict[PodSecrets, _Looked] = {}
+        self._mask = Mask()
+        for access in repositories.values():
+            self._mask.add_repository(access.environment)
+
+    def masked(self, text: str) -> str:
+        """Return a message without the values of the secrets that were read so far."""
+        return self._mask.message(text)
 
     @property
     def _authority(self) -> Authority | None:
@@ -205,6 +215,7 @@ class Delivery:
             content = self._store.read(secret.path)
         except Unavailable as error:
             raise Unavailable(f"for secret {secret.path}: {error}") from error
+        self._mask.add(content)
         if secret.file:
             yield secret._replace(variable="", content=content)
         if not secret.variable:

@@ -4,11 +4,10 @@ import re
 from collections.abc import Mapping
 from typing import Any, TypeGuard
 
-NOT_SHOWN = "(not shown)"
+from holdfast_executor import masking
 
-_SECRET = re.compile(
-    r"passw|passphrase|secret|token|credential|(private|api|access|encryption)_?key", re.IGNORECASE
-)
+NOT_SHOWN = masking.NOT_SHOWN
+
 _LOGIN = re.compile(r"(?<=://)[^\s/@\"']+@")
 _PAIRS = frozenset(
     {"env", "driver_options", "environment", "driver-options", "labels", "task-labels"}
@@ -18,7 +17,7 @@ _PAIRS = frozenset(
 
 def looks_secret(name: str) -> bool:
     """Return True if a variable of that name may contain a secret."""
-    return _SECRET.search(name) is not None
+    return masking.SECRET_NAME.search(name) is not None
 
 
 def without_logins(text: str) -> str:

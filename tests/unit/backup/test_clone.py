@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import psutil
@@ -115,3 +116,31 @@ def test_a_service_goes_on_when_the_program_that_paused_it_is_killed(
     while server.status() == psutil.STATUS_STOPPED or copies.exists():
         assert time.monotonic() < deadline
         time.sleep(0.01)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_owners_are_set_on_the_copies_whatever_takes_their_place(tmp_path, monkeypatch):
+    """The volume's owner can rename the folder of the copies as soon as the service goes on."""
+    volume, outside = tmp_path / "data", tmp_path / "outside"
+    for folder in (volume, outside / "data"):
+        folder.mkdir(parents=True)
+        (folder / "file").touch()
+    (volume / "link").symlink_to("file")
+    for name in ("file", "link"):
+        os.lchown(volume / name, 65534, 65534)
+
+    @contextmanager
+    def paused(_guard):
+        yield time.monotonic()
+        (volume / clone.COPIES).rename(volume / "moved")
+        (volume / clone.COPIES).symlink_to(outside)
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(clone, "_paused", paused)
+    monkeypatch.setattr(clone.fcntl, "ioctl", lambda *_: 0)  # this disk may share no blocks
+    with clone.cloned(["data"]) as copies:
+        assert (outside / "data/file").stat().st_uid == 0
+        assert [each.lstat().st_uid for each in Path(copies.folder, "data").iterdir()] == [
+            65534
+        ] * 2
+    assert (outside / "data/file").exists()

@@ -510,3 +510,37 @@ def test_a_service_that_a_repository_does_not_list_learns_nothing_of_it(archive:
         assert f"is not for {service.name}" in found.unreadable["archive"]
     archive.file.write_text(archive.file.read_text().replace("env}", "env, services: [other]}"))
     assert len(find_backups(archive.repositories, other, "demo", many=True).backups) == 1
+
+
+def test_a_trial_reaches_no_file_of_the_service_through_proc(archive: Archive) -> None:
+    (archive.folder / "data/live").touch()
+    assert archive.run("echo one") == ""
+    check = "test -e /proc/self/status; ! ls /proc/[0-9]*/cwd/data/live 2>/dev/null"
+    assert archive.run(trial="", restore="cat >data/file", verify=check) == ""
+
+
+@pytest.mark.parametrize("link", [".holdfast-backup", ".holdfast-backup/nightly.lock"])
+def test_a_backup_follows_no_link_in_place_of_its_own_files(archive: Archive, link: str) -> None:
+    outside = archive.folder / "outside"
+    outside.mkdir()
+    (outside / "nightly.lock").write_text("of root")
+    if "/" in link:
+        (archive.folder / link).parent.mkdir()
+        (archive.folder / link).parent.chmod(0o777)
+    (archive.folder / link).symlink_to(outside / link.partition("/")[2])
+    assert archive.run("echo one") == ""
+    assert [each.read_text() for each in outside.iterdir()] == ["of root"]
+
+
+def test_the_report_of_a_backup_names_those_that_were_removed(archive: Archive) -> None:
+    assert archive.run("echo one") == ""
+    (old,) = archive.backups()
+    assert archive.run("echo two", keep=[["last", 1]]) == ""
+    assert archive.told.splitlines()[-1].endswith(f"Removed, as `keep` says: {old.id}")
+
+
+def test_errors_of_restic_have_no_credentials(archive: Archive) -> None:
+    archive.use(f"{archive.folder}/archive", RESTIC_PASSWORD_COMMAND="MARK-no-such-program")
+    why = find_backups(archive.repositories, SERVICE, "").unreadable["archive"]
+    assert "(not shown)" in why
+    assert "MARK" not in why

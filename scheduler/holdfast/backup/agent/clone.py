@@ -10,7 +10,6 @@ from __future__ import annotations
 import errno
 import fcntl
 import os
-import shutil
 import signal
 import stat
 import subprocess
@@ -18,7 +17,7 @@ import time
 from contextlib import contextmanager, suppress
 from typing import Iterator, NamedTuple, Sequence
 
-from holdfast.backup.agent.commands import Failed, dismiss, guarded_by
+from holdfast.backup.agent.commands import Failed, dismiss, guarded_by, remove
 from holdfast.backup.agent.container import libc
 
 COPIES = ".holdfast-snapshot"
@@ -61,10 +60,10 @@ def cloned(volumes: Sequence[str]) -> Iterator[Copies]:
 
     Raises Failed. If the file system cannot share blocks, nothing has paused.
     """
-    folder = os.path.join(os.path.realpath(volumes[0]), COPIES)
-    shutil.rmtree(folder, ignore_errors=True)  # of a machine that lost power
-    os.mkdir(folder, 0o700)
-    with _guarded(folder) as guard:
+    place = os.path.join(os.path.realpath(volumes[0]), COPIES)
+    remove(place)  # of a machine that lost power
+    os.mkdir(place, 0o700)
+    with _guarded(place) as guard, _held(place) as folder:
         _must_share(volumes, folder)
         for volume in volumes:
             _write_dirty_pages(volume)
@@ -74,10 +73,24 @@ def cloned(volumes: Sequence[str]) -> Iterator[Copies]:
                 made += _copy(volume, os.path.join(folder, volume), begun + LONGEST_PAUSE)
         pause = time.monotonic() - begun
         for path, former in reversed(made):  # a folder after what is in it
-            os.chown(path, former.st_uid, former.st_gid)
-            os.chmod(path, stat.S_IMODE(former.st_mode))
-            os.utime(path, ns=(former.st_atime_ns, former.st_mtime_ns))
+            os.chown(path, former.st_uid, former.st_gid, follow_symlinks=False)
+            if not stat.S_ISLNK(former.st_mode):
+                os.chmod(path, stat.S_IMODE(former.st_mode))
+                os.utime(path, ns=(former.st_atime_ns, former.st_mtime_ns))
         yield Copies(folder, pause)
+
+
+@contextmanager
+def _held(place: str) -> Iterator[str]:
+    """Yield a path to this folder that holds if the volume's owner puts a link in its place."""
+    opened = os.open(place, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+    try:
+        found = os.fstat(opened)
+        if found.st_uid != os.geteuid() or found.st_mode & 0o077 or os.listdir(opened):
+            raise Failed(f"no backup was made: another process replaced {place}")
+        yield f"/proc/self/fd/{opened}"
+    finally:
+        os.close(opened)
 
 
 def _must_share(volumes: Sequence[str], folder: str) -> None:
@@ -129,6 +142,7 @@ def _copy(volume: str, target: str, deadline: float) -> list[tuple[str, os.stat_
             path = os.path.join(copy, entry.name)
             if entry.is_symlink():
                 os.symlink(os.readlink(entry.path), path)
+                made.append((path, entry.stat(follow_symlinks=False)))
             elif entry.is_file():
                 made.append((path, _share(entry.path, path)))
             elif entry.is_dir() and entry.name != COPIES:
@@ -140,7 +154,7 @@ def _copy(volume: str, target: str, deadline: float) -> list[tuple[str, os.stat_
 
 def _share(source: str, target: str) -> os.stat_result:
     """Make a file with the same blocks; return what the source is like."""
-    one = os.open(source, os.O_RDONLY)
+    one = os.open(source, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
     try:
         other = os.open(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         try:
@@ -160,7 +174,7 @@ def _guarded(copies: str) -> Iterator[subprocess.Popen[bytes]]:
     try:
         yield guard
     finally:
-        shutil.rmtree(copies)
+        remove(copies)
         dismiss(guard)
 
 

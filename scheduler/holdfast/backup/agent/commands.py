@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import fcntl
 import os
+import shutil
 import signal
+import stat
 import subprocess
 import sys
 import time
@@ -39,6 +41,24 @@ GUARD = 'exec 3<&0; { read -r done <&3 || { date; eval "$1"; }; } >>"$0" 2>&1 &'
 
 class Failed(Exception):
     """Why there is no backup, or why nothing was restored."""
+
+
+def make_own_folder() -> None:
+    """Make FOLDER, unless it is there and nobody else could have left a link or a program in it."""
+    with suppress(FileNotFoundError):
+        found = os.lstat(FOLDER)
+        if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid() or found.st_mode & 0o022:
+            remove(FOLDER)
+    os.makedirs(FOLDER, mode=0o700, exist_ok=True)
+
+
+def remove(path: str) -> None:
+    """Remove a folder with its content, or a file or link, if there is one."""
+    with suppress(FileNotFoundError):
+        if stat.S_ISDIR(os.lstat(path).st_mode):
+            shutil.rmtree(path)
+        else:
+            os.unlink(path)
 
 
 def shell(

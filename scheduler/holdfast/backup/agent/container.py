@@ -31,7 +31,7 @@ def variables_inside(environment: Mapping[str, str]) -> dict[str, str]:
     container = environment.get(CONTAINER)
     if container is None:
         return dict(environment)
-    held = os.open(f".{container}.held", os.O_WRONLY)
+    held = os.open(f".{container}.held", os.O_WRONLY | os.O_NOFOLLOW)
     mark = f"{LAUNCH_MARK}={container}".encode()
     deadline = time.monotonic() + START_SECONDS
     while time.monotonic() < deadline:

@@ -91,18 +91,30 @@ def isolated(place: str, volumes: Sequence[str]) -> Callable[[], None]:
 
     def isolate() -> None:
         try:
-            _isolate(place, volumes)
+            is_root = _isolate(place, volumes)
+            _become_first()
+            _own_proc(is_root)
         except OSError as error:
             os.write(2, f"{error}\n".encode())
             os._exit(NOT_ISOLATED)
-        _become_first()
 
     return isolate
 
 
-def _isolate(place: str, volumes: Sequence[str]) -> None:
+def _own_proc(is_root: bool) -> None:
+    """Hide the processes of the service: /proc has their folders and their open files."""
+    try:
+        mount("proc", "/proc", 0, "proc")
+    except PermissionError:
+        if is_root:  # else the kernel denies them: they are in another user namespace
+            raise
+
+
+def _isolate(place: str, volumes: Sequence[str]) -> bool:
+    """Return whether this was possible without another user namespace, as it is only for root."""
     uid, gid = os.getuid(), os.getgid()
-    if libc.unshare(NAMESPACES) != 0:  # only root may do that without another user namespace
+    is_root: bool = libc.unshare(NAMESPACES) == 0
+    if not is_root:
         done(libc.unshare(NAMESPACES | CLONE_NEWUSER), "unshare")
         _write("/proc/self/setgroups", "deny")
         _write("/proc/self/uid_map", f"{uid} {uid} 1")
@@ -127,6 +139,7 @@ def _isolate(place: str, volumes: Sequence[str]) -> None:
     mount(place, sandbox, MS_BIND | MS_REC)
     os.chdir(sandbox)
     _bring_up_loopback()
+    return is_root
 
 
 def _show(source: str, target: str) -> None:

@@ -15,9 +15,9 @@ import subprocess
 import time
 import urllib.request
 from contextlib import suppress
-from typing import Any, Mapping
+from typing import Any, Callable, Mapping
 
-from holdfast.backup.agent.commands import FOLDER, Failed, die_with_parent
+from holdfast.backup.agent.commands import FOLDER, Failed, die_with_parent, make_own_folder
 from holdfast.backup.agent.snapshots import seconds
 
 BLOCK = 1 << 20
@@ -33,11 +33,10 @@ mean that it cannot reach one."""
 
 def fetch(url: str, sha256: str) -> str:
     """Return the path of restic, which is fetched from the scheduler unless it is there."""
-    folder = os.path.abspath(FOLDER)
-    program = os.path.join(folder, "restic-" + sha256)
+    make_own_folder()
+    program = os.path.abspath(os.path.join(FOLDER, "restic-" + sha256))
     if os.path.exists(program):
         return program
-    os.makedirs(folder, mode=0o700, exist_ok=True)
     partial = f"{program}.{os.getpid()}"
     try:
         with urllib.request.urlopen(url, timeout=60) as answer, open(partial, "wb") as file:
@@ -67,7 +66,11 @@ def repository_of(environment: Mapping[str, str], folder: str) -> dict[str, str]
 class Restic:
     """Runs restic on one repository."""
 
-    def __init__(self, program: str, environment: Mapping[str, str]) -> None:
+    def __init__(
+        self, program: str, environment: Mapping[str, str], masked: Callable[[str], str] = str
+    ) -> None:
+        """`masked` removes credentials from errors; on agents the executor does that."""
+        self._masked = masked
         self._program = program
         self._environment = dict(environment)
 
@@ -89,7 +92,8 @@ class Restic:
             file.write(str(process.pid))
         output, errors = process.communicate(input)
         if process.returncode != 0:
-            raise Failed(f"restic {arguments[0]}: {last_words(errors, process.returncode)}")
+            why = self._masked(last_words(errors, process.returncode))
+            raise Failed(f"restic {arguments[0]}: {why}")
         return output
 
     def open(self) -> None:

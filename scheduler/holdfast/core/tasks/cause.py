@@ -10,6 +10,7 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.model import PodSpec
 from holdfast.service.redact import without_logins
+from holdfast_executor.masking import Mask
 
 CHECKED = "REASON_TASK_CHECK_STATUS_UPDATED"
 LONGEST = 500
@@ -76,7 +77,12 @@ def cause(status: TaskStatus, spec: PodSpec, *, staging: bool = False) -> str:
         text = "the Mesos master does not reach it"
     elif text.startswith(NO_SANDBOX):
         text = _SANDBOX.sub("", text)
-    return text[:LONGEST]
+    elif status.source == "SOURCE_EXECUTOR":  # one of an earlier release masks nothing
+        mask = Mask()
+        for task in spec.tasks:
+            mask.add_variables(task.env)
+        text = mask.message(text)
+    return without_logins(text)[:LONGEST]
 
 
 def ended_with_agent(status: TaskStatus) -> bool:

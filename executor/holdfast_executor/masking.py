@@ -1,0 +1,145 @@
+"""Removes the values of secrets from texts that are reported. No I/O, no clock.
+
+A task's last lines and the output of its checks reach Mesos, logs, notifications and users with the
+role `read-only`. The scheduler uses this module, too.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+import re
+from itertools import takewhile
+from operator import eq
+from typing import Iterable, Iterator, Mapping
+
+NOT_SHOWN = "(not shown)"
+
+SECRET_NAME = re.compile(
+    r"passw|passphrase|secret|token|credential|(private|api|access|encryption)_?key", re.IGNORECASE
+)
+ENV_REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
+"""The variable with a backup repository as JSON; its `environment` has the credentials."""
+
+SHORTEST = 4
+"""Shorter values are masked only in output, as whole words. Shorter lines of a value never are."""
+PART_AT_CUT = 6
+"""The shortest beginning or end of a value that is masked where a line may have been cut."""
+PART = 12
+"""The shortest beginning or end of a value that is masked anywhere."""
+
+_LOGIN = re.compile(r"(?<=://)[^\s/\"']+@")
+_PASSWORD_IN_URL = re.compile(r"://[^\s/:@]*:([^\s/]+)@")
+_SETTING = re.compile(r"([\w.-]{1,100})\"?\s{0,9}[=:]\s{0,9}(\"[^\"]*\"|'[^']*'|[^\s,;]+)")
+_PLACE = re.compile(r"^HOLDFAST_|_(FILE|PATH|DIR)$")
+"""Variables that only say where secrets are."""
+_NO_CREDENTIAL = re.compile(r"^RESTIC_REPOSITORY$|_REGION$")
+_CUTS = ("\n", "\r", "...", "\u2026")
+
+
+class Mask:
+    """Knows the values of secrets, in the forms in which programs print them."""
+
+    def __init__(self) -> None:
+        self._added: set[str] = set()
+        self._words: set[str] = set()
+        self._by_start: dict[str, set[str]] = {}
+        self._by_end: dict[str, set[str]] = {}
+
+    def add(self, content: bytes) -> None:
+        """Add a secret, each of its lines, and the passwords in it if it is a file of settings."""
+        text = content.decode("utf-8", "replace").strip()
+        if not text or text in self._added:
+            return
+        self._added.add(text)
+        if len(text) < SHORTEST:
+            self._words.add(text)
+            return
+        forms = {line.strip() for line in text.splitlines()}
+        for value in {content, content.strip(), *(each.encode() for each in _passwords(text))}:
+            forms.update(_forms(value))
+        for form in forms:
+            if len(form) >= SHORTEST:
+                self._by_start.setdefault(form[:SHORTEST], set()).add(form)
+                self._by_end.setdefault(form[-SHORTEST:], set()).add(form)
+
+    def add_variables(self, variables: Mapping[str, str]) -> None:
+        """Add the values of variables whose names look like secrets, but no flags and counts."""
+        for name, value in variables.items():
+            if len(value) >= PART_AT_CUT and SECRET_NAME.search(name) and not _PLACE.search(name):
+                self.add(os.fsencode(value))
+
+    def add_repository(self, environment: Mapping[str, str]) -> None:
+        """Add the credentials among the variables with which restic reaches a repository."""
+        for name, value in environment.items():
+            secret = not _NO_CREDENTIAL.search(name) and len(value) >= PART_AT_CUT
+            for each in [value] if secret or SECRET_NAME.search(name) else _passwords(value):
+                self.add(os.fsencode(each))
+
+    def output(self, text: str) -> str:
+        """Like `message`, for a text that is all output of a program."""
+        for word in self._words:
+            text = re.sub(rf"(?<!\w){re.escape(word)}(?!\w)", NOT_SHOWN, text)
+        return self.message(text)
+
+    def message(self, text: str) -> str:
+        """Return the text without the values, and without logins in URLs."""
+        parts: list[str] = []
+        position = 0
+        for start, end in sorted(self._found(text)):
+            if start > position or not parts:
+                parts += [text[position:start], NOT_SHOWN]
+            position = max(position, end)
+        return _LOGIN.sub(f"{NOT_SHOWN}@", "".join([*parts, text[position:]]))
+
+    def _found(self, text: str) -> Iterator[tuple[int, int]]:
+        """Yield the start and end of each value, and of what a cut has left of one."""
+        for at in range(len(text) - SHORTEST + 1 if self._by_start else 0):
+            end = at + SHORTEST
+            for form in self._by_start.get(text[at:end], ()):
+                size = _common(form, text[at : at + len(form)])
+                cut = at + size == len(text) or text.startswith(_CUTS, at + size)
+                if size >= min(len(form), PART_AT_CUT if cut else PART):
+                    yield at, at + size
+            for form in self._by_end.get(text[at:end], ()):
+                before = text[max(0, end - len(form)) : end]
+                size = _common(reversed(form), reversed(before))
+                cut = size == end or text.endswith(_CUTS, 0, end - size)
+                if size >= min(len(form), PART_AT_CUT if cut else PART):
+                    yield end - size, end
+
+
+def _common(one: Iterable[str], other: Iterable[str]) -> int:
+    """Return the number of equal characters at the beginning."""
+    return sum(takewhile(bool, map(eq, one, other)))
+
+
+def _passwords(text: str) -> list[str]:
+    """Return the passwords of URLs in a text, and the values of settings that look like secrets."""
+    found: list[str] = _PASSWORD_IN_URL.findall(text)
+    if SECRET_NAME.search(text):
+        settings = _SETTING.findall(text)
+        named = [value.strip("\"'") for name, value in settings if SECRET_NAME.search(name)]
+        found += [value for value in named if len(value) >= PART_AT_CUT]
+    return found
+
+
+def _forms(value: bytes) -> Iterator[str]:
+    """Yield the value as it is, and as it is in URLs, JSON, Python, HTML and base64."""
+    import html  # only tasks with secrets wait for these imports
+    from urllib.parse import quote, quote_plus, unquote
+
+    text = value.decode("utf-8", "replace").strip()
+    yield from (text, unquote(text), html.escape(text), repr(text)[1:-1])
+    yield from (json.dumps(text)[1:-1], json.dumps(text, ensure_ascii=False)[1:-1])
+    for quoted in (quote(value), quote(value, safe=""), quote_plus(value)):
+        yield from (quoted, re.sub("%..", lambda found: found[0].lower(), quoted))
+    for encode in (base64.b64encode, base64.urlsafe_b64encode):
+        yield encode(value).decode()
+        for offset, mixed in enumerate((0, 2, 3)):  # inside a longer text, such as user:password
+            yield encode(bytes(offset) + value).decode()[mixed : (offset + len(value)) * 4 // 3]
+
+
+known = Mask()
+"""The secrets of all tasks of this executor: they share a sandbox, so each can print any."""

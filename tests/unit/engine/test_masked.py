@@ -1,0 +1,48 @@
+"""The scheduler masks what executors of an earlier release and disruption checks say."""
+
+from types import SimpleNamespace
+
+from holdfast.core import events as ev
+from holdfast.core.tasks.cause import cause
+from holdfast.engine.loop import Engine
+from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.secrets.delivery import Delivery
+from holdfast.secrets.store import SecretStore
+from holdfast.service.load import loads
+from holdfast.state.memory import MemoryStore
+from tests.unit.test_engine_orders import Link, Noting
+
+SERVICE = loads(
+    """\
+name: db
+pods:
+  node:
+    count: 1
+    secrets: {p: {secret: password, env-key: P}}
+    tasks: {server: {goal: RUNNING, cmd: run, cpus: 1, memory: 64, env: {TOKEN: MARK-plain}}}
+""",
+    source="svc.yml",
+    read_template=str,
+    environment={},
+)
+
+
+def failed(message):
+    return TaskStatus("task", TaskState.FAILED, message=message, source="SOURCE_EXECUTOR")
+
+
+def test_the_core_gets_no_secret_of_a_task_that_a_former_scheduler_launched(tmp_path):
+    (tmp_path / "password").write_text("MARK-value\n")
+    core = Noting()
+    delivery = Delivery(SecretStore(tmp_path, None), None)
+    engine = Engine(core, MemoryStore(), Link(), lambda: "order", lambda _: None, delivery=delivery)
+    engine.view = SimpleNamespace(configs={"1": SERVICE})
+    said = "wrong: MARK-value"
+    engine.cycle([ev.StatusReceived(failed(said)), ev.DisruptionAnswered("q", "db", False, said)])
+    status, answer = core.told
+    assert status.status.message == answer.reason == "wrong: (not shown)"
+
+
+def test_a_cause_has_no_login_and_no_variable_that_looks_like_a_secret():
+    told = cause(failed("MARK-plain for pg://app:other@db"), SERVICE.pods[0])
+    assert told == "(not shown) for pg://(not shown)@db"
