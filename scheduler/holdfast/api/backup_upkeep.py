@@ -18,11 +18,13 @@ from holdfast.api.answers import (
 )
 from holdfast.api.backup_routes import pick
 from holdfast.api.parameters import BackupId
-from holdfast.api.source import ServiceSource, ask
+from holdfast.api.source import ServiceSource, Unanswered, ask
 from holdfast.backup.choice import FindBackups
 from holdfast.backup.restic import Backup, Found, Unavailable, measure, remove
+from holdfast.core.backups.order import FAILURE, INSTANCE
 from holdfast.core.events import Verb
 from holdfast.core.operator.backups import BACKUP, SNAPSHOT
+from holdfast.engine.loop import Answer
 from holdfast.service.model import ServiceSpec
 
 Last = Annotated[
@@ -76,7 +78,14 @@ def add_backup_upkeep(
         200: said("Deleted", "Backup 00853ee9 of db-0 was deleted."),
         404: NOT_FOUND,
         409: REFUSED,
+        503: UNANSWERED,
     }
+
+    async def journal(id: str, parameters: dict[str, str], unanswered: str) -> Answer:
+        try:
+            return await ask(source, Verb.BACKUP_DELETE, id, answer_seconds, parameters=parameters)
+        except Unanswered:  # its own words say that the command is carried out later
+            raise Unanswered(unanswered) from None
 
     @router.delete("/backups/{id}", tags=["backups"], responses=deleted)
     async def delete_backup(id: BackupId, last: Last = None) -> Response:
@@ -91,14 +100,23 @@ def add_backup_upkeep(
                 f" it all the same, type `holdfast backup delete {id} --yes-last"
                 f" {backup.instance}` (over HTTP: ?last={backup.instance}).",
             )
+        stored = await journal(
+            id,
+            {INSTANCE: backup.instance},
+            f"Backup {id} was not deleted, because the scheduler could not store the command in"
+            " time. The journal may show it later. Repeat the command when ZooKeeper is available.",
+        )
+        if stored.status != 200:
+            return as_json(stored.body, stored.status)
         try:
             await run_in_threadpool(remove, found, service.name, backup)
         except Unavailable as error:
-            raise HTTPException(
-                409,
+            why = (
                 f"Backup {id} was not deleted: {error}. If a backup is being made now, repeat the"
-                " command when it is complete.",
-            ) from None
+                " command when it is complete."
+            )
+            await journal(id, {FAILURE: why}, why)
+            raise HTTPException(409, why) from None
         return as_json({"message": f"Backup {id} of {backup.instance} was deleted."})
 
 

@@ -153,6 +153,7 @@ class Verb(StrEnum):
     POD_REPLACE = "pod replace"
     POD_RESTORE = "restore"
     BACKUP_VERIFY = "backup verify"
+    BACKUP_DELETE = "backup delete"
     RECOVER = "recover"
     POD_PAUSE = "pod pause"
     POD_RESUME = "pod resume"

@@ -6,6 +6,7 @@ import shlex
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.backups.order import FAILURE, INSTANCE
 from holdfast.core.operator.backups import BACKUP, SNAPSHOT
 from holdfast.core.plans.plan import Status
 from holdfast.core.settings import CoreSettings
@@ -267,3 +268,11 @@ def test_a_week_of_failures_does_not_end_in_many_backups_at_once() -> None:
     world.forget()
     world.settle(40, after=30.0)
     assert world.names_launched() == []
+
+
+def test_the_deletion_of_a_backup_and_its_failure_are_in_the_journal() -> None:
+    world = deployed(WEEKLY)
+    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", parameters={INSTANCE: "db-1"}) == 200
+    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", parameters={FAILURE: "locked"}) == 409
+    told = [entry.text for entry in world.core.ledger.journal.entries][-2:]
+    assert told == ["Backup 1a2b3c4d of db-1 is being deleted", "locked"]

@@ -1,4 +1,4 @@
-"""Carries out the order to restore a backup on trial."""
+"""Carries out the orders to restore a backup on trial, and to delete one."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -9,6 +9,19 @@ from holdfast.core.plans.derive import step_name
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.model import TRIAL, backup_task, trial_plan
+
+INSTANCE, FAILURE = "instance", "failure"
+"""Parameters of the order to delete a backup."""
+
+
+def delete_backup(id_: str, parameters: Mapping[str, str]) -> str:
+    """Return the text for the journal; the API deletes the backup after that is stored.
+
+    If that fails, it gives the order again with the FAILURE. Then this raises CommandRefused.
+    """
+    if FAILURE in parameters:
+        raise CommandRefused(409, parameters[FAILURE])
+    return f"Backup {id_} of {parameters[INSTANCE]} is being deleted"
 
 
 def verify_backup(ledger: Ledger, name: str, parameters: Mapping[str, str], now: float) -> str:

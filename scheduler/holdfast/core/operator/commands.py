@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 
-from holdfast.core.backups.order import verify_backup
+from holdfast.core.backups.order import delete_backup, verify_backup
 from holdfast.core.certificate_renewal import rotate
 from holdfast.core.effects import Effect, Journalled, Log, Reply, RotateAuthority
 from holdfast.core.events import Command, Verb
@@ -119,6 +119,8 @@ class CommandHandler:
                 return 200, self._uninstall.order(target, now)
             case Verb.PLAN_FORCE_COMPLETE if self._uninstall.begun:
                 return 200, self._uninstall.force(command, now)
+            case Verb.BACKUP_DELETE:
+                text = delete_backup(target, command.parameters)
             case _ if self._uninstall.begun:
                 name = ledger.service.name
                 raise CommandRefused(
