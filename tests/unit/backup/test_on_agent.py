@@ -18,6 +18,7 @@ import pytest
 from holdfast.backup import on_agent
 from holdfast.backup.agent.restic import is_left_behind
 from holdfast.backup.program import program_text
+from holdfast.backup.records import NoCopy, RecordsArchive
 from holdfast.backup.repositories import NONE, Repositories, read_repositories
 from holdfast.backup.restic import Backup, find_backups
 from tests.s3_server import own_address, serving
@@ -540,7 +541,10 @@ def test_the_report_of_a_backup_names_those_that_were_removed(archive: Archive) 
 
 
 def test_errors_of_restic_have_no_credentials(archive: Archive) -> None:
-    archive.use(f"{archive.folder}/archive", RESTIC_PASSWORD_COMMAND="MARK-no-such-program")
-    why = find_backups(archive.repositories, SERVICE, "").unreadable["archive"]
-    assert "(not shown)" in why
-    assert "MARK" not in why
+    program = archive.folder / "restic"
+    program.write_text('#!/bin/sh\necho "refused: $RESTIC_PASSWORD" >&2; exit 1')
+    program.chmod(0o755)
+    known = replace(archive.repositories, restic=program, records="archive")
+    assert find_backups(known, SERVICE, "").unreadable == {"archive": "refused: (not shown)"}
+    with pytest.raises(NoCopy, match=r"refused: \(not shown\)"):
+        RecordsArchive(known, "demo").times()
