@@ -12,7 +12,6 @@ from benchmarks.report import HEADINGS, Row, machine, table
 from holdfast.service.advice import advice
 from holdfast.service.encode import config_id
 from holdfast.service.load import Definition, read_definition
-from holdfast.service.support import unsupported
 
 LINES = 600
 LIMIT_MS = 150.0
@@ -111,7 +110,6 @@ def report() -> tuple[str, bool]:
             "ms",
             LIMIT_MS,
         ),
-        Row("checking support", milliseconds(lambda: unsupported(found.spec, found.locate)), "ms"),
         Row("advice", milliseconds(lambda: advice(found.spec, found.locate)), "ms"),
         Row("identity", milliseconds(lambda: config_id(found.spec)), "ms"),
     ]

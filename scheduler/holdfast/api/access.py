@@ -31,10 +31,11 @@ from holdfast_executor.session_order import PATH as SESSIONS
 
 WEBSOCKET = "WEBSOCKET"
 READS = frozenset({"GET", "HEAD"})
-OPEN_PATHS = frozenset({"/v1/health", "/openapi.json"})
+HEALTH = "/v1/health"
+OPEN_PATHS = frozenset({HEALTH, "/openapi.json"})
 OPEN_FOLDER = "/v1/artifacts"
-"""The health checks of Marathon and the fetcher of agents send no credentials. These paths contain
-no secrets.
+"""The health checks of Marathon and the fetcher of agents send no credentials. Without them, these
+paths show nothing private.
 """
 
 FOR_OPERATORS = re.compile(r"/instances/[^/]+/logs$|/v1/login$")
@@ -63,10 +64,14 @@ def needed_role(method: str, path: str) -> Role | None:
 class Caller:
     name: str
     role: Role
+    may_read: bool = True
 
 
 caller_role: ContextVar[Role] = ContextVar("caller_role")
 """What who sent the request under way may do."""
+
+may_read: ContextVar[bool] = ContextVar("may_read", default=True)
+"""False while a caller without valid credentials asks for the health, unless everybody may read."""
 
 
 class Journalled(Protocol):
@@ -119,6 +124,7 @@ class Access:
             return
         caller.set(who.name)
         caller_role.set(who.role)
+        may_read.set(who.may_read)
         await self._app(scope, receive, send)
 
     async def _admit(self, scope: Scope) -> Caller:
@@ -136,6 +142,8 @@ class Access:
         if known is None or needed is None or (looks and known.anyone_reads):
             host = headers.get(b"host", "")
             if scope["scheme"] in ("https", "wss") or not host or await self._is_known(host):
+                if path == HEALTH and known is not None and not known.anyone_reads:
+                    return await self._health_caller(scope, headers.get(b"authorization"), known)
                 return Caller(ANONYMOUS, Role.OPERATOR if known is None else Role.READ_ONLY)
             if known is None or needed is not None:
                 raise Denied(
@@ -153,6 +161,16 @@ class Access:
                 who.name,
             )
         return who
+
+    async def _health_caller(self, scope: Scope, header: str | None, known: Credentials) -> Caller:
+        """Return who asks for the health. Wrong credentials count as none: monitors act on its
+        status."""
+        try:
+            if header:
+                return await self._identify(header, known, _address(scope))
+        except Denied as denied:
+            self._log.warning("ignored wrong credentials", at=_address(scope), why=str(denied))
+        return Caller(ANONYMOUS, Role.READ_ONLY, may_read=False)
 
     async def _is_known(self, host: str) -> bool:
         return is_known_host(host, self._names) or is_known_host(

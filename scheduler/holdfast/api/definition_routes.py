@@ -67,7 +67,7 @@ def add_check(
         if view is None:
             return as_json(_check_body((), pods=preview_update({}, spec)))
         spec = as_ordered(view, spec)
-        refused = order_refused(view, spec)
+        refused = order_refused(view, spec, view.policy)
         if refused:
             paths = [problem.path for problem in refused]
             body = _check_body(refused, pods=refused_update(view.service, paths))

@@ -12,7 +12,7 @@ from holdfast.api.source import ServiceSource, Views
 from holdfast.core.view import View
 from holdfast.discovery import forms, instances
 from holdfast.discovery.forms import Form
-from holdfast.discovery.leader_watch import Leaders
+from holdfast.discovery.leader_watch import Leaders, waits_for_permission
 from holdfast.discovery.names import names_of
 from holdfast.service.instance_names import service_key
 
@@ -99,7 +99,13 @@ def add_endpoints_of_all(router: APIRouter, services: Views, leaders: Leaders) -
 
 
 def _all_with_ports(views: Iterable[View]) -> Iterator[tuple[View, str]]:
-    return ((view, name) for view in views for name in instances.names_with_ports(view))
+    """Leave out endpoints whose `role` may not be asked, so that the list of the others is
+    served."""
+    for view in views:
+        for name in instances.names_with_ports(view):
+            spec = instances.endpoint_spec(view, name)
+            if spec is None or spec.role is None or not waits_for_permission(view, spec.role):
+                yield view, name
 
 
 def _in_form(format: str, wanted: Iterable[tuple[View, str]], leaders: Leaders) -> Response:

@@ -2,6 +2,7 @@
 expect.
 """
 
+from holdfast.api.access import may_read
 from holdfast.api.shapes import HealthBody
 from holdfast.core.plans.actions import how_failed
 from holdfast.core.plans.derive import BUILT_IN, DEPLOY, RECOVERY
@@ -10,18 +11,23 @@ from holdfast.core.plans.step_status import keeps_failing
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.view import View
 
+WITHOUT_CREDENTIALS = "send valid credentials to see the details"
+
 
 def health(view: View) -> tuple[int, HealthBody]:
     """Return the HTTP status and body. The first condition that applies wins.
 
-    500 a plan has errors; 503 not subscribed to a master; 207 a disaster, or a failed instance
-    waits for an operator; 208 waits after failures; 207 waits for an operator; 208 an instance has
-    not started for long; 202 deploying or uninstalling; 203 recovering or decommissioning; 200
-    running, or uninstalled (also without a subscription). (204 and 205 of dcos-commons cannot have
-    a body; 202 and 203 replace them.)
+    500 a plan has errors; 503 not subscribed to a master; 207 a disaster, or an instance or a
+    command waits for an operator; 208 waits after failures; 207 waits for an operator; 208 an
+    instance has not started for long; 202 deploying or uninstalling; 203 recovering or
+    decommissioning; 200 running, or uninstalled (also without a subscription). (204 and 205 of
+    dcos-commons cannot have a body; 202 and 203 replace them.)
+
+    Messages and notes can contain output of tasks, so only callers who may read get them.
     """
+    alarms = view.waiting_commands()
     asked = [str(each) for each in view.verdicts.values() if each.choice is Choice.ASK]
-    asked += map(str, view.growth)
+    asked += (*map(str, view.growth), *alarms)
     errors = [error for plan in view.plans for error in plan.errors]
     left = unfinished(view)
     fails = next(iter(failing(view).values()), "") or _names(left, Status.DELAYED)
@@ -62,11 +68,14 @@ def health(view: View) -> tuple[int, HealthBody]:
         code, status, message = 200, "running", "nothing is left to do"
         if any(plan.interrupted and plan.name == DEPLOY for plan in view.plans):
             message += "; updates are paused"
+    notes = [*view.notes, *(alarm for alarm in alarms if alarm != message)]
+    if not may_read.get():
+        message, notes = WITHOUT_CREDENTIALS, []
     return code, {
         "service": view.service.name,
         "status": status,
         "message": message,
-        "notes": list(view.notes),
+        "notes": notes,
         "connected": view.connected,
         "plans": {plan.name: plan.status.value for plan in view.plans},
     }

@@ -167,6 +167,8 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     if view.signer is not None:
         text = "When the authority of task certificates expires, in seconds since the epoch"
         gauge("certificate_authority_expiry_timestamp_seconds", text, view.signer.ends)
+    text = "Commands that wait for the permission to run on the scheduler's machine"
+    gauge("commands_waiting", text, len(view.waiting_commands()))
     text = "Resources reserved for the service that no record explains"
     gauge("quarantined", text, len(view.quarantined))
 

@@ -55,6 +55,8 @@ from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.pods import NO_SOURCES
 from holdfast.discovery.leader_watch import NO_LEADERS, Leaders
 from holdfast.mesos.agents import NO_AGENTS, Agents
+from holdfast.service.admission.admit import Former, Source, require_admission
+from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
@@ -155,7 +157,10 @@ def _definitions_of(
 
     def read(hosted: Hosted) -> ServiceSpec:
         spec = hosted.spec(framework.principal, region=framework.region)
-        framework.check_user(spec)
+        running = source.view.services.get(spec.name)
+        former = Former(running.service) if running is not None else None
+        policy = Policy(framework.task_users, source.view.allowed_commands)
+        require_admission(spec, former, Source.MULTI, policy)
         return spec
 
     def settings(name: str) -> Mapping[str, str]:

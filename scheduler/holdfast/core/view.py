@@ -16,6 +16,7 @@ from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.volumes.proposed import ProposedGrowth
+from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import Domains
@@ -82,7 +83,8 @@ class View:
     `backup_faults` which nobody should rely on, with the reason. `used` is the use of volumes by
     id, where it is known, `growth` what volumes are to grow to once an operator agrees, `sizes`
     what was ordered for them. `starting` are the instances that have no place yet or are not
-    ready, each since when; `at` is the moment of all this.
+    ready, each since when; `at` is the moment of all this. `policy` says which commands may run on
+    the scheduler's machine.
     """
 
     service: ServiceSpec
@@ -121,6 +123,11 @@ class View:
     backup_faults: Mapping[str, str] = field(default_factory=dict)
     starting: Mapping[str, float] = field(default_factory=dict)
     at: float = 0.0
+    policy: Policy = DEFAULT_POLICY
+
+    def waiting_commands(self) -> list[str]:
+        """Return a message for each command that waits for the permission to run."""
+        return [] if self.uninstalling is not None else self.policy.waiting(self.service)
 
     def stalled(self) -> dict[str, float]:
         """Return the instances that have tried to start for too long, and for how many seconds."""

@@ -170,9 +170,14 @@ class Leader:
                 log.warning(f"{variable} has no effect with --multi")
         elif self.settings.removal_timeout is not None:
             log.warning("SERVICE_REMOVAL_TIMEOUT_S has an effect only with --multi")
+        framework = replace(self.framework, allowed_commands=frozenset(self.options.allow_command))
         try:
             return FrameworkScheduler(
-                *(stored, self.framework, self._launch_settings(), new_id, time.time()),
+                stored,
+                framework,
+                self._launch_settings(),
+                new_id,
+                time.time(),
                 scheduler=self.scheduler,
                 start=start,
                 limit=self.options.reserve_discipline,
@@ -305,7 +310,9 @@ class Leader:
             lambda event: engine.post(event),
             lambda: (connection.master_url or "").startswith("https://"),
         )
-        asker = DisruptionAsker(lambda event: engine.post(event))
+        asker = DisruptionAsker(
+            lambda event: engine.post(event), lambda name: engine.view.services[name].policy
+        )
         quotas = QuotaAsker(
             self.access, lambda: connection.master_url, lambda event: engine.post(event)
         )

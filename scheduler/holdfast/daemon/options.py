@@ -10,6 +10,7 @@ import click
 from holdfast.api.settings import ApiSettings
 from holdfast.mesos.settings import MesosSettings
 from holdfast.secrets.settings import SecretSettings
+from holdfast.service.admission.commands import DIGEST, OPTION, digest
 from holdfast.service.service_section import DEFAULT_USER
 from holdfast.zookeeper.settings import ZkSettings
 
@@ -22,6 +23,7 @@ class Options:
     multi: str | None
     user: str
     task_user: tuple[str, ...]
+    allow_command: tuple[str, ...]
     principal: str | None
     reserve_discipline: int
     master: str | None
@@ -44,12 +46,36 @@ class Options:
     uninstall: bool
 
 
+class _AllowedCommand(click.ParamType[str]):
+    """A command or its digest; the result is the digest. The variable has one on each line."""
+
+    name = "command"
+
+    def split_envvar_value(self, rv: str) -> list[str]:
+        return [line for line in rv.split("\n") if line.strip()]
+
+    def convert(self, value: str, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        text = value.strip(" \n")
+        if DIGEST.fullmatch(text):
+            return text
+        if not text or text.startswith("sha256:"):
+            self.fail("expected a command, or sha256: and 64 hexadecimal digits", param, ctx)
+        return digest(text)
+
+
 F = TypeVar("F", bound=Callable[..., Any])
 
 
 def multi_options(command: F) -> F:
-    """Return the command with the options of a framework of many services."""
+    """Return the command with the options for definitions that are sent to the API, above all
+    those of a framework of many services."""
     for decorate in (
+        click.option(
+            OPTION,
+            type=_AllowedCommand(),
+            multiple=True,
+            help="Let definitions from the API run exactly this on this machine; may be repeated.",
+        ),
         click.option(
             "--reserve-discipline",
             type=click.IntRange(0),

@@ -15,6 +15,8 @@ from holdfast.discovery.instances import serving
 from holdfast.discovery.leader_watch import Leaders, Undecided
 from holdfast.engine import command
 from holdfast.mesos.backoff import Backoff
+from holdfast.service.admission.commands import Key, SchedulerCommand
+from holdfast.service.admission.policy import Policy
 from holdfast.service.extra_model import EndpointSpec
 
 EVERY_SECONDS = 1.0
@@ -35,6 +37,10 @@ class _Told:
     addresses: Mapping[str, str] | None = None
     running: bool = False
     not_before: float = 0.0
+
+
+def _command(spec: EndpointSpec) -> SchedulerCommand:
+    return SchedulerCommand(Key.ON_CHANGE, spec.on_change)
 
 
 class Announcer:
@@ -65,7 +71,7 @@ class Announcer:
         self._told = {}
         for service, view in self._views().items():
             for spec in view.service.endpoints:
-                if not spec.on_change:
+                if not spec.on_change or not view.policy.allows(_command(spec)):
                     continue
                 key = service, spec.name, spec.on_change
                 told = known.get(key) or _Told(Backoff(RETRY_SECONDS, MOST_RETRY_SECONDS))
@@ -79,12 +85,17 @@ class Announcer:
                 addresses = {each.instance: each.address for each in found if each.address}
                 if addresses != told.addresses and not self._stopped.is_set():
                     told.running = True
-                    self._threads.submit(self._tell, service, spec, addresses, told)
+                    self._threads.submit(self._tell, service, view.policy, spec, addresses, told)
 
     def _tell(
-        self, service: str, spec: EndpointSpec, addresses: Mapping[str, str], told: _Told
+        self,
+        service: str,
+        policy: Policy,
+        spec: EndpointSpec,
+        addresses: Mapping[str, str],
+        told: _Told,
     ) -> None:
-        failure = self._failure(service, spec, addresses)
+        failure = self._failure(service, policy, spec, addresses)
         if failure:
             wait = told.patience.next()
             told.not_before = time.monotonic() + wait
@@ -98,7 +109,9 @@ class Announcer:
             log.info("told the addresses of an endpoint", service=service, endpoint=spec.name)
         told.running = False
 
-    def _failure(self, service: str, spec: EndpointSpec, addresses: Mapping[str, str]) -> str:
+    def _failure(
+        self, service: str, policy: Policy, spec: EndpointSpec, addresses: Mapping[str, str]
+    ) -> str:
         """Run the command, and return why it failed; "" if it did not."""
         variables = {
             "FRAMEWORK_NAME": service,
@@ -108,7 +121,9 @@ class Announcer:
         body = {"service": service, "endpoint": spec.name, "addresses": dict(addresses)}
         asked = json.dumps(body).encode()
         try:
-            ended = command.run(spec.on_change, variables, self._stopped, ANSWER_SECONDS, asked)
+            ended = command.run(
+                _command(spec), policy, variables, self._stopped, ANSWER_SECONDS, asked
+            )
         except (OSError, ValueError, subprocess.SubprocessError) as error:
             return f"it cannot run: {error}"
         if ended.killed is None and ended.code == 0:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from holdfast.core.records.addresses import place
 from holdfast.core.records.pods import Task
 from holdfast.core.view import View
-from holdfast.discovery.leader_watch import Leaders
+from holdfast.discovery.leader_watch import Leaders, NotAsked, waits_for_permission
 from holdfast.netloc import netloc
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.model import PodSpec, PortSpec, TaskSpec
@@ -121,6 +121,8 @@ def leader_of(view: View, name: str, leaders: Leaders) -> str | None:
     spec = endpoint_spec(view, name)
     if spec is None or spec.role is None:
         return None
+    if waits_for_permission(view, spec.role):
+        raise NotAsked(name)
     return leaders.leader(view.service.name, name)
 
 

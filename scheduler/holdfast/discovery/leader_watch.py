@@ -22,6 +22,8 @@ from holdfast.engine import command
 from holdfast.http_session import ask, open_session
 from holdfast.mesos.messages import TaskState
 from holdfast.netloc import url_host
+from holdfast.service.admission.commands import Key, SchedulerCommand
+from holdfast.service.admission.policy import Policy
 from holdfast.service.disruption_section import POD_INSTANCE
 from holdfast.service.extra_model import EndpointSpec, RoleCheck
 from holdfast.service.extra_section import POD
@@ -40,10 +42,23 @@ log = structlog.get_logger("holdfast.discovery")
 class Undecided(Exception):
     """Who leads is not known yet."""
 
+    def __init__(self, endpoint: str, why: str = "") -> None:
+        super().__init__(
+            why
+            or f"The scheduler has just started, and does not know yet which instance of"
+            f" {endpoint!r} leads. Ask again in a few seconds; until then, use the last address."
+        )
+
+
+class NotAsked(Undecided):
+    """The command that asks the instances waits for permission, which can take long."""
+
     def __init__(self, endpoint: str) -> None:
         super().__init__(
-            f"The scheduler has just started, and does not know yet which instance of {endpoint!r}"
-            " leads. Ask again in a few seconds; until then, use the last address."
+            endpoint,
+            f"The scheduler does not know which instance of {endpoint!r} leads: its `role.command`"
+            " waits for permission. `holdfast health` shows what to do; until then, use the last"
+            " address.",
         )
 
 
@@ -74,6 +89,7 @@ class Question:
     task_id: str
     check: RoleCheck
     variables: Mapping[str, str]
+    policy: Policy
 
 
 class LeaderWatch:
@@ -118,7 +134,7 @@ class LeaderWatch:
         for service, view in self._views().items():
             facts: dict[str, str] | None = None
             for spec in view.service.endpoints:
-                if spec.role is None:
+                if spec.role is None or waits_for_permission(view, spec.role):
                     continue
                 if facts is None:
                     self._trust(self._trusted())
@@ -195,7 +211,11 @@ class LeaderWatch:
     def _run_command(self, question: Question) -> bool | None:
         try:
             ended = command.run(
-                question.check.command, question.variables, self._stopped, ANSWER_SECONDS
+                SchedulerCommand(Key.ROLE, question.check.command),
+                question.policy,
+                question.variables,
+                self._stopped,
+                ANSWER_SECONDS,
             )
         except (OSError, ValueError, subprocess.SubprocessError) as error:
             log.warning("the command for a role cannot run", error=str(error))
@@ -203,6 +223,11 @@ class LeaderWatch:
         if ended.killed is not None or ended.code not in (LEADS, FOLLOWS):
             return None
         return ended.code == LEADS
+
+
+def waits_for_permission(view: View, role: RoleCheck) -> bool:
+    """Return whether the check is a command that may not run."""
+    return bool(role.command) and not view.policy.allows(SchedulerCommand(Key.ROLE, role.command))
 
 
 def _questions(
@@ -217,7 +242,7 @@ def _questions(
             continue
         name = f"{spec.pod}-{index}"
         variables = {**facts, **values_of_one(facts, name, POD), POD_INSTANCE: name}
-        yield Question(service, spec.name, name, task_id, spec.role, variables)
+        yield Question(service, spec.name, name, task_id, spec.role, variables, view.policy)
 
 
 def _running_task(pod: Pod, spec: EndpointSpec) -> str | None:

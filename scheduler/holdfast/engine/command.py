@@ -1,6 +1,7 @@
 """Runs commands of svc.yml on the scheduler's machine, such as those of disruption checks."""
 
 import os
+import re
 import select
 import signal
 import subprocess
@@ -9,6 +10,9 @@ import threading
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
+
+from holdfast.service.admission.commands import SchedulerCommand
+from holdfast.service.admission.policy import Policy, needs_permission
 
 KILLED_SECONDS = 2.0
 """Seconds to wait for a killed command to end."""
@@ -22,6 +26,22 @@ MOST_BYTES = 65_536
 
 POLL_SECONDS = 0.05
 
+_NAME = re.compile(
+    r"(?!LD_|GIT_CONFIG_)"
+    r"(ADDRESSES|ENDPOINT|(FRAMEWORK|DISRUPTION|POD|PEER)_\w+"
+    r"|\w+_(COUNT|IPS|[0-9]+_(IP|HOSTNAME|ZONE|PORT_\w+)))",
+    re.ASCII,
+)
+"""The variables that a command can get. A definition chooses parts of their names, so none may
+control a shell, the loader or another program."""
+
+_SHELL_SYNTAX = re.compile(r"""[$`;&|<>(){}*?!#~'"\\\x00-\x1f\x7f]|(?<![^ ])-""")
+"""Replaced in values, for commands that pass them to another shell or use them without quotes."""
+
+
+class NotAllowed(Exception):
+    """The command was not run. The message says how to allow it, without a subject."""
+
 
 @dataclass(frozen=True, slots=True)
 class Ended:
@@ -34,7 +54,8 @@ class Ended:
 
 
 def run(
-    command: str,
+    command: SchedulerCommand,
+    policy: Policy,
     variables: Mapping[str, str],
     stopped: threading.Event,
     seconds: float,
@@ -42,15 +63,17 @@ def run(
 ) -> Ended:
     """Run a command with `asked` as its input, until it ends, `stopped` is set or time is over.
 
-    Afterwards no process of its group is left. Raises OSError, ValueError and SubprocessError if it
-    cannot be run, or not be killed.
+    Afterwards no process of its group is left. Raises NotAllowed unless `policy` allows it, and
+    OSError, ValueError or SubprocessError if it cannot be run, or not be killed.
     """
+    if not policy.allows(command):
+        raise NotAllowed(needs_permission(command))
     with tempfile.TemporaryFile() as told:
         told.write(asked)
         told.seek(0)
         # A session is also a process group, and has no terminal. No other files are open in it.
         process = subprocess.Popen(
-            [SHELL, "-c", command],
+            [SHELL, "-c", command.text],
             stdin=told,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -65,7 +88,12 @@ def run(
 def environment(variables: Mapping[str, str]) -> dict[str, str]:
     """Return the environment of a command: the question, and a few variables of the scheduler."""
     own = {name: os.environ[name] for name in INHERITED if name in os.environ}
-    return {"PATH": os.defpath, **variables, **own}
+    given = {
+        name: _SHELL_SYNTAX.sub("_", value)
+        for name, value in variables.items()
+        if _NAME.fullmatch(name)
+    }
+    return {**given, "PATH": os.defpath, **own}
 
 
 def _until_it_ends(

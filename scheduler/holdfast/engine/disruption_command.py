@@ -8,6 +8,8 @@ import threading
 from holdfast.core.effects import AskDisruption
 from holdfast.core.events import DisruptionAnswered
 from holdfast.engine import command
+from holdfast.service.admission.commands import Key, SchedulerCommand
+from holdfast.service.admission.policy import Policy
 
 ANSWER_SECONDS = 8.0
 """Time limit of a command in seconds. The operator's request must be answered within 10 s."""
@@ -16,7 +18,10 @@ MOST_OF_A_REASON = 200
 
 
 def said_by_command(
-    question: AskDisruption, stopped: threading.Event, seconds: float = ANSWER_SECONDS
+    question: AskDisruption,
+    policy: Policy,
+    stopped: threading.Event,
+    seconds: float = ANSWER_SECONDS,
 ) -> DisruptionAnswered:
     """Run the command. Yes if it exits with 0 within `seconds`, and before `stopped` is set.
 
@@ -24,8 +29,11 @@ def said_by_command(
     the command or the system.
     """
     asked = json.dumps(question.question).encode()
+    check = SchedulerCommand(Key.DISRUPTION_CHECK, question.check.command)
     try:
-        ended = command.run(question.check.command, question.variables, stopped, seconds, asked)
+        ended = command.run(check, policy, question.variables, stopped, seconds, asked)
+    except command.NotAllowed as error:  # not shortened: it ends with what to type
+        return DisruptionAnswered(question.id, question.service, False, f"its command {error}")
     except subprocess.TimeoutExpired:
         return _no(question, "its command was killed but did not end")
     except (OSError, ValueError, subprocess.SubprocessError) as error:

@@ -62,7 +62,7 @@ def alerts(view: FrameworkView) -> dict[Subject, Level]:
 
 
 def _levels(view: View) -> Iterator[tuple[str, Level]]:
-    if view.refused:
+    if view.refused or view.waiting_commands():
         yield DEFINITION, Level.ACTION_REQUIRED
     for name, serves in view.upkeep.down.items():
         yield name, Level.UNSETTLED if serves else _level(view, name)
@@ -126,6 +126,8 @@ def reason(view: FrameworkView, subject: Subject) -> str:
 
 
 def _reason(view: View, name: str) -> str:
+    if name == DEFINITION and not view.refused:
+        return next(iter(view.waiting_commands()), "")
     if name == DEFINITION:
         return f"it was refused, and the former one stays: {'; '.join(view.refused)}"
     if name in view.failing:

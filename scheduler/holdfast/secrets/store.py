@@ -26,7 +26,8 @@ class SecretStore:
 
     def __init__(self, directory: Path | None, environment: Mapping[str, str] | None) -> None:
         """Without an `environment` only files are used: the secrets `a/b_c` and `a_b/c` of two
-        services would have the same variable.
+        services would have the same variable. Files at the top of the directory then belong to no
+        service.
         """
         self._directory = directory
         self._environment = environment or {}
@@ -46,6 +47,8 @@ class SecretStore:
         parts = [part for part in path.split("/") if part]
         if not parts or {".", ".."} & set(parts) or "\0" in path:
             raise Unavailable(f"{path!r} is not a valid path below {self._directory}")
+        if self._files_only and len(parts) < 2:
+            raise Unavailable(f"{path!r} names no file in the service's folder")
         file = self._directory.joinpath(*parts)
         try:
             size = file.stat().st_size if file.is_file() else None

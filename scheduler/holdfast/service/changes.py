@@ -6,10 +6,9 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from itertools import chain
 
-from holdfast.service.change_support import resources_path, unsupported_changes
-from holdfast.service.model import HooksSpec, PodSpec, ServiceSpec, VolumeKind, VolumeSpec
+from holdfast.service.admission.rules import forbidden_changes
+from holdfast.service.model import HooksSpec, PodSpec, ServiceSpec, TaskSpec, VolumeKind, VolumeSpec
 from holdfast.service.problems import Problem
-from holdfast.service.rules import forbidden_changes
 
 KEEP = "the service keeps running unchanged"
 
@@ -23,10 +22,9 @@ def refusals(
     """Return why `new` cannot replace `old`; empty if it can.
 
     After a refused change the old target stays in force. Changes that lose data or break a rule of
-    the definition are always refused (the config validators of dcos-commons); those in
-    `change_support` only until they are supported. Always allowed: commands, environment, configs,
-    checks, kill signals and grace periods, uris, rlimits, placement, hooks, plans, more instances,
-    new pods.
+    the definition are refused (the config validators of dcos-commons). Always allowed: commands,
+    environment, configs, checks, kill signals and grace periods, uris, rlimits, placement, hooks,
+    plans, more instances, new pods.
 
     `formers` are earlier definitions. The service can always go back to one of them.
     """
@@ -35,8 +33,26 @@ def refusals(
     by_pod = (_pod(pod, new) for pod in old.pods)
     for_good = list(chain(_identity(old, new), _another(old, new), *by_pod, by_rules))
     known = {path for path, _ in for_good}
-    for_now = [(path, why) for path, why in unsupported_changes(old, new) if path not in known]
+    for_now = [(path, why) for path, why in _resource_sets(old, new) if path not in known]
     return tuple(Problem(0, path, f"{why}; {KEEP}") for path, why in (*for_good, *for_now))
+
+
+def resources_path(pod: PodSpec, task: TaskSpec) -> str:
+    """Return the path in svc.yml of the resources of a task."""
+    if task.resource_set is not None:
+        return f"pods.{pod.type}.resource-sets.{task.resource_set}"
+    return f"pods.{pod.type}.tasks.{task.name}"
+
+
+def _resource_sets(old: ServiceSpec, new: ServiceSpec) -> Iterator[Refusal]:
+    """Refuse to move a task to another resource set."""
+    sets = {(p.type, task.name): p.resources(task).id for p in new.pods for task in p.tasks}
+    for pod in old.pods:
+        for task in sorted(pod.tasks, key=lambda task: task.name):
+            was = pod.resources(task).id
+            if (now := sets.get((pod.type, task.name), was)) != was:
+                path = f"pods.{pod.type}.tasks.{task.name}.resource-set"
+                yield path, f"changing it from {was} to {now} is not supported by this version yet"
 
 
 def _as_it_was(pod: PodSpec, new: ServiceSpec, formers: Iterable[ServiceSpec]) -> PodSpec:

@@ -7,7 +7,6 @@ from typing import Any
 from holdfast.service.instance_names import service_key
 from holdfast.service.load import Warn, loads
 from holdfast.service.model import PodSpec, ServiceSpec
-from holdfast.service.problems import Problem, ServiceError
 
 HOSTED_PATH = "definition"
 """Where the records of a service that was added to a framework have it."""
@@ -28,32 +27,9 @@ class Hosted:
         """Return the definition as one of many services of a framework. Raises ServiceError.
 
         It gets the framework's `principal`, `region` applies to pods that name none, and paths of
-        secrets are relative to the folder with the service's name.
+        secrets are relative to the folder with the service's name. `admit` checks a new one.
         """
         read = self.read(warn)
-        faults = [
-            Problem(
-                0,
-                f"pods.{pod.type}.disruption-check.command",
-                "a `command` would run inside the scheduler, which users who add services must "
-                "not control; use `url`",
-            )
-            for pod in read.pods
-            if pod.disruption_check is not None and pod.disruption_check.command
-        ]
-        faults += [
-            Problem(
-                0,
-                f"pods.{pod.type}.secrets.{secret.name}.secret",
-                f"{secret.secret!r} could reach secrets of other services; write the path "
-                "without `..`",
-            )
-            for pod in read.pods
-            for secret in pod.secrets
-            if ".." in secret.secret.split("/")
-        ]
-        if faults:
-            raise ServiceError(f"the svc.yml of {self.name}", faults)
         pods = tuple(_with_own_secrets(pod, service_key(read.name)) for pod in read.pods)
         return replace(read, pods=pods, principal=principal, region=region)
 

@@ -1,8 +1,7 @@
 """Reads svc.yml: fills in Mustache tags, parses YAML, checks all rules, and reports all errors at
 once.
 
-The format is that of dcos-commons. Features that this version does not support are refused last.
-`read_definition` skips that check.
+The format is that of dcos-commons.
 """
 
 from collections.abc import Callable, Mapping
@@ -12,6 +11,7 @@ from itertools import islice
 from pathlib import Path
 
 from holdfast.service import vocabulary
+from holdfast.service.admission.admit import Source, admit
 from holdfast.service.dcos_names import dcos_names
 from holdfast.service.document import MOST_CHARACTERS, Node, Null, parse
 from holdfast.service.failure_section import REPLACEMENT_SETTINGS
@@ -19,12 +19,10 @@ from holdfast.service.model import ServiceSpec
 from holdfast.service.name_limits import too_long, unresolvable
 from holdfast.service.places import Locate, places_in
 from holdfast.service.problems import Problem, Report, ServiceError, Stopped
-from holdfast.service.rules import broken_rules
 from holdfast.service.sandbox_files import BOOTSTRAP_URI, SDK_BOOTSTRAP
 from holdfast.service.section import Entry, open_section
 from holdfast.service.service_section import read_service
 from holdfast.service.size import MOST_SETTINGS, too_large
-from holdfast.service.support import unsupported
 from holdfast.service.task_env import SETTING
 from holdfast.service.template_lines import KEEP_BRACES, render
 from holdfast.service.template_variables import MOST_REMARKS, template_remarks
@@ -75,9 +73,7 @@ def load(path: Path, environment: Mapping[str, str], *, warn: Warn | None = None
 def read_file(path: Path, environment: Mapping[str, str]) -> Definition:
     """Like `load`, but return the warnings and lines too."""
     text, read_template = open_file(path)
-    return _read(
-        text, str(path), read_template, environment, check_support=True, folder=path.parent
-    )
+    return _read(text, str(path), read_template, environment, folder=path.parent)
 
 
 def loads(
@@ -92,7 +88,7 @@ def loads(
 
     `read_template` returns the text of a config template, or raises OSError.
     """
-    definition = _read(text, source, read_template, environment, check_support=True)
+    definition = _read(text, source, read_template, environment)
     for problem in definition.warnings if warn else ():
         assert warn
         warn(problem)
@@ -102,10 +98,8 @@ def loads(
 def read_definition(
     text: str, *, source: str, read_template: ReadTemplate, environment: Mapping[str, str]
 ) -> Definition:
-    """Return the service in `text`, even if this version does not support it. Raises
-    ServiceError.
-    """
-    return _read(text, source, read_template, environment, check_support=False)
+    """Like `loads`, but return the warnings and lines too."""
+    return _read(text, source, read_template, environment)
 
 
 def open_file(path: Path) -> tuple[str, ReadTemplate]:
@@ -185,14 +179,13 @@ def _read(
     read_template: ReadTemplate,
     environment: Mapping[str, str],
     *,
-    check_support: bool,
     folder: Path = _HERE,
 ) -> Definition:
     """Return the service in `text`; messages name templates as files in `folder`."""
     report = Report(source)
     found = None
     with suppress(Stopped):  # the reason is in the report
-        found = _definition(text, report, read_template, environment, check_support, folder)
+        found = _definition(text, report, read_template, environment, folder)
     report.warnings.sort(key=lambda each: (each.source != source, each.source, each.line))
     if found is None or report.errors:
         raise ServiceError(source, sorted(report.errors, key=lambda p: p.line), report.warnings)
@@ -204,7 +197,6 @@ def _definition(
     report: Report,
     read_template: ReadTemplate,
     environment: Mapping[str, str],
-    check_support: bool,
     folder: Path,
 ) -> tuple[ServiceSpec, Locate] | None:
     root = _document(text, report, environment)
@@ -229,17 +221,13 @@ def _definition(
             report.error(*locate(place), text)
         for place, text in unresolvable(spec):
             report.warn(*locate(place), text)
-        for problem in broken_rules(spec, locate):
+        for problem in admit(spec, None, Source.FILE, locate=locate):
             report.error(problem.line, problem.path, problem.message)
         for problem in dcos_names(spec, environment, locate):
             report.warn(problem.line, problem.path, problem.message)
         for problem in islice(template_remarks(spec, locate), MOST_REMARKS):
             source = str(folder / problem.source)
             report.warn(problem.line, problem.path, problem.message, source)
-    if check_support:
-        # Run even after other errors, so that the operator sees everything to change at once.
-        for problem in unsupported(spec, locate):
-            report.error(problem.line, problem.path, problem.message)
     return spec, locate
 
 

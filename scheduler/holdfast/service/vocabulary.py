@@ -4,8 +4,7 @@ The format is that of dcos-commons (its `Raw*Spec` classes), with `endpoints`, `
 `hooks`, `after-replace`, `max-unavailable`, `min-ready-secs`, `min-serving-copies`,
 `shutdown-delay`, `disruption-check`, `replacement-failure-policy`, `disaster`, `backups`, `render`
 of configs, `kill-signal` of tasks, the `order` of phases, `parameters` of plans, `grow` of volumes
-and their type PATH added beside it. Keys read here that the rest of the program cannot carry out
-yet are refused by `holdfast.service.support`, after reading.
+and their type PATH added beside it.
 """
 
 from holdfast.service.section import Keys

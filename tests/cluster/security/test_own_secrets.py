@@ -22,6 +22,7 @@ ONLY_READ = {"agent_auth_file", "api_tls_key", "zookeeper_key", "tls_ca_key", "z
 """Options that name a file whose content goes to TLS, or to ZooKeeper as a login in an address."""
 
 NO_SECRET = {
+    "allow_command",
     *("svc_yml", "multi", "user", "task_user", "principal", "reserve_discipline", "host", "port"),
     *(
         "session_timeout",

@@ -15,6 +15,7 @@ from holdfast.discovery.announcer import Announcer
 from holdfast.discovery.leader_watch import NO_LEADERS
 from holdfast.service.extra_model import EndpointSpec, RoleCheck
 from tests.unit.api.pictures import SERVICE, pod, task, well
+from tests.unit.service.admission.allowing import allowing
 
 
 class World:
@@ -22,7 +23,9 @@ class World:
 
     def __init__(self, command: str) -> None:
         endpoint = EndpointSpec("web", pod="etcd", port="client", on_change=command)
-        self.view: View = replace(well(), service=replace(SERVICE, endpoints=(endpoint,)))
+        self.view: View = replace(
+            well(), service=replace(SERVICE, endpoints=(endpoint,)), policy=allowing(command)
+        )
         self.announcer = Announcer(lambda: {"db": self.view}, NO_LEADERS)
 
     def now(self, **pods: Pod) -> None:
@@ -72,10 +75,24 @@ def test_a_command_that_fails_runs_again(
     assert lines == [{"service": "db", "endpoint": "web", "addresses": addresses}] * 3
 
 
+def test_a_command_waits_for_its_permission(told: Path, worlds: list[World]) -> None:
+    worlds.append(world := World(f"echo allowed >> {told}"))
+    (allowed,) = world.view.service.endpoints
+    waiting = replace(allowed, name="other", on_change=f"echo waiting >> {told}")
+    world.view = replace(world.view, service=replace(SERVICE, endpoints=(waiting, allowed)))
+    world.until(lambda: told.read_text() == "allowed\n")
+    world.view = replace(world.view, policy=allowing(allowed.on_change, waiting.on_change))
+    world.until(lambda: told.read_text() == "allowed\nwaiting\n")
+
+
 def test_nothing_is_told_before_the_leader_is_known(told: Path, worlds: list[World]) -> None:
     worlds.append(world := World(f"echo >> {told}"))
     (endpoint,) = world.view.service.endpoints
     follows = replace(endpoint, role=RoleCheck("http://a/"))
     other = replace(endpoint, name="other", on_change=f"echo other >> {told}")
-    world.view = replace(world.view, service=replace(SERVICE, endpoints=(follows, other)))
+    world.view = replace(
+        world.view,
+        service=replace(SERVICE, endpoints=(follows, other)),
+        policy=allowing(endpoint.on_change, other.on_change),
+    )
     world.until(lambda: told.read_text() == "other\n")

@@ -19,6 +19,7 @@ from holdfast.secrets import authority
 from holdfast.service.extra_model import EndpointSpec, RoleCheck
 from holdfast_executor.confidential import Certificate
 from tests.unit.api.pictures import SERVICE, pod, well
+from tests.unit.service.admission.allowing import allowing
 from tests.web_server import answering
 
 NAME = SERVICE.name
@@ -29,7 +30,12 @@ def view(check: RoleCheck) -> View:
     endpoint = EndpointSpec("primary", pod="etcd", port="peer", role=check)
     here = [replace(pod(n), reservation=_here(pod(n))) for n in (0, 1)]
     service = replace(SERVICE, endpoints=(endpoint,))
-    return replace(well(), service=service, pods={each.name: each for each in here})
+    return replace(
+        well(),
+        service=service,
+        pods={each.name: each for each in here},
+        policy=allowing(check.command),
+    )
 
 
 def _here(of: Any) -> Any:

@@ -17,6 +17,7 @@ from holdfast.engine.agent_inspector import AgentInspector
 from holdfast.engine.disruption_checks import DisruptionAsker
 from holdfast.mesos.access import Access
 from holdfast.service.disruption_model import DisruptionCheck
+from tests.unit.service.admission.allowing import allowing
 from tests.web_server import WebServer, answering
 
 QUESTION = {"service": "db", "pod": "db-0", "tasks": ["node"], "action": "restart", "reason": "x"}
@@ -51,7 +52,7 @@ def question(id_: str, url: str = "", command: str = "") -> AskDisruption:
 
 def test_every_question_is_answered_until_it_is_stopped(coordinator: WebServer) -> None:
     answers = Answers()
-    asker = DisruptionAsker(answers.post)
+    asker = DisruptionAsker(answers.post, lambda _: allowing("exit 0", "echo no quorum; exit 1"))
     asker.ask(question("a", coordinator.url))
     asker.ask(question("b", "http://127.0.0.1:1/"))
     asker.ask(question("c", command="exit 0"))
@@ -70,8 +71,9 @@ def test_every_question_is_answered_until_it_is_stopped(coordinator: WebServer) 
 
 def test_stop_ends_the_command_that_runs(tmp_path: Path) -> None:
     file, answers = tmp_path / "started", Answers()
-    asker = DisruptionAsker(answers.post)
-    asker.ask(question("a", command=f"mkfifo {file}; cat {file}; exit 0"))
+    command = f"mkfifo {file}; cat {file}; exit 0"
+    asker = DisruptionAsker(answers.post, lambda _: allowing(command))
+    asker.ask(question("a", command=command))
     with file_opened(file):
         asker.stop()
         answers.wait()
@@ -99,7 +101,7 @@ def test_what_nobody_thought_of_is_a_no_and_is_logged(monkeypatch: pytest.Monkey
     monkeypatch.setattr(disruptions, "said_by_url", broken)
     answers = Answers()
     with capture_logs() as logs:
-        DisruptionAsker(answers.post).ask(question("a", "http://a/"))
+        DisruptionAsker(answers.post, lambda _: allowing()).ask(question("a", "http://a/"))
         answers.wait()
     why = "the query failed, see the log: KeyError('surprise')"
     assert answers.events == [DisruptionAnswered("a", "db", False, why)]

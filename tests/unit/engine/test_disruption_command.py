@@ -17,6 +17,7 @@ from holdfast.engine.command import MOST_BYTES
 from holdfast.engine.disruption_command import MOST_OF_A_REASON, said_by_command
 from holdfast.service.disruption_model import DisruptionCheck
 from tests.unit.containing import containing
+from tests.unit.service.admission.allowing import allowing
 
 QUESTION = {"service": "db", "pod": "db-0", "tasks": ["node"], "action": "restart", "reason": "x"}
 VARIABLES = {"POD_INSTANCE": "db-0", "DISRUPTION_ACTION": "restart"}
@@ -27,7 +28,7 @@ def ask(
     command: str, seconds: float = 20.0, stopped: threading.Event | None = None
 ) -> DisruptionAnswered:
     question = AskDisruption("q1", "db", DisruptionCheck(command=command), QUESTION, VARIABLES)
-    return said_by_command(question, stopped or threading.Event(), seconds)
+    return said_by_command(question, allowing(command), stopped or threading.Event(), seconds)
 
 
 def is_running(pid: int) -> bool:
@@ -131,7 +132,7 @@ def test_of_much_output_the_end_is_kept() -> None:
 def test_a_command_that_takes_no_input_is_no_fault() -> None:
     huge = {**QUESTION, "reason": "x" * 4 * MOST_BYTES}
     question = AskDisruption("q1", "db", DisruptionCheck(command="exit 0"), huge, VARIABLES)
-    assert said_by_command(question, threading.Event()).allowed
+    assert said_by_command(question, allowing("exit 0"), threading.Event()).allowed
 
 
 def test_nothing_else_of_the_scheduler_is_in_its_environment(
@@ -148,6 +149,42 @@ def test_nothing_else_of_the_scheduler_is_in_its_environment(
     )
     assert given["LANG"] == "C.UTF-8"
     assert given["PATH"] == os.environ["PATH"]
+
+
+def test_a_command_that_waits_for_permission_is_a_no(tmp_path: Path) -> None:
+    command = f"touch {tmp_path}/ran"
+    question = AskDisruption("q1", "db", DisruptionCheck(command=command), QUESTION, VARIABLES)
+    answer = said_by_command(question, allowing("true"), threading.Event())
+    assert not answer.allowed
+    assert answer.reason.endswith(f"--allow-command '{command}'")
+    assert not (tmp_path / "ran").exists()
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["PATH", "HOME", "ENV", "BASH_ENV", "IFS", "LD_PRELOAD", "LD_0_PORT_A", "GIT_CONFIG_COUNT"],
+)
+def test_a_definition_sets_no_variable_that_controls_programs(
+    name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv(name, raising=False)
+    given = run_by.environment({name: "chosen", "GIT_0_PORT_SSH": "22"})
+    assert given.get(name) != "chosen"
+    assert given["GIT_0_PORT_SSH"] == "22"
+
+
+@pytest.mark.parametrize("value", ["$(touch F)", "`touch F`", "a; touch F", "a\ntouch F", "a > F"])
+def test_a_value_runs_nothing_in_a_second_shell(value: str, tmp_path: Path) -> None:
+    command = 'sh -c "echo $DISRUPTION_REASON"'
+    variables = {"DISRUPTION_REASON": value.replace("F", f"{tmp_path}/ran")}
+    question = AskDisruption("q1", "db", DisruptionCheck(command=command), QUESTION, variables)
+    assert said_by_command(question, allowing(command), threading.Event()).allowed
+    assert not (tmp_path / "ran").exists()
+
+
+def test_addresses_and_names_are_passed_as_they_are() -> None:
+    variables = {"ADDRESSES": "10.0.0.5:80,[fd00::1]:80", "FRAMEWORK_NAME": "/team/my-db_1"}
+    assert variables.items() <= run_by.environment(variables).items()
 
 
 def test_no_file_of_the_scheduler_is_open_in_it(tmp_path: Path) -> None:

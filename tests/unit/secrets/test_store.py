@@ -15,6 +15,14 @@ def problem(store: SecretStore, path: str) -> str:
     return str(caught.value)
 
 
+@pytest.mark.parametrize("path", ["state.key/", "state.key//", "/state.key", "state.key/."])
+def test_one_of_many_services_reads_no_file_at_the_top(tmp_path: Path, path: str) -> None:
+    (tmp_path / "state.key").write_text("key")
+    with pytest.raises(Unavailable):
+        SecretStore(tmp_path, None).read(path)
+    assert SecretStore(tmp_path, {}).read("state.key") == b"key", "a single service has all"
+
+
 def test_a_file_counts_before_a_variable(tmp_path: Path) -> None:
     (tmp_path / "db").mkdir()
     store = SecretStore(tmp_path, {"HOLDFAST_SECRET_DB_PASS_WORD": "variable"})

@@ -48,7 +48,7 @@ def model(
     environment: Mapping[str, str] | None = None,
     warnings: list[Problem] | None = None,
 ) -> ServiceSpec:
-    """What `text` says, also what this version does not support."""
+    """What `text` says."""
     found = read_definition(
         textwrap.dedent(text),
         source="svc.yml",

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.service.admission.rules import NOWHERE, value_at
 from holdfast.service.changes import refusals
 from holdfast.service.encode import to_json
 from holdfast.service.extra_model import EndpointSpec, RoleCheck, RuleSpec
-from holdfast.service.rules import NOWHERE, value_at
 from tests.definitions import definition as full
 from tests.unit.service.definitions import definition, model, only, problems
 

@@ -133,9 +133,7 @@ class FrameworkScheduler:
         if self._start is None and MULTI_PATH not in stored:
             self._writes[MULTI_PATH] = {}
 
-    def _service(
-        self, ledger: Ledger, hosted: Hosted | None, stored: Iterable[str] = ()
-    ) -> HostedService:
+    def _service(self, ledger: Ledger, hosted: Hosted | None, stored: Stored) -> HostedService:
         def new_core(ledger: Ledger, refused: Sequence[str]) -> Core:
             return Core(ledger, self._settings, self._new_id, refused, self._conduct)
 
@@ -143,7 +141,15 @@ class FrameworkScheduler:
             return [event for event in (self._shortage, self._subscription) if event is not None]
 
         start = self._start if ledger.uninstalling is None else None
-        return HostedService(ledger, new_core, known, hosted=hosted, start=start, stored=stored)
+        return HostedService(
+            ledger,
+            new_core,
+            known,
+            hosted=hosted,
+            start=start,
+            stored=stored,
+            policy=self._config.policy,
+        )
 
     # -- the way in ---------------------------------------------------------------------------
 
@@ -183,6 +189,7 @@ class FrameworkScheduler:
             hosted={name: each.hosted for name, each in self._services.items() if each.hosted},
             held=frozenset(name for name in self._services if self._holds(name)),
             uninstall=self._uninstall.plan(views),
+            allowed_commands=self._config.allowed_commands,
         )
 
     @property
@@ -414,7 +421,7 @@ class FrameworkScheduler:
             else:
                 ledger = open_ledger({}, order.spec, self._ids)
                 begin_from(ledger, order.sources)
-                service = self._service(ledger, order.hosted)
+                service = self._service(ledger, order.hosted, {})
                 self._services[definition.name] = service
                 self._carry_out(service, service.added(order, now))
 

@@ -12,7 +12,13 @@ from holdfast.core import events as ev
 from holdfast.core.core import Core
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.load import Record
+from holdfast.core.records.load import Record, Stored
+from holdfast.core.updates.file_commands import (
+    FILE_COMMANDS_PATH,
+    file_commands_to_json,
+    still_used,
+    stored_file_commands,
+)
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.updates.update import (
     OK,
@@ -22,6 +28,8 @@ from holdfast.core.updates.update import (
     take_start,
 )
 from holdfast.core.view import View
+from holdfast.service.admission.commands import command_ids
+from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import HOSTED_PATH, Hosted, hosted_to_json, record_path
 from holdfast.service.instance_names import service_key
 from holdfast.state.store import LAST_RECORD
@@ -47,12 +55,13 @@ class HostedService:
         *,
         hosted: Hosted | None = None,
         start: SchedulerStart | None = None,
-        stored: Iterable[str] = (),
+        stored: Stored,
+        policy: Policy,
     ) -> None:
         """`known` returns what a new core must be told: the subscription, and missing secrets.
 
         The definition is that of `hosted`, if an operator added the service to the framework; else
-        it was given at the `start` of the scheduler that leads. `stored` are the paths of records.
+        it was given at the `start` of the scheduler that leads. `stored` are its records.
         """
         self.ledger = ledger
         self.hosted = hosted
@@ -61,6 +70,11 @@ class HostedService:
         self._known = known
         self._start = start
         self._stored = set(stored)
+        self._policy = policy
+        self._own_commands = command_ids(start.definition) if start else frozenset()
+        self._stored_commands = stored_file_commands(stored)
+        # Before this start replaces the last one, whose file the target may come from.
+        self._file_commands = still_used(self._stored_commands, ledger)
         self._ordered = False
         self._view: View | None = None
         self._taken: list[StartResult] = (
@@ -93,11 +107,16 @@ class HostedService:
         """Whether it is deployed for the first time."""
         return self.ledger.deployed is None and self.ledger.uninstalling is None
 
+    @property
+    def policy(self) -> Policy:
+        """The scheduler's policy, with the commands from the files of this service."""
+        return replace(self._policy, from_files=self._file_commands | self._own_commands)
+
     def view(self, now: float) -> View:
         """Return a picture of the service as it was after its last step."""
         if self._view is None:
             view = self.core.view(now)
-            self._view = replace(view, notes=(*view.notes, *self._notes)) if self._notes else view
+            self._view = replace(view, notes=(*view.notes, *self._notes), policy=self.policy)
         return self._view
 
     def step(self, events: Iterable[ev.Event], now: float) -> Iterator[ef.Effect]:
@@ -109,7 +128,15 @@ class HostedService:
         effects = self.core.step(events, now)
         self.roles = subscribed_roles(self.ledger)
         self.stepped, self._view = now, None
-        return effects
+        return [*self._keep_file_commands(), *effects]
+
+    def _keep_file_commands(self) -> Iterator[ef.Effect]:
+        if self._start is None or self.ledger.uninstalling is not None:
+            return
+        self._file_commands = still_used(self._file_commands | self._own_commands, self.ledger)
+        if self._file_commands != self._stored_commands:
+            self._stored_commands = self._file_commands
+            yield ef.Write(FILE_COMMANDS_PATH, file_commands_to_json(self._file_commands))
 
     # -- another definition -------------------------------------------------------------------
 
@@ -126,7 +153,7 @@ class HostedService:
 
     def define(self, order: ev.DefineService, now: float) -> Iterator[ef.Effect]:
         """Carry out an operator's order for another definition, and answer it."""
-        answer = ordered_update(self.ledger, order.spec, order.former)
+        answer = ordered_update(self.ledger, order.spec, order.former, self.policy)
         self._ordered |= answer.changed
         if answer.changed and self._start is not None:
             # Perhaps the file of this scheduler is the service's now.

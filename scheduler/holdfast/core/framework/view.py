@@ -14,7 +14,7 @@ class FrameworkView:
     """All services at one moment, by name. `hosted` has those that operators added.
 
     `held` are those that wait for their turn to grow. `uninstall` is the plan by which the
-    framework ends, if it is being uninstalled.
+    framework ends, if it is being uninstalled. `allowed_commands` are those of `Framework`.
     """
 
     framework_id: str | None
@@ -23,6 +23,7 @@ class FrameworkView:
     hosted: Mapping[str, Hosted]
     held: frozenset[str]
     uninstall: Plan | None = None
+    allowed_commands: frozenset[str] = frozenset()
 
     @property
     def configs(self) -> Mapping[tuple[str, str], ServiceSpec]:

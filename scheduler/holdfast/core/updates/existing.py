@@ -12,8 +12,9 @@ from holdfast.core.plans.step_status import vital_tasks
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.sizes import OrderedSize, as_all_are
 from holdfast.core.records.uninstall import Uninstalling
-from holdfast.service.change_support import resources_path
-from holdfast.service.changes import KEEP, refusals
+from holdfast.service.admission.admit import Former, Source, admit
+from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
+from holdfast.service.changes import KEEP, resources_path
 from holdfast.service.model import PodSpec, ServiceSpec, VolumeSpec
 from holdfast.service.problems import Problem
 
@@ -45,7 +46,7 @@ class StoredService(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Existing:
-    """What there is of a service, whatever its definition asks for.
+    """What there is of a service, whatever its definition, `target`, asks for.
 
     `definition` has the pods, volumes and tasks that exist. Of its fields in `free` nothing depends
     yet. `formers` are the definitions that the service, or some of its pod instances, run with:
@@ -53,15 +54,19 @@ class Existing:
     from a definition before the present one.
     """
 
+    target: ServiceSpec
     definition: ServiceSpec
     free: tuple[str, ...]
     formers: tuple[ServiceSpec, ...]
     left: Mapping[str, tuple[VolumeSpec, ...]]
 
-    def refusals(self, new: ServiceSpec) -> tuple[Problem, ...]:
+    def refusals(
+        self, new: ServiceSpec, source: Source = Source.FILE, policy: Policy = DEFAULT_POLICY
+    ) -> tuple[Problem, ...]:
         """Return why the service cannot get the definition `new`; empty when it can."""
         there = replace(self.definition, **{name: getattr(new, name) for name in self.free})
-        return (*refusals(there, new, self.formers), *self._unlike_what_is_left(new))
+        former = Former(self.target, there, self.formers)
+        return (*admit(new, former, source, policy), *self._unlike_what_is_left(new))
 
     def _unlike_what_is_left(self, new: ServiceSpec) -> Iterator[Problem]:
         for pod in new.pods:
@@ -100,6 +105,7 @@ def existing(known: StoredService) -> Existing:
     wanted = {spec.type: spec for spec in target.pods}
     specs = {type_: wanted.get(type_) or _leaving(some, configs) for type_, some in used.items()}
     return Existing(
+        target,
         replace(target, pods=tuple(_real(specs[type_], used[type_], configs) for type_ in specs)),
         free,
         (target, *_formers(used, known.deployed, configs)),

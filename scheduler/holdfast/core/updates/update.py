@@ -9,7 +9,8 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.tasks.status import never_started
 from holdfast.core.updates.existing import StoredService, existing
 from holdfast.core.updates.start import SchedulerStart, StartMeaning, meaning, same
-from holdfast.service.changes import KEEP
+from holdfast.service.admission.admit import Source
+from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.differences import differences
 from holdfast.service.encode import config_id
 from holdfast.service.model import ServiceSpec
@@ -23,21 +24,31 @@ MOST_NAMED = 6
 """Differences that a message names, at the most."""
 
 
-def forbidden(known: StoredService, definition: ServiceSpec) -> tuple[Problem, ...]:
+def forbidden(
+    known: StoredService,
+    definition: ServiceSpec,
+    source: Source = Source.FILE,
+    policy: Policy = DEFAULT_POLICY,
+) -> tuple[Problem, ...]:
     """Tell which rules of updating forbid the service that definition."""
     if same(known.service, definition):
         return ()
-    return existing(known).refusals(definition)
+    return existing(known).refusals(definition, source, policy)
 
 
-def update(ledger: Ledger, definition: ServiceSpec) -> tuple[str, ...]:
+def update(
+    ledger: Ledger,
+    definition: ServiceSpec,
+    source: Source = Source.FILE,
+    policy: Policy = DEFAULT_POLICY,
+) -> tuple[str, ...]:
     """Make the definition the target; return why not, if a rule of updating forbids it.
 
     A refused one leaves the former target in force.
     """
     if same(ledger.service, definition):
         return _settled(ledger)
-    errors = _listed(forbidden(ledger, definition))
+    errors = _listed(forbidden(ledger, definition, source, policy))
     if errors:
         return errors
     ledger.change_target(definition, config_id(definition))
@@ -69,18 +80,22 @@ def as_ordered(known: StoredService, definition: ServiceSpec) -> ServiceSpec:
     return replace(definition, region=former.region, group_role=former.group_role)
 
 
-def order_refused(known: StoredService, definition: ServiceSpec) -> tuple[Problem, ...]:
+def order_refused(
+    known: StoredService, definition: ServiceSpec, policy: Policy
+) -> tuple[Problem, ...]:
     """Tell why an operator's order for that definition, `as_ordered`, would be refused."""
     if known.uninstalling is not None:
         return (Problem(0, "", _ending(known)),)
-    return _new_commands(known.service, definition) or forbidden(known, definition)
+    return forbidden(known, definition, Source.UPDATE, policy)
 
 
 def _ending(known: StoredService) -> str:
     return f"{known.service.name} is being uninstalled and accepts no other commands"
 
 
-def ordered_update(ledger: Ledger, definition: ServiceSpec, seen: str | None) -> UpdateAnswer:
+def ordered_update(
+    ledger: Ledger, definition: ServiceSpec, seen: str | None, policy: Policy = DEFAULT_POLICY
+) -> UpdateAnswer:
     """Carry out an operator's order for another definition.
 
     `seen` is the configuration that the operator compared it with, None if there was none.
@@ -94,7 +109,7 @@ def ordered_update(ledger: Ledger, definition: ServiceSpec, seen: str | None) ->
             REFUSED, f"{text}. Check with `holdfast plan preview`, then repeat the command"
         )
     wanted = as_ordered(ledger, definition)
-    refused = _listed(_new_commands(former, wanted)) or update(ledger, wanted)
+    refused = update(ledger, wanted, Source.UPDATE, policy)
     if refused:
         why = "; ".join(refused)
         return UpdateAnswer(REFUSED, f"the update of {name} was refused: {why}")
@@ -107,23 +122,6 @@ def ordered_update(ledger: Ledger, definition: ServiceSpec, seen: str | None) ->
     if ledger.orders.get(DEPLOY, PlanOverrides(DEPLOY)).interrupted:
         text += ". Updates are paused. To begin, type `holdfast update resume`"
     return UpdateAnswer(OK, text, changed=True)
-
-
-def _new_commands(former: ServiceSpec, definition: ServiceSpec) -> tuple[Problem, ...]:
-    """Refuse what the scheduler itself would run: that is for those to say who start it."""
-    known = {pod.disruption_check.command for pod in former.pods if pod.disruption_check}
-    return tuple(
-        Problem(
-            0,
-            f"pods.{pod.type}.disruption-check.command",
-            "would run on the scheduler's machine, which users of its API may not do. Start the"
-            f" scheduler with that svc.yml, or give a `url`; {KEEP}",
-        )
-        for pod in definition.pods
-        if pod.disruption_check is not None
-        and pod.disruption_check.command
-        and pod.disruption_check.command not in known
-    )
 
 
 def _settled(ledger: Ledger) -> tuple[()]:

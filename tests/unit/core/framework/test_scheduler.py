@@ -20,7 +20,6 @@ from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.status import CrashBackoff
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import Hosted, hosted_to_json
-from holdfast.service.load import ServiceError
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import MASTER, SETTINGS, Agent, World
 
@@ -506,17 +505,6 @@ def test_the_answer_of_a_disruption_check_reaches_whoever_asked() -> None:
     assert [(e.id, e.status) for e in effects if isinstance(e, ef.Reply)] == [("two", 200)]
     assert world.killed == ["node-0-server"]
     assert not world.step(ev.DisruptionAnswered(asked[0].id, "gone", True), after=0.1)
-
-
-def test_a_command_is_not_for_those_who_add_services() -> None:
-    yaml = YAML + "    disruption-check: {command: cat /etc/secret}\n"
-    what = Hosted("one", yaml, {"NAME": "one", "MORE": ""}, {})
-    with pytest.raises(ServiceError) as refused:
-        what.spec("ours")
-    (problem,) = refused.value.errors
-    assert problem.path == "pods.node.disruption-check.command"
-    assert "would run inside the scheduler" in problem.message
-    assert "use `url`" in problem.message
 
 
 def test_a_service_goes_on_whose_definition_is_no_longer_accepted(two: MultiWorld) -> None:

@@ -1,0 +1,1 @@
+"""Decides whether a definition is accepted, from a file or from the API: see `admit.admit`."""
