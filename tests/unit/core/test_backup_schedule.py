@@ -95,10 +95,11 @@ def test_they_are_made_one_after_the_other() -> None:
     assert world.names_launched() == ALL[:2]
 
 
-def test_the_chosen_member_backs_up_for_all() -> None:
+@pytest.mark.parametrize("word", ["backup", "(not shown)"])
+def test_the_chosen_member_backs_up_for_all(word: str) -> None:
     world = deployed(REPLICATED)
     world.reports = {ALL[0]: "exit code 0: db-0 leaves the backup to another instance"}
-    world.reports[ALL[1]] = "exit code 0: backup 1a2b3c4d of db-1: 5 bytes"
+    world.reports[ALL[1]] = f"exit code 0: {word} 1a2b3c4d of db-1: 5 bytes"
     for _ in range(2):
         assert next_day(world) == ALL[:2]
         assert world.status(PLAN) is Status.COMPLETE

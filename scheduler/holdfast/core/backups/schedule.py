@@ -30,7 +30,7 @@ instance stops."""
 FAULT_SECONDS = 10.0
 """The interval of the search for backups that nobody should rely on."""
 
-MADE = re.compile(r"\bbackup [0-9a-f]{8} of ")
+MADE = re.compile(r" [0-9a-f]{8} of ")  # the word before it is masked if a secret has it
 """What the message of a task says once it has made a backup, and did not leave that to another
 instance."""
 
