@@ -57,7 +57,9 @@ def environment(env_file: Path | None) -> Mapping[str, str]:
 def read(svc_yml: Path, variables: Mapping[str, str]) -> "tuple[Definition | None, list[Problem]]":
     """Return the definition, None if it is invalid, and all errors and warnings."""
     from holdfast.service.advice import advice
+    from holdfast.service.expansion import beyond_limits
     from holdfast.service.load import read_file
+    from holdfast.service.name_clashes import name_clashes
     from holdfast.service.problems import ServiceError
 
     def place(problem: "Problem") -> tuple[str, int]:
@@ -68,12 +70,19 @@ def read(svc_yml: Path, variables: Mapping[str, str]) -> "tuple[Definition | Non
         found = read_file(svc_yml, variables)
     except ServiceError as error:
         return None, sorted([*error.warnings, *error.errors], key=place)  # causes come first
-    return found, sorted([*found.warnings, *advice(found.spec, found.locate)], key=place)
+    if beyond_limits(found.spec):  # a scheduler knows whether its service is that large already
+        return found, sorted(found.warnings, key=place)
+    remarks = [*advice(found.spec, found.locate), *name_clashes(found.spec, found.locate)]
+    return found, sorted([*found.warnings, *remarks], key=place)
 
 
 def problems_of(svc_yml: Path, variables: Mapping[str, str]) -> "list[Problem]":
     """Return all errors and warnings about the definition and the scheduler's variables."""
+    from holdfast.service.expansion import beyond_limits
+
     found, problems = read(svc_yml, variables)
+    if found is not None:
+        problems += beyond_limits(found.spec, locate=found.locate)
     return [*problems, *_of_the_scheduler(found, variables)]
 
 

@@ -45,9 +45,11 @@ from holdfast.notify.targets import open_routes
 from holdfast.ready_made import SvcYml
 from holdfast.secrets.settings import SecretSettings, SettingsError
 from holdfast.service.env_file import EnvFileError, read_env_file, without_login
+from holdfast.service.expansion import beyond_limits
 from holdfast.service.hosted import Hosted
 from holdfast.service.load import load
 from holdfast.service.model import ServiceSpec
+from holdfast.service.name_clashes import name_clashes
 from holdfast.service.problems import Problem, ServiceError
 from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
 from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
@@ -339,9 +341,13 @@ def _settings(environment: Mapping[str, str]) -> Settings:
 
 def _service(path: Path, environment: Mapping[str, str]) -> ServiceSpec:
     try:
-        return load(path, environment, warn=_warn)
+        service = load(path, environment, warn=_warn)
     except ServiceError as error:
         raise Fatal(str(error), EXIT_BAD_INPUT) from error
+    # Only warnings: the file may be that of a service that runs already.
+    for problem in beyond_limits(service) or name_clashes(service):
+        _warn(problem)
+    return service
 
 
 def _sender(path: Path | None, framework: str) -> Sender | None:
@@ -364,6 +370,8 @@ def _warn(problem: Problem) -> None:
 def _given(options: Options, settings: Settings, hosted: Hosted) -> ServiceSpec:
     """Read a definition as at the start of the scheduler. It is a `definition_bodies.Read`."""
     service = settings.applied_to(hosted.read(_warn))
+    if problems := beyond_limits(service):
+        raise ServiceError(f"the svc.yml of {service.name}", problems)
     framework_of(service, options.task_user)
     options.secrets.check(service, os.environ)
     return service

@@ -1,19 +1,22 @@
 """Keeps the services of a framework from interfering with each other.
 
 Each core looks into its own records alone, and all services have the same framework id: no service
-frees what another one's records know, and none has the roles or task ids of another.
+frees what another one's records know, and none has the roles, task ids or other names of
+another. None is so large that it stalls the others.
 """
 
 from collections.abc import Mapping
 
 from holdfast.core.certificate_renewal import outdated
 from holdfast.core.events import Command, Verb
+from holdfast.core.framework.shared_names import derived_names
 from holdfast.core.launch.secrets import Signer
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.operator.volumes import FORCE
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.updates.existing import StoredService
+from holdfast.service.expansion import beyond_limits
 from holdfast.service.instance_names import task_prefix
 from holdfast.service.model import ServiceSpec
 
@@ -27,11 +30,21 @@ def cannot_be_hosted(
         return f"{name} is being uninstalled. Install it again when that is complete"
     if ending:
         return "the framework is being uninstalled with all of its services"
+    former = services[name].service if name in services else None
+    if problems := beyond_limits(spec, former):
+        return f"{name} is too large: {problems[0]}. Nothing was changed"
     wanted = set(roles(spec))
+    # What stored services share already does not block their updates.
+    new_names = derived_names(spec) - (derived_names(former) if former else set())
     for other, its in services.items():
-        same_tasks = task_prefix(other) == task_prefix(name)
-        if other != name and (same_tasks or wanted & set(subscribed_roles(its))):
-            text = f"{name} and the existing service {other} would share roles or task ids"
+        if other == name:
+            continue
+        if task_prefix(other) == task_prefix(name) or wanted & set(subscribed_roles(its)):
+            shared = "roles or task ids"
+        else:
+            shared = min(new_names & derived_names(its.service), default="") if new_names else ""
+        if shared:
+            text = f"{name} and the existing service {other} would share {shared}"
             return f"{text}; choose another name. Nothing was changed"
     return None
 
