@@ -83,6 +83,7 @@ setup(
             "aiosmtpd",
             "apprise",
             "axe-core-python",
+            "build",
             "cloudevents",
             "httpx",
             "hypothesis",

@@ -16,6 +16,7 @@ import requests
 from holdfast import __version__
 from holdfast_package import artifacts
 from holdfast_package.artifacts import Artifact
+from tests import collecting
 from tests.packaging.conftest import HERE, Served
 from tests.web_server import answering
 
@@ -101,8 +102,9 @@ def test_another_python_is_refused_by_name(built: Built, tmp_path: Path) -> None
 def test_the_services_are_whole(built: Built, tmp_path: Path) -> None:
     with tarfile.open(built[1]["services"].path) as archive:
         archive.extractall(tmp_path)  # Debian 12 has a Python whose tarfile knows no filters
-    for file in SERVICES.rglob("*"):
-        if file.is_file():
+    assert not list(tmp_path.rglob("__pycache__"))
+    for file in collecting.files("**/*", SERVICES):
+        if file.is_file() and "__pycache__" not in file.parts:
             copy = tmp_path / "services" / file.relative_to(SERVICES)
             assert copy.read_bytes() == file.read_bytes()
 

@@ -146,7 +146,7 @@ def _write_archive(path: Path, folder: Path) -> None:
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as archive:
         for file in sorted(folder.rglob("*")):
-            if file.is_file():
+            if file.is_file() and "__pycache__" not in file.parts:
                 info = tarfile.TarInfo(str(file.relative_to(folder.parent)))
                 content = file.read_bytes()
                 info.size, info.mode = len(content), 0o644
