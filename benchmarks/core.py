@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 import orjson
@@ -216,16 +216,23 @@ def scheduler_of(spec: ServiceSpec, records: Mapping[str, Any] | None = None) ->
     )
 
 
-def restart(pods: int) -> tuple[float, float]:
-    """CPU seconds and MB of a process that reads so many pod records and makes its first step."""
+class Restart(NamedTuple):
+    """What a start on stored records cost, and how many pod instances the scheduler then had."""
+
+    cpu_seconds: float
+    megabytes: float
+    pods: int
+
+
+def restart(pods: int) -> Restart:
+    """Measure a process that reads so many pod records and makes its first step."""
     code = "from benchmarks.core import start; start()"
     written = stored(running(workload.service(pods))).items()
     records = b"".join(b"%s %s\n" % (path.encode(), orjson.dumps(data)) for path, data in written)
     done = subprocess.run(
         [sys.executable, "-c", code], input=records, stdout=subprocess.PIPE, check=True
     )
-    seconds, memory = done.stdout.split()
-    return float(seconds), float(memory)
+    return Restart(*orjson.loads(done.stdout))
 
 
 def start() -> None:
@@ -239,9 +246,10 @@ def start() -> None:
     started = time.process_time()
     scheduler = scheduler_of(target, MemoryStore(raw).load())
     scheduler.step([ev.Subscribed("framework", MASTER)], NOW)
-    scheduler.view(NOW)
+    (view,) = scheduler.view(NOW).services.values()
     took = time.process_time() - started
-    print(took, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024)
+    megabytes = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+    print(orjson.dumps([took, megabytes, len(view.pods)]).decode())
 
 
 def report() -> tuple[str, bool]:
@@ -255,7 +263,7 @@ def report() -> tuple[str, bool]:
         (name, *(f"{shown(cost * 1000)} ms" for cost in row), shown(max(row) / row[0]))
         for name, row in costs.items()
     ]
-    seconds, memory = restart(SIZES[-1])
+    seconds, memory, _ = restart(SIZES[-1])
     rows = [
         *(Row(f"{name}: ratio", max(row) / row[0], "", MOST_RATIO) for name, row in costs.items()),
         Row(f"CPU of a step at {SIZES[0]} pods", costs["status, all runs"][0] * 1000, "ms",

@@ -9,6 +9,7 @@ from typing import Any
 from holdfast_playground import faults
 from holdfast_playground.cluster import Cluster
 from holdfast_playground.faults import Container
+from tests import collecting
 from tests.cluster.running_service import Scheduler, wait_until
 
 NAME = "log"
@@ -53,6 +54,7 @@ class Place:
 
     def lines(self, name: str) -> list[str]:
         """What the instance's tasks wrote into a file of the volume; empty before they did."""
+        assert self.folder.is_dir(), f"there is no volume at {self.folder}"
         file = self.folder / name
         return file.read_text().splitlines() if file.exists() else []
 
@@ -111,11 +113,8 @@ def volume_states(service: Scheduler) -> dict[str, dict[str, Any]]:
 
 def volumes_on_disk(cluster: Cluster, service_name: str = NAME) -> set[str]:
     """The ids of all volumes of the service's role on the agents' disks."""
-    return {
-        folder.name
-        for agent in cluster.agents
-        for folder in agent.work_dir.glob(f"volumes/roles/{service_name}-role/*")
-    }
+    found = collecting.on_agents(cluster, f"volumes/roles/{service_name}-role/*")
+    return {folder.name for folder in found}
 
 
 def assert_nothing_is_lost(service: Scheduler, *before: Place, service_name: str = NAME) -> None:

@@ -9,6 +9,7 @@ import psutil
 import requests
 from kazoo.client import KazooClient
 
+from tests import collecting
 from tests.cluster.running_service import Scheduler
 
 LISTED = {
@@ -40,7 +41,7 @@ def traces(value: bytes) -> list[bytes]:
 
 def files(folder: Path) -> Iterator[tuple[str, bytes]]:
     """Every file below the folder, with its content."""
-    for path in folder.rglob("*"):
+    for path in collecting.files("**/*", folder):
         if path.is_file() and not path.is_symlink():
             yield str(path), path.read_bytes()
 

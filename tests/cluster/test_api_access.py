@@ -21,6 +21,7 @@ from holdfast.api.credentials import digest_of
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from holdfast_playground.mesos_command import basic_environment
+from tests import collecting
 from tests.cluster.running_service import Scheduler, wait_until
 from tests.cluster.small_service import small_service
 
@@ -119,10 +120,9 @@ def test_a_closed_api_deploys_and_answers_those_it_knows(
     service: Scheduler, authority: Path
 ) -> None:
     service.wait_well()  # so the agents fetched the executor over HTTPS, without credentials
-    for agent in service.cluster.agents:
-        for log in agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/*/stderr"):
-            if not log.parent.is_symlink():
-                assert f"Fetched '{service.url}/v1/artifacts/" in log.read_text()
+    logs = "slaves/*/frameworks/*/executors/*/runs/*-*/stderr"
+    for log in collecting.on_agents(service.cluster, logs):
+        assert f"Fetched '{service.url}/v1/artifacts/" in log.read_text()
 
     # As Marathon checks it: no credentials, and no look at the certificate.
     check = f"curl -k --silent --fail {service.url}/v1/health"

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import collecting
 from tests.cluster.running_service import wait_until
 
 ROOT = Path(__file__).parents[2]
@@ -117,7 +118,7 @@ def test_a_block_without_a_word_on_how_to_run_it_is_a_fault() -> None:
 def follow(reader: Reader, page: Path) -> list[set[str]]:
     """Run all blocks of the page. Ids of the volumes of each list of them that was printed."""
     volumes = []
-    for block in blocks(page.read_text()):
+    for block in collecting.some(blocks(page.read_text()), f"commands in {page}"):
         if block.how.startswith("run elsewhere: "):
             continue
         if block.how == "run in background":

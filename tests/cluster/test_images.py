@@ -12,6 +12,7 @@ import pytest
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from holdfast_playground.launchers import LINUX_ISOLATION, obstacle_to_linux
+from tests import collecting
 from tests.cluster.data_service import place
 from tests.cluster.image_archive import BUSYBOX, write_image
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
@@ -52,9 +53,7 @@ def volume(service: Scheduler, instance: str, path: str) -> Path:
 
 def sandboxes(cluster: Cluster) -> list[Path]:
     """The sandboxes of the executors, the latest last."""
-    (agent,) = cluster.agents
-    found = agent.work_dir.glob("slaves/*/frameworks/*/executors/*/runs/*")
-    runs = [path for path in found if not path.is_symlink()]
+    runs = collecting.on_agents(cluster, "slaves/*/frameworks/*/executors/*/runs/*-*")
     return sorted(runs, key=lambda path: path.stat().st_mtime)
 
 
@@ -69,7 +68,7 @@ def processes_of(task_id: str) -> list[int]:
                     found.append(int(entry.name))
             except OSError:
                 continue
-    return sorted(found)
+    return sorted(collecting.some(found, f"process of {task_id}"))
 
 
 def text_of(path: Path) -> str:

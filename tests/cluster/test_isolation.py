@@ -17,6 +17,7 @@ import requests
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from holdfast_playground.launchers import LINUX_ISOLATION, obstacle_to_linux
 from holdfast_playground.mesos_command import PATH
+from tests import collecting
 from tests.cluster.running_service import Scheduler, wait_until
 
 OBSTACLE = obstacle_to_linux()
@@ -133,7 +134,7 @@ class Machines:
     def sandboxes(self, pod: str) -> list[Path]:
         """Those an instance has had, the oldest first."""
         pattern = f"slaves/*/frameworks/*/executors/isolated__{pod}__*/runs/*-*"
-        found = (path for agent in self.cluster.agents for path in agent.work_dir.glob(pattern))
+        found = collecting.on_agents(self.cluster, pattern)
         return sorted(found, key=lambda path: path.stat().st_ctime)
 
 
@@ -299,7 +300,8 @@ def test_what_an_agent_cannot_do_is_explained(machines: Machines, scheduler: Sch
         "agent: cannot: seccomp (start it with --isolation=...,linux/seccomp)"
     )
     assert agents[able].startswith("rack:IS:r1: ")
-    assert machines.sandboxes("bound-0") == []
+    with pytest.raises(AssertionError, match="found no slaves/"):
+        machines.sandboxes("bound-0")
     placed = {one["agent"] for one in scheduler.instances().values()}
     assert unable not in placed
 

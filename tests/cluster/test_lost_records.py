@@ -10,6 +10,7 @@ import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
+from tests import collecting
 from tests.cluster.running_service import Scheduler, wait_until
 from tests.cluster.saved_records import copied, restored, wiped
 
@@ -158,9 +159,8 @@ def test_lost_records_are_made_again(cluster_factory: ClusterFactory, tmp_path: 
         running.post("plans/deploy/continue")
         running.wait_well()
         assert changed(running, tasks) == {name for name in tasks if "format" not in name}
-    for agent in cluster.agents:
-        for formats in agent.work_dir.glob("volumes/roles/*/*/formats"):
-            assert len(formats.read_text().splitlines()) == 1
+    for formats in collecting.on_agents(cluster, "volumes/roles/*/*/formats"):
+        assert len(formats.read_text().splitlines()) == 1
 
 
 def classes(running: Scheduler) -> dict[str, str]:

@@ -14,6 +14,7 @@ import pytest
 from redis import Redis
 
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
+from tests import collecting
 from tests.cluster.data_service import place
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.cluster.saved_records import wiped
@@ -117,7 +118,7 @@ SERVICES = Path(__file__).parents[2] / "services"
 
 def tree(folder: Path) -> dict[str, int]:
     """Return the files in a folder with the times of their last change."""
-    files = (path for path in folder.rglob("*") if path.is_file())
+    files = collecting.some(filter(Path.is_file, folder.rglob("*")), f"file in {folder}")
     return {str(path.relative_to(folder)): path.stat().st_mtime_ns for path in files}
 
 

@@ -21,6 +21,7 @@ from holdfast.state.zookeeper import service_root
 from holdfast_package import credentials
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
+from tests import collecting
 from tests.cluster.running_service import wait_until
 from tests.cluster.test_api_access import certify
 from tests.packaging.conftest import Served
@@ -120,7 +121,7 @@ def test_a_ready_made_service_with_the_secrets_that_the_page_makes(
     cluster = cluster_factory(ClusterSpec())
     page = (DEPLOY.parent / "docs" / "installing.md").read_text()
     section = page.partition("### Another ready-made service\n")[2].partition("\n### ")[0]
-    for command in re.findall(r"^    (\(umask .*)$", section, re.MULTILINE):
+    for command in collecting.matches(r"^    (\(umask .*)$", section, re.MULTILINE):
         subprocess.run(["sh", "-ec", command], cwd=private.parent, check=True)
     credentials.make(private, served.url, None)
     (example,) = re.findall(r"^    {\n.+?^    }$", section, re.MULTILINE | re.DOTALL)
@@ -352,7 +353,7 @@ def loaded(unit: Path, private: Path, folder: Path) -> Path:
     """What systemd makes of LoadCredential= with a folder: its files, with the name before."""
     assert "LoadCredential=holdfast:" in unit.read_text()
     folder.mkdir()
-    for file in (private / "credentials").iterdir():
+    for file in collecting.files("*", private / "credentials"):
         (folder / f"holdfast_{file.name}").write_bytes(file.read_bytes())
         (folder / f"holdfast_{file.name}").chmod(0o440)
     return folder

@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from tests import collecting
+
 ROOT = Path(__file__).parents[2]
 ROWS = [
     [cell.strip() for cell in line.strip("|").split("|")]
@@ -30,6 +32,6 @@ def test_each_assumption_is_checked_by_a_test_or_read_in_the_sources(
 
 def test_every_pinning_test_is_about_an_assumption() -> None:
     page = (ROOT / "tests" / "simulation" / "README.md").read_text()
-    for file in sorted((ROOT / "tests" / "cluster").glob("test_pinned_*.py")):
-        for name in re.findall(r"^def (test_\w+)\(", file.read_text(), re.MULTILINE):
+    for file in collecting.files("test_pinned_*.py", ROOT / "tests" / "cluster"):
+        for name in collecting.matches(r"^def (test_\w+)\(", file.read_text(), re.MULTILINE):
             assert f"{file.name}::{name}`" in page, name

@@ -13,6 +13,7 @@ import pytest
 import requests
 
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
+from tests import collecting
 from tests.cluster.running_service import Scheduler, wait_until
 from tests.definitions import HELLO, HELLO_WORLD
 
@@ -83,18 +84,15 @@ def environment_of(cluster: Cluster, service: str, task: str) -> dict[str, str]:
 
 
 def kill(cluster: Cluster, service: str, task: str) -> None:
-    for pid in processes(cluster, service, task):
+    for pid in collecting.some(processes(cluster, service, task), f"process of {task}"):
         with suppress(ProcessLookupError):  # its child was killed first, and it with that
             os.kill(pid, signal.SIGKILL)
 
 
 def output(cluster: Cluster, name: str) -> str:
     """All that the tasks of a service wrote to their outputs."""
-    files = (
-        path
-        for agent in cluster.agents
-        for path in (agent.work_dir / "slaves").glob("*/frameworks/*/executors/*/runs/*/*stdout")
-        if not path.parent.is_symlink() and f"/{name}__" in str(path)
+    files = collecting.on_agents(
+        cluster, f"slaves/*/frameworks/*/executors/{name}__*/runs/*-*/*stdout"
     )
     return "".join(path.read_text(errors="replace") for path in files)
 

@@ -12,6 +12,7 @@ import pytest
 
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
+from tests import collecting
 from tests.cluster.pymesos import original
 
 HERE = Path(__file__).parent
@@ -43,7 +44,7 @@ def told(
 
 
 def lines(text: str) -> Callbacks:
-    return [json.loads(line) for line in text.splitlines() if line.startswith("[")]
+    return [json.loads(line) for line in collecting.matches(r"(?m)^\[.*", text)]
 
 
 @pytest.mark.slow

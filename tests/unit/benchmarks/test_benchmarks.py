@@ -5,17 +5,17 @@ import io
 import json
 import shutil
 import uuid
-from pathlib import Path
 
 import pytest
 
 from benchmarks import bare_executor, core, matching, workload
 from benchmarks.__main__ import MARK, recorded
-from benchmarks.backups import Bench
+from benchmarks.backups import Bench, Failed
 from benchmarks.contestants import BlindDeployment, Deployment, Load, operations_of_one
 from benchmarks.cpu import Usage, usage
 from benchmarks.deploy import Round, rows, warning
 from benchmarks.report import Row, shown, table
+from holdfast.core.effects import Decline, Write
 
 
 @pytest.mark.parametrize(
@@ -113,16 +113,39 @@ def test_the_core_is_measured_on_what_it_really_does() -> None:
     ledger = core.launched(spec)
     assert len(ledger.pods) == 10
     assert len({pod.tasks[0].id for pod in ledger.pods.values()}) == 10
-    assert all(measure(spec) > 0 for measure in core.EVENTS.values())
-    seconds, memory = core.restart(10)
-    assert 0 < seconds < memory
+    assert core.restart(10).pods == 10, "the start that is measured reads the records"
+
+
+@pytest.mark.parametrize("event", core.EVENTS)
+def test_the_measured_events_reach_the_core(event, monkeypatch):
+    """Events that the core ignores would be fast, and prove nothing."""
+    effects = []
+
+    def one_step(measured, events):
+        effects.extend(measured.step(next(iter(events)), core.NOW))
+        return 1.0
+
+    monkeypatch.setattr(core, "_seconds", one_step)
+    core.EVENTS[event](workload.service(10))
+    expected = Decline if "offers" in event else Write
+    assert expected in map(type, effects)
 
 
 @pytest.mark.skipif(shutil.which("restic") is None, reason="needs restic")
-def test_the_backups_that_are_measured_bring_all_data_back(tmp_path: Path) -> None:
+def test_the_backups_that_are_measured_bring_all_data_back(tmp_path, monkeypatch):
     bench = Bench(tmp_path)
     bench.fill(1, 1)
-    assert all(seconds > 0 for seconds in bench.by_holdfast())
+    compared = []
+
+    def compare(saved, restored, shallow):
+        compared.append((saved.read_bytes(), restored.read_bytes()))
+        return False
+
+    monkeypatch.setattr("filecmp.cmp", compare)
+    with pytest.raises(Failed, match="what was restored is not what was saved"):
+        bench.by_holdfast()
+    ((saved, restored),) = compared
+    assert saved == restored != b""
 
 
 def test_a_result_takes_the_place_of_the_former_one_of_its_benchmark() -> None:

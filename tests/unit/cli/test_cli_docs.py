@@ -10,6 +10,7 @@ import pytest
 
 from holdfast_cli import dcos
 from holdfast_cli.main import PLAYGROUND, main
+from tests import collecting
 from tests.unit.cli.help_texts import GOLDEN, help_texts
 
 PAGE = (Path(__file__).parents[3] / "docs" / "cli.md").read_text()
@@ -30,7 +31,7 @@ def leaves(group: click.Group, *path: str) -> Iterator[tuple[tuple[str, ...], cl
 
 COMMANDS = {" ".join(words): command for words, command in leaves(main)}
 ON_DCOS = {" ".join(words): command for words, command in leaves(dcos.command("holdfast", {}))}
-ROWS = [row for row in PAGE.splitlines() if row.startswith("| `")]
+ROWS = collecting.matches(r"(?m)^\| `.*", PAGE)
 EXAMPLES = [
     shlex.split(part, comments=True)[1:]
     for line in PAGE.splitlines()

@@ -8,12 +8,13 @@ from click.testing import CliRunner
 from holdfast import ready_made
 from holdfast.service.load import load
 from holdfast_cli.main import main
+from tests import collecting
 
 ALL = ready_made.names()
 
 
 def test_all_services_of_the_checkout_are_found() -> None:
-    folders = Path(__file__).parents[3].glob("services/*/svc.yml")
+    folders = collecting.files("services/*/svc.yml", Path(__file__).parents[3])
     assert sorted(file.parent.name for file in folders) == ALL
     assert "kafka" in ALL
 

@@ -22,6 +22,7 @@ from holdfast.api.app import create_app
 from holdfast.api.sessions import Executors
 from holdfast.mesos.channel import SENT, CallResult
 from holdfast_executor.contract import TaskLaunch
+from tests import collecting
 from tests.unit.api.pictures import Source, pod, task, well
 from tests.unit.api.serving import serving
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
@@ -134,7 +135,7 @@ def test_nothing_is_left_when_the_operator_leaves(
     holdfast: Holdfast, executor: RunningExecutor
 ) -> None:
     """Daemons of his in sessions of their own included; the task runs on."""
-    before = executor.members()
+    before = collecting.some(executor.members(), "process of the task")
     command = holdfast("--", "sh", "-c", "setsid sleep 83 & echo up; sleep 84")
     assert command.stdout is not None
     assert command.stdout.readline() == b"up\n"

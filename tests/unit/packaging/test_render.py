@@ -16,6 +16,7 @@ from holdfast import __version__, ready_made
 from holdfast_cli.dcos_package import PackageError
 from holdfast_package import package, render
 from holdfast_package.artifacts import Artifact
+from tests import collecting
 
 HERE = Path(__file__).parents[3] / "universe-package"
 URL = "http://10.0.0.9:8000"
@@ -57,7 +58,7 @@ def validate(body: object, path: Path) -> None:
 
     neighbours = [
         (file.name, DRAFT4.create_resource(json.loads(file.read_text())))
-        for file in path.parent.glob("*.json")
+        for file in collecting.files("*.json", path.parent)
     ]
     registry: Registry[Any] = Registry().with_resources(neighbours)
     schema = json.loads(path.read_text())

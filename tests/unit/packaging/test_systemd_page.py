@@ -9,6 +9,7 @@ import pytest
 from holdfast import ready_made
 from holdfast.secrets.store import variable_of
 from holdfast.service.load import load
+from tests import collecting
 
 ROOT = Path(__file__).parents[3]
 SECTION = (ROOT / "docs" / "installing.md").read_text().partition("## systemd\n")[2]
@@ -20,7 +21,7 @@ def test_the_copy_of_each_ready_made_service_is_complete(name: str, tmp_path: Pa
     (tmp_path / "private" / "credentials").mkdir(parents=True)
     (tmp_path / "services").symlink_to(ROOT / "services")
     etc = tmp_path / "etc"
-    copy = "\n".join(re.findall(r"^    (.*\bcp -r.*)$", SECTION, re.MULTILINE))
+    copy = "\n".join(collecting.matches(r"^    (.*\bcp -r.*)$", SECTION, re.MULTILINE))
     commands = copy.replace("/etc/holdfast", str(etc)).replace("etcd", name)
     subprocess.run(["bash", "-ec", commands], cwd=tmp_path, check=True)
     load(etc / name / "svc.yml", SETTINGS)

@@ -11,6 +11,7 @@ import pytest
 
 from holdfast.service.load import read_definition
 from holdfast.service.problems import ServiceError
+from tests import collecting
 
 GOLDEN = Path(__file__).parent / "golden"
 ENVIRONMENT = {"COUNT": "three", "PLACEMENT": '[["hostname", "UNIQE"]]', "SECURE": "true"}
@@ -37,5 +38,7 @@ def test_message(path: Path) -> None:
 
 
 def test_every_message_has_its_definition() -> None:
-    stems = [{path.stem for path in GOLDEN.glob(f"*.{suffix}")} for suffix in ("yml", "txt")]
+    stems = [
+        {path.stem for path in collecting.files(f"*.{suffix}", GOLDEN)} for suffix in ("yml", "txt")
+    ]
     assert stems[0] == stems[1] != set()
