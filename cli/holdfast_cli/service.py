@@ -18,10 +18,25 @@ TROUBLE = frozenset({"error", "disconnected", "waiting", "delayed", "recovering"
 
 @click.command()
 @click.argument("name", required=False, shell_complete=completes("endpoints"))
+@click.option(
+    "--leader",
+    metavar="INSTANCE",
+    help="Give the clients of NAME to this instance, which says that it leads.",
+)
 @click.pass_obj
 @output.reads
-def endpoints(api: Connection, name: str | None) -> Shown:
-    """List the endpoints that clients connect to, or show the addresses of NAME."""
+def endpoints(api: Connection, name: str | None, leader: str | None) -> Shown:
+    """List the endpoints that clients connect to, or show the addresses of NAME.
+
+    Use --leader when `holdfast health` says that it is not known which instance was elected. Check
+    first that the instance has the latest data.
+    """
+    if leader is not None:
+        if name is None:
+            raise click.UsageError("--leader needs the NAME of an endpoint.")
+        return api.post("endpoints", name, "leader", leader), lambda body: click.echo(
+            body["message"]
+        )
     if name is None:
         return api.get("endpoints"), _names
     return api.get("endpoints", name), _endpoint
@@ -47,8 +62,8 @@ def _endpoint(body: dict[str, list[str]] | str) -> None:
 def health(context: click.Context, as_json: bool) -> None:
     """Show the state of the service. Exits with 6 if something is wrong.
 
-    That is an error, no connection to Mesos, a pod instance that is down, or a plan that waits for
-    you.
+    That is an error, no connection to Mesos, a pod instance that is down, two instances that say
+    they lead, or a plan or command that waits for you.
 
     For a scheduler started with --multi, shows the state of each service.
     """

@@ -16,6 +16,8 @@ tests:
       - {series: 'holdfast_pods_stalled{service="db"}', values: '0x100 1x4 0x136'}
       - {series: 'holdfast_failed{service="db",state="ask the operator"}', values: '0x240'}
       - {series: 'holdfast_disaster{service="db"}', values: '0x240'}
+      - {series: 'holdfast_leader_claims_withheld{service="db",endpoint="primary"}', values: '0x102 1 0x137'}
+      - {series: 'holdfast_commands_waiting{service="db"}', values: '0x240'}
       - {series: 'holdfast_quarantined{service="db"}', values: '0x240'}
       - {series: 'holdfast_backups_late{service="db"}', values: '0x240'}
       - {series: 'holdfast_backup_trials_failed{service="db"}', values: '0x240'}
@@ -45,6 +47,8 @@ tests:
       - {series: 'holdfast_failed{service="db",state="ask the operator"}', values: '1x140'}
       - {series: 'holdfast_failed{service="db",state="replace"}', values: '1x140'}
       - {series: 'holdfast_disaster{service="db"}', values: '1x140'}
+      - {series: 'holdfast_leader_claims_withheld{service="db",endpoint="primary"}', values: '1x140'}
+      - {series: 'holdfast_commands_waiting{service="db"}', values: '1x140'}
       - {series: 'holdfast_quarantined{service="db"}', values: '3x140'}
       - {series: 'holdfast_backups_late{service="db"}', values: '1x140'}
       - {series: 'holdfast_backup_trials_failed{service="db"}', values: '2x140'}
@@ -73,6 +77,8 @@ tests:
           - {labels: '{alertname="HoldfastInstanceStalled"}', value: 1}
           - {labels: '{alertname="HoldfastBudgetExhausted"}', value: 1}
           - {labels: '{alertname="HoldfastOperatorAsked"}', value: 1}
+          - {labels: '{alertname="HoldfastLeaderDisputed"}', value: 1}
+          - {labels: '{alertname="HoldfastCommandWaits"}', value: 1}
           - {labels: '{alertname="HoldfastDisaster"}', value: 1}
           - {labels: '{alertname="HoldfastQuarantine"}', value: 1}
           - {labels: '{alertname="HoldfastPlanFailed"}', value: 1}

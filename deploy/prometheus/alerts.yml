@@ -81,6 +81,20 @@ groups:
         annotations:
           summary: "{{ $value }} failed instances of {{ $labels.service }} wait for an operator"
           description: "`holdfast failures` shows them; `holdfast recover` mends what is broken."
+      - alert: HoldfastLeaderDisputed
+        expr: holdfast_leader_claims_withheld > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The leader of {{ $labels.service }}'s endpoint {{ $labels.endpoint }} is disputed"
+          description: "Two instances may take writes, or none gets them. `holdfast health` says what to do."
+      - alert: HoldfastCommandWaits
+        expr: holdfast_commands_waiting > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} commands of {{ $labels.service }} wait for permission"
+          description: "Updates or load balancers depend on them. `holdfast health` shows the option to add."
       - alert: HoldfastDisaster
         expr: holdfast_disaster == 1
         labels: {severity: critical}

@@ -19,6 +19,7 @@ from holdfast.core.launch.secrets import Signer
 from holdfast.core.outbox import tally
 from holdfast.core.plans.derive import BUILT_IN
 from holdfast.core.recovery.decision import Choice
+from holdfast.core.roles.status import RoleStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import EncryptionType, TransportEncryptionSpec
 from tests.unit.api.pictures import MEMBER, SERVICE, well
@@ -44,6 +45,7 @@ def told() -> set[str]:
         configs={"config-1": service},
         counters=dict.fromkeys(counted, 1),
         signer=Signer("id", 1.0),
+        roles={"primary": RoleStatus("etcd-0")},
     )
     metrics = Metrics(lambda: [view], lambda: Vitals(True, 1.0, {"chat": 1}))
     families = text_string_to_metric_families(metrics.text().decode())

@@ -6,9 +6,22 @@ from typing import Annotated
 from fastapi import APIRouter, HTTPException, Query, Request, Response
 
 from holdfast.api import endpoints, shapes
-from holdfast.api.answers import BAD_REQUEST, NOT_FOUND, Responses, as_json, as_text, need, ok, said
-from holdfast.api.parameters import EndpointName, OwnEndpointName
-from holdfast.api.source import ServiceSource, Views
+from holdfast.api.answers import (
+    BAD_REQUEST,
+    NOT_FOUND,
+    REFUSED,
+    UNANSWERED,
+    Responses,
+    as_json,
+    as_text,
+    need,
+    ok,
+    said,
+)
+from holdfast.api.parameters import EndpointName, OwnEndpointName, PodName
+from holdfast.api.source import ServiceSource, Views, ask
+from holdfast.core.events import Verb
+from holdfast.core.roles.leaders import INSTANCE
 from holdfast.core.view import View
 from holdfast.discovery import forms, instances
 from holdfast.discovery.forms import Form
@@ -74,6 +87,28 @@ def add_endpoints(router: APIRouter, source: ServiceSource, leaders: Leaders) ->
         if "json" in request.headers.get("accept", ""):
             return as_json(endpoints.text(view, spec))
         return as_text(endpoints.text(view, spec))
+
+
+def add_leader(router: APIRouter, source: ServiceSource, answer_seconds: float) -> None:
+    """Add the route by which an operator settles who leads."""
+    settled: Responses = {
+        200: said("Stored; the instance gets the clients", "db-1 gets the clients of primary"),
+        404: NOT_FOUND,
+        409: REFUSED,
+        503: UNANSWERED,
+    }
+
+    @router.post("/endpoints/{name}/leader/{pod}", tags=["endpoints"], responses=settled)
+    async def set_leader(name: EndpointName, pod: PodName) -> Response:
+        """Give the clients of an endpoint with a `role` to this instance, when the scheduler cannot
+        know which one was elected. Refused unless the instance says that it leads.
+        """
+        need("endpoint", name, endpoints.endpoint_names(source.view))
+        parameters = {INSTANCE: pod}
+        answer = await ask(
+            source, Verb.ENDPOINT_LEADER, name, answer_seconds, parameters=parameters
+        )
+        return as_json(answer.body, answer.status)
 
 
 def add_names(router: APIRouter, services: Views, leaders: Leaders) -> None:

@@ -17,17 +17,17 @@ WITHOUT_CREDENTIALS = "send valid credentials to see the details"
 def health(view: View) -> tuple[int, HealthBody]:
     """Return the HTTP status and body. The first condition that applies wins.
 
-    500 a plan has errors; 503 not subscribed to a master; 207 a disaster, or an instance or a
-    command waits for an operator; 208 waits after failures; 207 waits for an operator; 208 an
+    500 a plan has errors; 503 not subscribed to a master; 207 a disaster, or an endpoint, instance
+    or command waits for an operator; 208 waits after failures; 207 waits for an operator; 208 an
     instance has not started for long; 202 deploying or uninstalling; 203 recovering or
     decommissioning; 200 running, or uninstalled (also without a subscription). (204 and 205 of
     dcos-commons cannot have a body; 202 and 203 replace them.)
 
     Messages and notes can contain output of tasks, so only callers who may read get them.
     """
-    alarms = view.waiting_commands()
-    asked = [str(each) for each in view.verdicts.values() if each.choice is Choice.ASK]
-    asked += (*map(str, view.growth), *alarms)
+    claims, commands = list(view.leader_alarms().values()), view.waiting_commands()
+    asked = claims + [str(each) for each in view.verdicts.values() if each.choice is Choice.ASK]
+    asked += (*map(str, view.growth), *commands)
     errors = [error for plan in view.plans for error in plan.errors]
     left = unfinished(view)
     fails = next(iter(failing(view).values()), "") or _names(left, Status.DELAYED)
@@ -68,7 +68,7 @@ def health(view: View) -> tuple[int, HealthBody]:
         code, status, message = 200, "running", "nothing is left to do"
         if any(plan.interrupted and plan.name == DEPLOY for plan in view.plans):
             message += "; updates are paused"
-    notes = [*view.notes, *(alarm for alarm in alarms if alarm != message)]
+    notes = [*view.notes, *(alarm for alarm in claims + commands if alarm != message)]
     if not may_read.get():
         message, notes = WITHOUT_CREDENTIALS, []
     return code, {

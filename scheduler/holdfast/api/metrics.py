@@ -167,6 +167,9 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     if view.signer is not None:
         text = "When the authority of task certificates expires, in seconds since the epoch"
         gauge("certificate_authority_expiry_timestamp_seconds", text, view.signer.ends)
+    for endpoint, role in view.roles.items():
+        text = "Instances that say they lead, but do not get the clients of the endpoint"
+        gauge("leader_claims_withheld", text, len(role.withheld), endpoint=endpoint)
     text = "Commands that wait for the permission to run on the scheduler's machine"
     gauge("commands_waiting", text, len(view.waiting_commands()))
     text = "Resources reserved for the service that no record explains"

@@ -29,7 +29,7 @@ from holdfast.api.configurations import add_configurations, add_templates
 from holdfast.api.debug_routes import add_debug, add_offers
 from holdfast.api.definition_bodies import Definitions
 from holdfast.api.definition_routes import add_definition
-from holdfast.api.endpoint_routes import add_endpoints, add_names, add_service_endpoints
+from holdfast.api.endpoint_routes import add_endpoints, add_leader, add_names, add_service_endpoints
 from holdfast.api.event_routes import add_events
 from holdfast.api.exec_routes import add_exec, add_sessions
 from holdfast.api.health import health
@@ -120,6 +120,7 @@ def api_router(
     )
     add_uninstall(router, source, answer_seconds)
     add_endpoints(router, source, leaders)
+    add_leader(router, source, answer_seconds)
     add_names(router, alone(source).views, leaders)
     add_state(router, source, answer_seconds)
     add_definition(router, source, definitions, answer_seconds)

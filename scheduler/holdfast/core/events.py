@@ -7,6 +7,7 @@ from enum import StrEnum
 from holdfast.core.effects import Call
 from holdfast.core.launch.secrets import Shortage
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
+from holdfast.core.roles.election import Answer
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import (
     AgentFeatures,
@@ -107,6 +108,15 @@ class DisruptionAnswered:
 
 
 @dataclass(frozen=True, slots=True)
+class RoleAnswered:
+    """What an instance said when it was asked whether it leads that endpoint."""
+
+    service: str
+    endpoint: str
+    answer: Answer
+
+
+@dataclass(frozen=True, slots=True)
 class QuotasTold:
     """The quotas that the master told, by role; none when it did not."""
 
@@ -175,6 +185,7 @@ class Verb(StrEnum):
     PLAN_INTERRUPT = "plan interrupt"
     PLAN_RESTART = "plan restart"
     PLAN_FORCE_COMPLETE = "plan force-complete"
+    ENDPOINT_LEADER = "endpoint leader"
     AUTHORITY_ROTATE = "authority rotate"
     STATE_STORE_FILE = "state store-file"
     STATE_REFRESH = "state refresh"
@@ -242,6 +253,7 @@ Event = (
     | CallFailed
     | AgentInspected
     | DisruptionAnswered
+    | RoleAnswered
     | QuotasTold
     | FetchErrorRead
     | VolumesMeasured

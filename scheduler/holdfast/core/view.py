@@ -15,6 +15,7 @@ from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
 from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import RecoveryDecision
+from holdfast.core.roles.status import RoleStatus
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
@@ -84,7 +85,7 @@ class View:
     id, where it is known, `growth` what volumes are to grow to once an operator agrees, `sizes`
     what was ordered for them. `starting` are the instances that have no place yet or are not
     ready, each since when; `at` is the moment of all this. `policy` says which commands may run on
-    the scheduler's machine.
+    the scheduler's machine. `roles` has the leaders of endpoints, where they are known.
     """
 
     service: ServiceSpec
@@ -124,6 +125,11 @@ class View:
     starting: Mapping[str, float] = field(default_factory=dict)
     at: float = 0.0
     policy: Policy = DEFAULT_POLICY
+    roles: Mapping[str, RoleStatus] = field(default_factory=dict)
+
+    def leader_alarms(self) -> dict[str, str]:
+        """Return a message for each endpoint with an instance that claims to lead in vain."""
+        return {name: role.alarm(name) for name, role in self.roles.items() if role.withheld}
 
     def waiting_commands(self) -> list[str]:
         """Return a message for each command that waits for the permission to run."""

@@ -342,6 +342,7 @@ class Leader:
         log.info("leading", service=self.framework.name, api=self._url, epoch=self.store.epoch)
         if self.settings.package.name:
             log.info("installed by a package", **asdict(self.settings.package))
+        self.prepared.leaders.answers_to(engine.post)
         self.prepared.leaders.start(delivery.roots if delivery is not None else str)
         self.prepared.announcer.start()
         reporter = None

@@ -3,7 +3,6 @@
 import ssl
 import subprocess
 import threading
-import time
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -14,13 +13,14 @@ import requests
 import structlog
 from requests.adapters import HTTPAdapter
 
+from holdfast.core.events import RoleAnswered
 from holdfast.core.records.addresses import values, values_of_one
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Task
+from holdfast.core.roles.election import Answer
+from holdfast.core.roles.leaders import listening_tasks
 from holdfast.core.view import View
-from holdfast.discovery.leader import Leadership
 from holdfast.engine import command
 from holdfast.http_session import ask, open_session
-from holdfast.mesos.messages import TaskState
 from holdfast.netloc import url_host
 from holdfast.service.admission.commands import Key, SchedulerCommand
 from holdfast.service.admission.policy import Policy
@@ -81,24 +81,24 @@ NO_LEADERS: Leaders = _NoLeaders()
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """Whether an instance leads; `variables` are those of the URL or command."""
+    """Whether an instance leads; `ready` is as in `Answer`, `variables` are for the check."""
 
     service: str
     endpoint: str
     instance: str
     task_id: str
+    ready: bool | None
     check: RoleCheck
     variables: Mapping[str, str]
     policy: Policy
 
 
 class LeaderWatch:
-    """The leaders of all endpoints with a `role`."""
+    """Asks the instances. The core decides by their answers, and the views have the result."""
 
     def __init__(self, views: Callable[[], Mapping[str, View]]) -> None:
         self._views = views
-        self._known: dict[tuple[str, str], Leadership] = {}
-        self._told: dict[tuple[str, str], tuple[str | None, list[str]]] = {}
+        self._post: Callable[[RoleAnswered], None] | None = None
         self._asked: set[tuple[str, str, str]] = set()
         self._lock = threading.Lock()
         self._stopped = threading.Event()
@@ -106,6 +106,10 @@ class LeaderWatch:
         self._trusted: Callable[[], str] = str
         self._roots = ""
         self._session = open_session(adapter=_Trusting(""))
+
+    def answers_to(self, post: Callable[[RoleAnswered], None]) -> None:
+        """Say who gets the answers. Until then nobody is asked."""
+        self._post = post
 
     def start(self, trusted: Callable[[], str]) -> None:
         """Begin to ask. `trusted` are the authorities that sign for instances, in PEM form."""
@@ -118,11 +122,10 @@ class LeaderWatch:
 
     def leader(self, service: str, endpoint: str) -> str | None:
         """Return the instance that leads, None if none does. Raises Undecided."""
-        with self._lock:
-            known = self._known.get((service, endpoint))
-            if known is None or not known.known:
-                raise Undecided(endpoint)
-            return known.leader
+        view = self._views().get(service)
+        if view is None or endpoint not in view.roles:
+            raise Undecided(endpoint)
+        return view.roles[endpoint].leader
 
     def _run(self) -> None:
         while not self._stopped.wait(EVERY_SECONDS):
@@ -130,7 +133,9 @@ class LeaderWatch:
 
     def look(self) -> None:
         """Ask every instance that is not being asked."""
-        wanted = set()
+        post = self._post
+        if post is None:
+            return
         for service, view in self._views().items():
             facts: dict[str, str] | None = None
             for spec in view.service.endpoints:
@@ -139,58 +144,31 @@ class LeaderWatch:
                 if facts is None:
                     self._trust(self._trusted())
                 facts = facts or values(view.service, view.pods, view.domains)
-                wanted.add((service, spec.name))
-                self._look_at(service, spec, list(_questions(service, view, spec, facts)))
-        with self._lock:
-            for gone in self._known.keys() - wanted:
-                del self._known[gone]
-                self._told.pop(gone, None)
+                self._ask_all(_questions(service, view, spec, facts), post)
 
     def _trust(self, roots: str) -> None:
         if roots != self._roots:  # the scheduler replaces its own authority from time to time
             self._roots, self._session = roots, open_session(adapter=_Trusting(roots))
 
-    def _look_at(self, service: str, spec: EndpointSpec, questions: list[Question]) -> None:
+    def _ask_all(self, questions: Iterator[Question], post: Callable[[RoleAnswered], None]) -> None:
+        keys = {(each.service, each.endpoint, each.instance): each for each in questions}
         with self._lock:
-            known = self._known.setdefault((service, spec.name), Leadership())
-            known.runs([each.instance for each in questions])
-            keys = {(service, spec.name, each.instance): each for each in questions}
             fresh = keys.keys() - self._asked
             self._asked |= fresh
         for key in fresh:
             if not self._stopped.is_set():
-                self._threads.submit(self._ask, keys[key])
+                self._threads.submit(self._ask, keys[key], post)
 
-    def _ask(self, question: Question) -> None:
+    def _ask(self, question: Question, post: Callable[[RoleAnswered], None]) -> None:
         leads = None
         try:
             leads = self.answer(question)
         except Exception:  # otherwise it would stay hidden in the thread's future
             log.exception("asking an instance for its role failed", instance=question.instance)
-        where = question.service, question.endpoint
+        answer = Answer(question.instance, question.task_id, leads, question.ready)
+        post(RoleAnswered(question.service, question.endpoint, answer))
         with self._lock:
-            self._asked.discard((*where, question.instance))
-            known = self._known.get(where)
-            if known is None:
-                return
-            known.heard(question.instance, question.task_id, leads, time.monotonic())
-            told = known.leader, known.rivals
-            if not known.known or self._told.get(where) == told:
-                return
-            self._told[where] = told
-        self._tell(question, *told)
-
-    def _tell(self, question: Question, leader: str | None, rivals: list[str]) -> None:
-        where = {"service": question.service, "endpoint": question.endpoint}
-        if rivals:
-            log.warning(
-                "several instances say that they lead; clients are led to one at the most",
-                **where,
-                leader=leader,
-                others=rivals,
-            )
-        else:
-            log.info("the leader is known" if leader else "no instance leads", **where, to=leader)
+            self._asked.discard((question.service, question.endpoint, question.instance))
 
     def answer(self, question: Question) -> bool | None:
         """Return whether the instance leads; None if it does not answer."""
@@ -234,24 +212,18 @@ def _questions(
     service: str, view: View, spec: EndpointSpec, facts: Mapping[str, str]
 ) -> Iterator[Question]:
     assert spec.role is not None
-    assert spec.pod is not None
-    for index in range(view.service.pod(spec.pod).count):
-        pod = view.pods.get(f"{spec.pod}-{index}")
-        task_id = _running_task(pod, spec) if pod is not None else None
-        if task_id is None:
-            continue
-        name = f"{spec.pod}-{index}"
+    for name, task in listening_tasks(view.service, view.pods, spec).items():
         variables = {**facts, **values_of_one(facts, name, POD), POD_INSTANCE: name}
-        yield Question(service, spec.name, name, task_id, spec.role, variables, view.policy)
+        ready = _ready(view, name, task)
+        yield Question(service, spec.name, name, task.id, ready, spec.role, variables, view.policy)
 
 
-def _running_task(pod: Pod, spec: EndpointSpec) -> str | None:
-    """Return the id of the task that listens on the endpoint's port, if it may run."""
-    held = pod.reservation.ports if pod.reservation is not None else ()
-    listening = next((port.task for port in held if port.name == spec.port), None)
-    task = pod.task(listening) if listening is not None else None
-    runs = task is not None and (task.uncertain or task.state is TaskState.RUNNING)
-    return task.id if task is not None and runs else None
+def _ready(view: View, instance: str, task: Task) -> bool | None:
+    if not task.ready or task.stopping is not None:
+        return False
+    launched = view.launched_as(view.pods[instance], task).tasks
+    checked = any(each.name == task.name and each.readiness_check for each in launched)
+    return True if checked else None
 
 
 class _Trusting(HTTPAdapter):

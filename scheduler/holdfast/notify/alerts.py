@@ -23,7 +23,7 @@ LONGEST = 500
 
 
 class Subject(NamedTuple):
-    """The subject of an alert: a pod instance, its backup or volume, or a service's svc.yml."""
+    """The subject of an alert: a pod instance, its backup or volume, an endpoint or a svc.yml."""
 
     service: str
     name: str
@@ -33,6 +33,9 @@ SCHEDULER = Subject("", "scheduler")
 
 VOLUME = "volume "
 """How the name of a volume begins."""
+
+ENDPOINT = "endpoint "
+"""How the name of an endpoint begins."""
 
 
 class Level(IntEnum):
@@ -53,7 +56,12 @@ def alerts(view: FrameworkView) -> dict[Subject, Level]:
     """
     services = [each for each in view.services.values() if each.uninstalling is None]
     if services and not view.connected:
-        return {SCHEDULER: Level.FAILURE}
+        claims = {  # instances are asked directly, so this is known without a master
+            Subject(each.service.name, f"{ENDPOINT}{endpoint}"): Level.ACTION_REQUIRED
+            for each in services
+            for endpoint in each.leader_alarms()
+        }
+        return {SCHEDULER: Level.FAILURE, **claims}
     return {
         Subject(each.service.name, name): level
         for each in services
@@ -64,6 +72,8 @@ def alerts(view: FrameworkView) -> dict[Subject, Level]:
 def _levels(view: View) -> Iterator[tuple[str, Level]]:
     if view.refused or view.waiting_commands():
         yield DEFINITION, Level.ACTION_REQUIRED
+    for endpoint in view.leader_alarms():
+        yield f"{ENDPOINT}{endpoint}", Level.ACTION_REQUIRED
     for name, serves in view.upkeep.down.items():
         yield name, Level.UNSETTLED if serves else _level(view, name)
     for name in view.starting:
@@ -130,6 +140,8 @@ def _reason(view: View, name: str) -> str:
         return next(iter(view.waiting_commands()), "")
     if name == DEFINITION:
         return f"it was refused, and the former one stays: {'; '.join(view.refused)}"
+    if name.startswith(ENDPOINT):
+        return view.leader_alarms().get(name.removeprefix(ENDPOINT), "").removeprefix(f"{name}: ")
     if name in view.failing:
         return view.failing[name]
     if name.startswith(VOLUME):

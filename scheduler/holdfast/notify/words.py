@@ -7,7 +7,7 @@ from holdfast.core.backups.faults import OF
 from holdfast.core.effects import Journalled
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.operator.data_loss import duration
-from holdfast.notify.alerts import SCHEDULER, VOLUME, Subject, reason
+from holdfast.notify.alerts import ENDPOINT, SCHEDULER, VOLUME, Subject, reason
 from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status
 
@@ -37,14 +37,19 @@ def text(change: Change, view: FrameworkView, now: float) -> str:
     lines = [f"{_name(each)}: {reason(view, each)}" for each in subjects[:SHOWN]]
     if len(subjects) > SHOWN:
         lines.append(f"and {len(subjects) - SHOWN} more")
-    if incident.kind is Kind.ACTION_REQUIRED:
+    of_endpoints = all(each.name.startswith(ENDPOINT) for each in subjects)
+    if incident.kind is Kind.ACTION_REQUIRED and not of_endpoints:
         lines.append("`holdfast recover` shows what can be done.")
     return "\n".join(lines)
 
 
 def instances(incident: Incident) -> tuple[str, ...]:
     """Return the pod instances that it is about."""
-    names = {each.name.rpartition(OF)[2] for each in incident.subjects}
+    names = {
+        each.name.rpartition(OF)[2]
+        for each in incident.subjects
+        if not each.name.startswith(ENDPOINT)
+    }
     return tuple(sorted(name for name in names if re.search(r"-\d+$", name)))
 
 
@@ -72,6 +77,8 @@ def _how(incident: Incident, status: Status) -> str:
     one = len(incident.subjects) == 1
     if incident.kind is Kind.ACTION_REQUIRED and status is Status.FIRING:
         return "needs an operator" if one else "need an operator"
+    if all(each.name.startswith(ENDPOINT) for each in incident.subjects):
+        return "has a disputed leader" if one else "have disputed leaders"
     if all(each.name.startswith(VOLUME) for each in incident.subjects):
         return "is nearly full" if one else "are nearly full"
     if all(OF in each.name for each in incident.subjects):

@@ -7,18 +7,22 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from cryptography.hazmat.primitives import serialization
 
+from holdfast.core.events import RoleAnswered
+from holdfast.core.roles.leaders import EndpointLeaders
 from holdfast.core.view import View
 from holdfast.discovery import leader_watch
 from holdfast.discovery.leader_watch import LeaderWatch, Undecided
 from holdfast.secrets import authority
 from holdfast.service.extra_model import EndpointSpec, RoleCheck
 from holdfast_executor.confidential import Certificate
-from tests.unit.api.pictures import SERVICE, pod, well
+from tests.unit.api.pictures import SERVICE, Source, pod, well
+from tests.unit.api.serving import client_of
 from tests.unit.service.admission.allowing import allowing
 from tests.web_server import answering
 
@@ -70,7 +74,18 @@ def watches() -> Iterator[list[LeaderWatch]]:
 
 
 def watching(watches: list[LeaderWatch], views: Mapping[str, View]) -> LeaderWatch:
-    watches.append(LeaderWatch(lambda: views))
+    """The answers are decided on at once, as the engine would do."""
+    ledger = SimpleNamespace(service=views[NAME].service, pods=views[NAME].pods, uninstalling=None)
+    leaders, lock = EndpointLeaders(ledger, {}), threading.Lock()
+    list(leaders.step(time.monotonic()))
+
+    def post(event: RoleAnswered) -> None:
+        with lock:
+            leaders.heard(event.endpoint, event.answer, time.monotonic())
+            list(leaders.step(time.monotonic()))
+
+    watches.append(LeaderWatch(lambda: {NAME: replace(views[NAME], roles=leaders.status)}))
+    watches[-1].answers_to(post)
     return watches[-1]
 
 
@@ -100,6 +115,20 @@ def test_a_command_tells_by_its_exit_code(watches: list[LeaderWatch], tmp_path: 
     assert watch.leader(NAME, "primary") == "etcd-0", "no answer is not a no"
     leader.write_text("etcd-1")
     until(watch, "etcd-1")
+
+
+def test_a_command_that_waits_is_not_run(watches: list[LeaderWatch], tmp_path: Path) -> None:
+    waiting = replace(view(RoleCheck(command=f"touch {tmp_path}/ran")), policy=allowing())
+    watch = watching(watches, {NAME: waiting})
+    watch.look()
+    api = client_of(Source(waiting), leaders=watch)
+    answer = api.get("/v1/endpoints/primary")
+    assert answer.status_code == 503
+    assert "waits for permission" in answer.text
+    others = api.get("/v1/endpoints?format=haproxy")
+    assert others.status_code == 200
+    assert "primary" not in others.text
+    assert not (tmp_path / "ran").exists()
 
 
 def test_a_hanging_instance_does_not_keep_others_waiting(

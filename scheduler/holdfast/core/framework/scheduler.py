@@ -258,11 +258,19 @@ class FrameworkScheduler:
                 signer = self._shortage.shortage.signer if self._shortage else None
                 if (refused := kept_for_others(self._ledgers(), event, signer)) is not None:
                     self._out.append(ef.Reply(event.id, 409, {"message": refused}))
+                elif event.service in inboxes and event.verb is ev.Verb.ENDPOINT_LEADER:
+                    service = self._services[event.service]
+                    self._carry_out(service, service.set_leader(event, now))
+                    inboxes[event.service].append(ev.Tick())  # stored before it is answered
                 elif event.service in inboxes:
                     inboxes[event.service].append(event)
                 else:
                     text = f"there is no service {event.service!r}; nothing was changed"
                     self._out.append(ef.Reply(event.id, 404, {"message": text}))
+                return
+            case ev.RoleAnswered():
+                if (asked := self._services.get(event.service)) is not None:
+                    self._carry_out(asked, asked.role_answered(event, now))
                 return
             case ev.DisruptionAnswered():
                 if event.service in inboxes:

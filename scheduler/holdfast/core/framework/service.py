@@ -13,6 +13,7 @@ from holdfast.core.core import Core
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored
+from holdfast.core.roles.leaders import INSTANCE, EndpointLeaders
 from holdfast.core.updates.file_commands import (
     FILE_COMMANDS_PATH,
     file_commands_to_json,
@@ -22,6 +23,7 @@ from holdfast.core.updates.file_commands import (
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.updates.update import (
     OK,
+    REFUSED,
     StartResult,
     ordered_update,
     other_definition,
@@ -75,6 +77,7 @@ class HostedService:
         self._stored_commands = stored_file_commands(stored)
         # Before this start replaces the last one, whose file the target may come from.
         self._file_commands = still_used(self._stored_commands, ledger)
+        self._leaders = EndpointLeaders(ledger, stored)
         self._ordered = False
         self._view: View | None = None
         self._taken: list[StartResult] = (
@@ -116,7 +119,12 @@ class HostedService:
         """Return a picture of the service as it was after its last step."""
         if self._view is None:
             view = self.core.view(now)
-            self._view = replace(view, notes=(*view.notes, *self._notes), policy=self.policy)
+            self._view = replace(
+                view,
+                notes=(*view.notes, *self._notes),
+                policy=self.policy,
+                roles=self._leaders.status,
+            )
         return self._view
 
     def step(self, events: Iterable[ev.Event], now: float) -> Iterator[ef.Effect]:
@@ -128,7 +136,28 @@ class HostedService:
         effects = self.core.step(events, now)
         self.roles = subscribed_roles(self.ledger)
         self.stepped, self._view = now, None
-        return [*self._keep_file_commands(), *effects]
+        return [*self._keep_file_commands(), *effects, *self._leaders.step(now)]
+
+    def role_answered(self, event: ev.RoleAnswered, now: float) -> Iterator[ef.Effect]:
+        """Take in whether an instance leads. The core is not concerned, so it takes no step."""
+        before = self._leaders.status
+        self._leaders.heard(event.endpoint, event.answer, now)
+        yield from self._leaders.step(now)
+        if self._leaders.status != before:
+            self._view = None
+
+    def set_leader(self, command: ev.Command, now: float) -> Iterator[ef.Effect]:
+        """Carry out an operator's decision on the leader of an endpoint, and answer it. The
+        next `step` yields its records."""
+        if self.ledger.uninstalling is not None:
+            text = f"{self.ledger.service.name} is being uninstalled and accepts no other commands"
+            yield ef.Reply(command.id, REFUSED, {"message": text})
+            return
+        status, text = self._leaders.set_leader(command.target, command.parameters[INSTANCE])
+        reply = ef.Reply(command.id, status, {"message": text})
+        entry = self.ledger.journal_command(command, reply, now)
+        yield reply
+        yield ef.Journalled(now, entry.by, entry.what, entry.status, entry.text)
 
     def _keep_file_commands(self) -> Iterator[ef.Effect]:
         if self._start is None or self.ledger.uninstalling is not None:

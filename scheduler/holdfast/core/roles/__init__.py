@@ -1,0 +1,1 @@
+"""Decides which instance gets the clients of an endpoint with a `role`."""

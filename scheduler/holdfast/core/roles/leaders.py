@@ -1,0 +1,106 @@
+"""Keeps the elections of all endpoints of a service, and has them stored before they are shown."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from holdfast.core import effects as ef
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.load import Stored
+from holdfast.core.records.pods import Pod, Task
+from holdfast.core.roles.election import Answer, Election, with_answer, with_leader, with_running
+from holdfast.core.roles.records import ROLES_PATH, elections_to_json, stored_elections
+from holdfast.core.roles.status import RoleStatus
+from holdfast.mesos.messages import TaskState
+from holdfast.service.extra_model import EndpointSpec
+from holdfast.service.model import ServiceSpec
+
+INSTANCE = "instance"
+"""The parameter of the operator's command."""
+
+
+def listening_tasks(
+    service: ServiceSpec, pods: Mapping[str, Pod], spec: EndpointSpec
+) -> dict[str, Task]:
+    """Return by instance the task that listens on the endpoint's port, if it may run."""
+    assert spec.pod is not None, "an endpoint with a role has a pod"
+    found = {}
+    for index in range(service.pod(spec.pod).count):
+        pod = pods.get(f"{spec.pod}-{index}")
+        if pod is None or pod.reservation is None:
+            continue
+        name = next((port.task for port in pod.reservation.ports if port.name == spec.port), None)
+        task = pod.task(name) if name is not None else None
+        if task is not None and (task.uncertain or task.state is TaskState.RUNNING):
+            found[pod.name] = task
+    return found
+
+
+class EndpointLeaders:
+    """The leaders of one service. `status` has the endpoints whose leader is known; it changes
+    only in `step`, together with the record."""
+
+    def __init__(self, ledger: Ledger, stored: Stored) -> None:
+        """`stored` are the records of the service. Raises BadRecord."""
+        self._ledger = ledger
+        self._elections = stored_elections(stored)
+        self._record = elections_to_json(self._elections)
+        self.status: Mapping[str, RoleStatus] = {}
+
+    def heard(self, endpoint: str, answer: Answer, now: float) -> None:
+        """Take in what an instance said."""
+        if endpoint in self._elections:
+            self._elections[endpoint] = with_answer(self._elections[endpoint], answer, now)
+
+    def set_leader(self, endpoint: str, instance: str) -> tuple[int, str]:
+        """Carry out an operator's decision. Return the HTTP status and the answer."""
+        election = self._elections.get(endpoint)
+        if election is None:
+            return 404, f"there is no endpoint {endpoint!r} with a `role`; nothing was changed"
+        if not election.known:
+            return 409, "not all instances were asked yet; nothing was changed. Try again soon"
+        if instance not in election.seen or not election.seen[instance].claims:
+            return 409, (
+                f"{instance} does not say that it leads; nothing was changed. This command elects"
+                " nobody: first promote the instance with the tools of the service"
+            )
+        self._elections[endpoint] = election = with_leader(election, instance)
+        text = f"{instance} gets the clients of {endpoint}"
+        if election.withheld:
+            text += f". Stop or demote {', '.join(election.withheld)}, which may still take writes"
+        return 200, text
+
+    def step(self, now: float) -> Iterator[ef.Effect]:
+        """Take in which tasks run. Yield the record if it has changed, and lines for the log."""
+        ledger, before = self._ledger, self._elections
+        self._elections = {}
+        for spec in ledger.service.endpoints:
+            if spec.role is not None:
+                tasks = listening_tasks(ledger.service, ledger.pods, spec)
+                running = {name: task.id for name, task in tasks.items()}
+                election = _of_pod(before.get(spec.name, Election()), spec)
+                self._elections[spec.name] = with_running(election, running, now)
+        record = elections_to_json(self._elections)
+        done = ledger.uninstalling is not None and ledger.uninstalling.deregistering
+        if record != self._record and not done:
+            self._record = record
+            yield ef.Write(ROLES_PATH, record)
+        status = {
+            name: RoleStatus(election.leader, election.withheld, election.elected)
+            for name, election in self._elections.items()
+            if election.known
+        }
+        for name, each in status.items():
+            if each == self.status.get(name):
+                continue
+            if each.withheld:
+                yield ef.Log(each.alarm(name), warning=True)
+            elif each.elected is not None:
+                yield ef.Log(f"endpoint {name}: {each.leader or 'no instance'} leads")
+        self.status = status
+
+
+def _of_pod(election: Election, spec: EndpointSpec) -> Election:
+    """Forget the leaders of another pod, which the endpoint had before an update."""
+    if election.elected is None or election.elected.rpartition("-")[0] == spec.pod:
+        return election
+    return replace(election, elected=None, former=frozenset(), known=False, leader=None)

@@ -1,0 +1,61 @@
+"""Stores who has led the endpoints of a service, in one record that earlier releases ignore."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from holdfast.core.records.load import BadRecord, Record, Stored
+from holdfast.core.roles.election import Election, Seen, Standing
+
+ROLES_PATH = "roles"
+
+
+def elections_to_json(elections: Mapping[str, Election]) -> Record | None:
+    """Return the record; None without endpoints. It has no times, so it changes rarely."""
+    endpoints = {
+        endpoint: {
+            "elected": election.elected,
+            "former": sorted(election.former),
+            "seen": {name: _seen_to_json(seen) for name, seen in election.seen.items()},
+        }
+        for endpoint, election in elections.items()
+    }
+    return {"endpoints": endpoints} if endpoints else None
+
+
+def stored_elections(stored: Stored) -> dict[str, Election]:
+    """Return the elections in the records of a service, by endpoint. Raises BadRecord."""
+    try:
+        return {
+            endpoint: Election(
+                data["elected"],
+                frozenset(data["former"]),
+                {name: _seen_from_json(seen) for name, seen in data["seen"].items()},
+            )
+            for endpoint, data in stored.get(ROLES_PATH, {"endpoints": {}})["endpoints"].items()
+        }
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        raise BadRecord(ROLES_PATH, error) from error
+
+
+def _seen_to_json(seen: Seen) -> dict[str, Any]:
+    return {
+        "task": seen.task_id,
+        "leads": seen.leads,
+        "ready": seen.ready,
+        "claimed": seen.claimed,
+        "rose": seen.rose,
+        "standing": int(seen.standing),
+        "rivals": sorted(seen.rivals),
+    }
+
+
+def _seen_from_json(data: Mapping[str, Any]) -> Seen:
+    return Seen(
+        data["task"],
+        data["leads"],
+        data["ready"],
+        data["claimed"],
+        data["rose"],
+        Standing(data["standing"]),
+        frozenset(data["rivals"]),
+    )

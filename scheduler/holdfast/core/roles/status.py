@@ -1,0 +1,36 @@
+"""The leader of an endpoint, as the API, notifications and the log show it."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class RoleStatus:
+    """`leader` gets the clients. `withheld` say that they lead, and get none. `elected` had the
+    clients last."""
+
+    leader: str | None
+    withheld: tuple[str, ...] = ()
+    elected: str | None = None
+
+    def alarm(self, endpoint: str) -> str:
+        """Return what an operator must know of withheld claims; "" without any."""
+        if not self.withheld:
+            return ""
+        names = ", ".join(self.withheld)
+        if self.leader is not None:
+            state = (
+                f"several instances say that they lead: {self.leader} keeps the clients, because"
+                f" no later election of {names} was seen"
+            )
+        elif len(self.withheld) > 1:
+            state = f"several instances say that they lead: {names}. None gets the clients"
+        else:
+            last = f" after {self.elected}" if self.elected else ""
+            state = (
+                f"{names} says that it leads, but it is not known whether it was elected{last}."
+                " No instance gets the clients"
+            )
+        return (
+            f"endpoint {endpoint}: {state}. Find out which one has the latest data, and make the"
+            f" others follow it, or type `holdfast endpoints {endpoint} --leader INSTANCE`"
+        )

@@ -1,0 +1,102 @@
+"""Leaders of endpoints in a framework: stored, shown, and settled by an operator."""
+
+import pytest
+from click.testing import CliRunner
+
+from holdfast.api.health import health
+from holdfast.api.metrics import Metrics
+from holdfast.core import effects as ef
+from holdfast.core import events as ev
+from holdfast.core.roles.election import Answer
+from holdfast.notify.alerts import Level, Subject, alerts, reason
+from holdfast.service.hosted import Hosted
+from holdfast_cli.main import main
+from tests.unit.api.pictures import Source
+from tests.unit.api.serving import app_of, serving
+from tests.unit.core.framework.test_scheduler import MultiWorld
+
+YAML = """
+name: db
+pods:
+  node:
+    count: 2
+    tasks:
+      server: {goal: RUNNING, cmd: run, cpus: 0.1, memory: 32, ports: {db: {port: 0}}}
+endpoints:
+  primary: {pod: node, port: db, role: {url: 'http://${POD_IP}/'}}
+"""
+
+
+def view(world):
+    return world.multi.view(world.now).services["db"]
+
+
+def say(world, *answers):
+    tasks = {name: pod.task("server").id for name, pod in sorted(view(world).pods.items())}
+    said = (Answer(*task, leads) for task, leads in zip(tasks.items(), answers, strict=True))
+    return world.step(*(ev.RoleAnswered("db", "primary", answer) for answer in said))
+
+
+def settle(world, instance, endpoint="primary"):
+    parameters = {"instance": instance}
+    command = ev.Command(
+        "c", ev.Verb.ENDPOINT_LEADER, endpoint, parameters=parameters, service="db"
+    )
+    return world._answered(world.step(command))
+
+
+@pytest.fixture
+def world():
+    """node-1 was elected after node-0."""
+    world = MultiWorld()
+    hosted = Hosted("db", YAML, {}, {})
+    world.step(ev.DefineService("h", hosted, hosted.spec("ours")))
+    world.until(lambda: world.well("db"))
+    say(world, True, False)
+    say(world, None, True)
+    return world
+
+
+def test_a_leader_is_stored_in_the_step_that_shows_it(world):
+    assert view(world).roles["primary"].leader == "node-1"
+    assert world.store.load()["db:roles"]["endpoints"]["primary"]["elected"] == "node-1"
+    assert not [e for e in say(world, None, True) if isinstance(e, ef.Write)]
+
+
+def test_the_next_scheduler_knows_the_former_leader(world):
+    world.start()
+    assert "primary" not in view(world).roles
+    say(world, True, None)
+    assert view(world).roles["primary"].leader is None
+    assert "not known whether it was elected after node-1" in health(view(world))[1]["message"]
+
+
+def test_two_claims_are_an_alarm_until_one_ends(world):
+    (line,) = [e for e in say(world, True, True) if isinstance(e, ef.Log) and e.warning]
+    code, body = health(view(world))
+    assert (code, body["status"], body["message"]) == (207, "waiting", line.text)
+    subject, whole = Subject("db", "endpoint primary"), world.multi.view(world.now)
+    assert alerts(whole) == {subject: Level.ACTION_REQUIRED}
+    assert "holdfast endpoints primary --leader" in reason(whole, subject)
+    metric = b'holdfast_leader_claims_withheld{endpoint="primary",service="db"} 1.0'
+    assert metric in Metrics(lambda: [view(world)]).text()
+    say(world, False, True)
+    assert health(view(world))[0] == 200
+
+
+def test_an_operator_settles_it(world):
+    say(world, True, None)
+    assert (settle(world, "node-1"), settle(world, "node-0", "other")) == (409, 404)
+    assert settle(world, "node-0") == 200
+    world.start()
+    say(world, True, True)
+    assert view(world).roles["primary"].leader == "node-0"
+
+
+def test_the_command_line_sends_the_decision(world):
+    source = Source(view(world))
+    with serving(app_of(source)) as url:
+        words = [f"--url={url}", "endpoints", "primary", "--leader", "node-0"]
+        CliRunner().invoke(main, words)
+    (given,) = source.commands
+    assert given == (ev.Verb.ENDPOINT_LEADER, "primary", None, None, {"instance": "node-0"})
