@@ -2,6 +2,7 @@
 
 import getpass
 import json
+import os
 import shutil
 import sys
 import time
@@ -41,6 +42,7 @@ def spawn(cluster: Cluster, log: Path, *arguments: str, **variables: str) -> Non
     environment = basic_environment() | {
         **cluster.variables,
         "FRAMEWORK_USER": getpass.getuser(),
+        "HOLDFAST_ALLOW_COMMAND": os.environ.get("HOLDFAST_ALLOW_COMMAND", ""),
         **variables,
     }
     with locked(cluster.directory):

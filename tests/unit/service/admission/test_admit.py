@@ -156,6 +156,7 @@ def test_the_variable_has_a_command_on_each_line():
     given = {"HOLDFAST_ALLOW_COMMAND": f"tell a b\n\n{digest('other')}\n"}
     allowed = CliRunner().invoke(show_allowed, env=given).output.split()
     assert allowed == [digest("tell a b"), digest("other")]
+    assert CliRunner().invoke(show_allowed, env={"HOLDFAST_ALLOW_COMMAND": ""}).output == "\n"
     assert "64 hexadecimal" in CliRunner().invoke(show_allowed, ["--allow-command=sha256:1"]).output
 
 
