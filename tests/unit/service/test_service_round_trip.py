@@ -38,6 +38,17 @@ def test_any_valid_service_is_read_as_written(spec: ServiceSpec) -> None:
     assert model(to_yaml(spec)) == spec
 
 
+def test_a_backup_by_a_command_needs_no_volume_also_if_it_names_that_mode():
+    task = {"goal": "RUNNING", "cmd": "run", "cpus": 0.1, "memory": 32}
+    backup = {"pod": "db", "to": "archive", "command": "dump", "restore": "load"}
+
+    def read(**more):
+        pods = {"db": {"count": 1, "tasks": {"server": task}}}
+        return model(json.dumps({"name": "x", "pods": pods, "backups": {"b": backup | more}}))
+
+    assert read(snapshot="command") == read()
+
+
 @SLOW
 @given(services())
 def test_the_record_has_it_all(spec: ServiceSpec) -> None:
