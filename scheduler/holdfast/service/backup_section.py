@@ -61,7 +61,8 @@ def read_backups(
             backup.error("snapshot", f"{type_!r} has an `image`; use `stop` or a `command`")
         of_sets = [each.volumes for each in pod.resource_sets]
         has_volumes = any((pod.shared_volumes, *of_sets, *(each.volumes for each in pod.tasks)))
-        if backup.has("snapshot") and not has_volumes:
+        reads_volumes = task.backup is not None and task.backup.snapshot is not SnapshotMode.COMMAND
+        if reads_volumes and not has_volumes:
             backup.error("snapshot", f"{type_!r} has no volume; use a `command`")
         trial = trial_plan(entry.name)
         if {task.name, trial} & taken or any(task.name == each.name for each in pod.tasks):
