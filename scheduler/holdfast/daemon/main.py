@@ -370,8 +370,6 @@ def _warn(problem: Problem) -> None:
 def _given(options: Options, settings: Settings, hosted: Hosted) -> ServiceSpec:
     """Read a definition as at the start of the scheduler. It is a `definition_bodies.Read`."""
     service = settings.applied_to(hosted.read(_warn))
-    if problems := beyond_limits(service):
-        raise ServiceError(f"the svc.yml of {service.name}", problems)
     framework_of(service, options.task_user)
     options.secrets.check(service, os.environ)
     return service

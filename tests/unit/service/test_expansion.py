@@ -1,16 +1,17 @@
 """Limits count what a definition expands to. Stored definitions beyond them still open."""
 
 import json
-from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
+from holdfast.core.records.load import open_ledger
+from holdfast.core.updates.update import order_refused
 from holdfast.daemon import main as daemon
 from holdfast.service import expansion
+from holdfast.service.admission.policy import DEFAULT_POLICY
 from holdfast.service.expansion import beyond_limits
 from holdfast.service.hosted import Hosted
-from holdfast.service.problems import ServiceError
 from holdfast_cli.main import main
 
 TASK = {"goal": "RUNNING", "cmd": "run", "cpus": 0.1, "memory": 32}
@@ -110,6 +111,7 @@ def test_a_single_scheduler_starts_with_it_but_refuses_it_from_its_api(tmp_path)
     file = tmp_path / "svc.yml"
     file.write_text(backups(10))
     assert daemon._service(file, {}).name == "x"
-    settings = SimpleNamespace(applied_to=lambda service: service)
-    with pytest.raises(ServiceError, match="makes 210000 steps"):
-        daemon._given(None, settings, hosted(backups(10)))
+    large, small = spec(backups(10)), open_ledger({}, spec(backups(1)))
+    (problem,) = order_refused(small, large, DEFAULT_POLICY)
+    assert "makes 210000 steps" in problem.message
+    assert order_refused(open_ledger({}, spec(backups(11))), large, DEFAULT_POLICY) == ()

@@ -12,6 +12,7 @@ from holdfast.service.admission.commands import Key, command_ids, scheduler_comm
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.admission.rules import broken_rules
 from holdfast.service.changes import KEEP, refusals
+from holdfast.service.expansion import beyond_limits
 from holdfast.service.model import ServiceSpec
 from holdfast.service.places import Locate
 from holdfast.service.problems import Problem, ServiceError
@@ -59,6 +60,7 @@ def admit(
         problems += (*broken_rules(definition, locate), *_same_files(definition, locate))
     if source is not Source.FILE:
         problems += _commands(definition, target, source, policy)
+        problems += beyond_limits(definition, target)
     if source is Source.MULTI:
         problems += _foreign_secrets(definition, target)
     if former is not None and former.existing is not None:
