@@ -18,6 +18,7 @@ from holdfast.mesos.backoff import Backoff
 from holdfast.service.admission.commands import Key, SchedulerCommand
 from holdfast.service.admission.policy import Policy
 from holdfast.service.extra_model import EndpointSpec
+from holdfast.service.redact import without_logins
 
 EVERY_SECONDS = 1.0
 ANSWER_SECONDS = 30.0
@@ -128,5 +129,5 @@ class Announcer:
             return f"it cannot run: {error}"
         if ended.killed is None and ended.code == 0:
             return ""
-        output = ended.output.decode(errors="replace").strip()[-MOST_OF_OUTPUT:]
+        output = without_logins(ended.output.decode(errors="replace")).strip()[-MOST_OF_OUTPUT:]
         return f"{ended.killed or f'exit code {ended.code}'}: {output}"

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from structlog.testing import capture_logs
 
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
@@ -96,3 +97,10 @@ def test_nothing_is_told_before_the_leader_is_known(told: Path, worlds: list[Wor
         policy=allowing(endpoint.on_change, other.on_change),
     )
     world.until(lambda: told.read_text() == "other\n")
+
+
+def test_the_log_has_no_login_from_the_output(worlds):
+    worlds.append(world := World("echo cannot reach https://ann:hunter2@lb.example/; false"))
+    with capture_logs() as logged:
+        world.until(lambda: logged)
+    assert logged[0]["why"] == "exit code 1: cannot reach https://(not shown)@lb.example/"
