@@ -176,8 +176,23 @@ _force = click.option(
 )
 
 
-def _query(force: bool, empty: str | None = None) -> Query | None:
-    return {**({"force": "true"} if force else {}), **({"empty": empty} if empty else {})} or None
+_stopped = click.option(
+    "--yes-stopped",
+    metavar="POD",
+    help="Repeat POD to confirm that unreachable tasks no longer write to its external volumes.",
+)
+
+
+def _query(force: bool, empty: str | None = None, stopped: str | None = None) -> Query | None:
+    given = {"force": "true" if force else None, "empty": empty, "stopped": stopped}
+    return {key: value for key, value in given.items() if value} or None
+
+
+def _check_name(option: str, named: str | None, pod: str) -> None:
+    if named not in (None, pod):
+        raise click.UsageError(
+            f"{option} names {named!r}, but the command is for {pod!r}; nothing was changed"
+        )
 
 
 def order(
@@ -206,12 +221,14 @@ def _instance(api: Connection, pod: str, **_options: object) -> watched.Watched:
 
 @pod.command("restart")
 @click.argument("pod", shell_complete=completes_instance)
+@_stopped
 @_force
 @click.pass_obj
 @watched.orders(_instance)
-def restart_pod(api: Connection, pod: str, force: bool) -> Reply:
+def restart_pod(api: Connection, pod: str, yes_stopped: str | None, force: bool) -> Reply:
     """Stop the tasks of POD and start them again on the same agent and volumes."""
-    return order(api, pod, "restart", _query(force))
+    _check_name("--yes-stopped", yes_stopped, pod)
+    return order(api, pod, "restart", _query(force, stopped=yes_stopped))
 
 
 @pod.command("replace")
@@ -226,26 +243,40 @@ def restart_pod(api: Connection, pod: str, force: bool) -> Reply:
     metavar="POD",
     help="Neither ask nor wait. Repeat POD to confirm, for scripts.",
 )
+@_stopped
 @_force
 @click.pass_obj
 @watched.orders(_instance)
-def replace_pod(api: Connection, pod: str, yes: bool, yes_empty: str | None, force: bool) -> Reply:
+def replace_pod(
+    api: Connection,
+    pod: str,
+    yes: bool,
+    yes_empty: str | None,
+    yes_stopped: str | None,
+    force: bool,
+) -> Reply:
     """Start POD with EMPTY volumes on any agent where it fits. Its present volumes are kept.
 
     Use it when the agent of POD will not come back. `holdfast volumes restore` undoes it.
     """
-    if yes_empty not in (None, pod):
-        raise click.UsageError(
-            f"--yes-empty names {yes_empty!r}, but the command is for {pod!r}; nothing was changed"
-        )
-    if not yes and yes_empty is None:
+    _check_name("--yes-empty", yes_empty, pod)
+    _check_name("--yes-stopped", yes_stopped, pod)
+    if not yes and yes_empty is None and yes_stopped is None:
         loss = api.get("pod", pod, "replace").data
-        option = f"--yes-empty {pod}" if loss["only_copy"] else "--yes"
-        output.needs_person(option)
-        if not (type_to_empty(loss) if loss["only_copy"] else _agrees(loss)):
+        option = confirming_option(loss)
+        output.needs_person(f"{option} {pod}" if option else "--yes")
+        if not (type_name(loss) if option else _agrees(loss)):
             output.leave()
-        yes_empty = pod if loss["only_copy"] else None
-    return order(api, pod, "replace", _query(force, yes_empty))
+        yes_empty = pod if option == "--yes-empty" else None
+        yes_stopped = pod if option == "--yes-stopped" else None
+    return order(api, pod, "replace", _query(force, yes_empty, yes_stopped))
+
+
+def confirming_option(loss: dict[str, Any]) -> str | None:
+    """Return the option that must name the instance to replace it; None if none must."""
+    if loss.get("only_copy"):
+        return "--yes-empty"
+    return "--yes-stopped" if loss.get("may_still_write") else None
 
 
 def _agrees(loss: dict[str, Any]) -> bool:
@@ -253,11 +284,16 @@ def _agrees(loss: dict[str, Any]) -> bool:
     return click.confirm(f"Replace {loss['pod']}?")
 
 
-def type_to_empty(loss: dict[str, Any]) -> bool:
-    """Return whether the user types the name of the instance whose only copy may be lost."""
+def type_name(loss: dict[str, Any]) -> bool:
+    """Return whether the user types the name of the instance whose data is at risk."""
     pod = loss["pod"]
     otherwise = "leave it as it is" if loss["away"] is None else "wait for its agent"
     question = f"Type {pod} to start it EMPTY, or press Enter to {otherwise}"
+    if loss.get("may_still_write"):
+        empty = " and to start it EMPTY" if loss["only_copy"] else ""
+        question = (
+            f"Type {pod} to confirm that this task has stopped{empty}, or press Enter to wait"
+        )
     click.echo(loss["message"])
     typed: str = click.prompt(question, default="", show_default=False)
     return typed.strip() == str(pod)

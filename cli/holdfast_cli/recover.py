@@ -8,7 +8,7 @@ import click
 from holdfast_cli import causes, output, watched
 from holdfast_cli.connection import Connection
 from holdfast_cli.errors import Refused
-from holdfast_cli.pods import type_to_empty
+from holdfast_cli.pods import confirming_option, type_name
 
 _WELL = ("running", "uninstalled")
 
@@ -21,6 +21,12 @@ _WELL = ("running", "uninstalled")
     multiple=True,
     help="Agree that POD may start with an EMPTY volume; repeatable.",
 )
+@click.option(
+    "--yes-stopped",
+    metavar="POD",
+    multiple=True,
+    help="Confirm that unreachable tasks no longer write to external volumes of POD; repeatable.",
+)
 @watched.watch_option
 @watched.timeout_option
 @output.json_option
@@ -30,6 +36,7 @@ def recover(
     api: Connection,
     yes: bool,
     yes_empty: tuple[str, ...],
+    yes_stopped: tuple[str, ...],
     as_json: bool,
     watch: bool,
     timeout: float | None,
@@ -37,6 +44,7 @@ def recover(
     """Show what is broken and the commands that fix it. Run them if you agree.
 
     A pod whose unreachable data may be the only copy starts EMPTY only if you type its name.
+    The same goes for one whose unreachable task may still write to an external volume.
     """
     watched.check(watch, timeout)
     seen = api.get("recover")
@@ -49,7 +57,7 @@ def recover(
     if not actions and not as_json:
         return
     losses = {
-        each["loss"]["pod"]: each for each in actions if each.get("loss", {}).get("only_copy")
+        each["loss"]["pod"]: each for each in actions if confirming_option(each.get("loss", {}))
     }
     others = [pod for pod in yes_empty if pod not in losses]
     if others:
@@ -57,33 +65,36 @@ def recover(
             f"No need to start {', '.join(others)} with an EMPTY volume: leave out --yes-empty."
             " Nothing was changed."
         )
+    only_copies = {pod for pod, each in losses.items() if each["loss"]["only_copy"]}
+    given = {*yes_empty} | ({*yes_stopped} - only_copies)
     if yes:
-        _refuse_silence(losses, yes_empty)
+        _refuse_silence(losses, given)
         agreed = [each["action"] for each in actions]
-        empty = list(losses)
+        named = list(losses)
     else:
-        empty = [
-            pod for pod, each in losses.items() if pod in yes_empty or type_to_empty(each["loss"])
-        ]
-        agreed = [losses[pod]["action"] for pod in empty]
+        named = [pod for pod, each in losses.items() if pod in given or type_name(each["loss"])]
+        agreed = [losses[pod]["action"] for pod in named]
         rest = [each["action"] for each in actions if each not in losses.values()]
         if rest and click.confirm(f"Do this: {', '.join(rest)}?"):
             agreed += rest
     if not agreed and actions:
         click.echo("Nothing was changed.")
         raise click.exceptions.Exit(1)
-    answer = api.post("recover", query={"empty": empty} if empty else None, body=agreed)
+    query: dict[str, list[str]] = {}
+    for pod in named:
+        query.setdefault("empty" if pod in only_copies else "stopped", []).append(pod)
+    answer = api.post("recover", query=query or None, body=agreed)
     watched.show_answer(answer, as_json, watch)
     if watch:
         watched.follow(watched.plan(api, watched.RECOVERY), timeout, as_json, ordered=True)
 
 
 def _refuse_silence(losses: dict[str, dict[str, Any]], agreed: Collection[str]) -> None:
-    """Raise Refused if `--yes` alone would replace what may be the only copy of data."""
+    """Raise Refused if `--yes` alone would replace an instance whose data is at risk."""
     unnamed = [pod for pod in losses if pod not in agreed]
     if unnamed:
         told = " ".join(losses[pod]["loss"]["message"] for pod in unnamed)
-        options = " ".join(f"--yes-empty {pod}" for pod in unnamed)
+        options = " ".join(f"{confirming_option(losses[pod]['loss'])} {pod}" for pod in unnamed)
         raise Refused(f"{told} Nothing was changed. Wait for its agent, or confirm with {options}.")
 
 

@@ -30,7 +30,11 @@ REGION, ABROAD = "here", "there"
 """The region of the masters and of most machines, and that of the others."""
 
 UNABLE = AgentFeatures(
-    "linux", frozenset({"filesystem/linux"}), frozenset(), has_cni=False, version=(1, 11, 0)
+    "linux",
+    frozenset({"filesystem/linux", "docker/volume"}),
+    frozenset(),
+    has_cni=False,
+    version=(1, 11, 0),
 )
 ABLE = replace(UNABLE, isolation=UNABLE.isolation | {"linux/seccomp"})
 BACKS_UP = "exec python3"

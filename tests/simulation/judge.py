@@ -22,6 +22,7 @@ from tests.simulation.restore_judge import RestoreJudge
 from tests.simulation.room_judge import RoomJudge
 from tests.simulation.schedule import Planned
 from tests.simulation.scheduler import Records, Scheduler
+from tests.simulation.writer_judge import WriterJudge
 
 GRACE_SECONDS = 60.0
 """For how long after an agent returned, or a scheduler subscribed, the scheduler may not yet know
@@ -73,6 +74,7 @@ class Judge:
         self.rooms = RoomJudge(self._configs, lambda: self.schedulers[-1], self.violate)
         self.one_offs = OneOffJudge(self._configs, self.violate)
         self.restores = RestoreJudge(self.violate)
+        self.writers = WriterJudge(self.violate, lambda: clock.now, self._decided)
         self.placement = PlacementJudge(lambda: self.agents, self.violate)
         self.answers = AnswerJudge(
             records,
@@ -249,6 +251,7 @@ class Judge:
 
     def tasks_running(self, agent: Agent, executor: Executor) -> None:
         """The executor's tasks are about to write to its volumes."""
+        self.writers.writes(executor, agent, self.agents)
         volumes = frozenset(executor.volumes)
         for orphan in agent.orphans:
             if not volumes.isdisjoint(orphan.volumes):

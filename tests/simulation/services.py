@@ -12,6 +12,7 @@ from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy
 from holdfast.service.model import (
     BackupSpec,
     Constraint,
+    ExternalVolumeSpec,
     Goal,
     GrowthRule,
     InstanceSteps,
@@ -32,6 +33,7 @@ from holdfast.service.model import (
 )
 from tests.definitions import definition
 from tests.simulation.machine import CRASHES_AFTER, VERSION, Worn
+from tests.simulation.writer_judge import FENCING
 
 UNIQUE_HOST = Constraint("hostname", Operator.UNIQUE)
 THREE_PER_ZONE = Constraint("@zone", Operator.MAX_PER, "3")
@@ -197,6 +199,26 @@ def backed_up() -> ServiceSpec:
     return replace(service, plans=sum(starmap(backup_plans, backups.items()), ()))
 
 
+def external() -> ServiceSpec:
+    """Instances with a policy and external volumes: with a driver that fences, with one that does
+    not, and with a persistent volume beside that."""
+    plain = PodSpec(
+        "plain",
+        2,
+        (replace(_task("node"), volumes=()),),
+        external_volumes=(ExternalVolumeSpec("disk", "plain", "disk"),),
+        replacement=ReplacementPolicy(timeout=20, delay=0, per_hour=20),
+        allow_decommission=True,
+        max_unavailable=2,
+        min_serving_copies=0,
+    )
+    volume = ExternalVolumeSpec("disk", FENCING, "disk", fenced=True)
+    fenced = replace(plain, type="fenced", count=1, external_volumes=(volume,))
+    both = replace(plain, type="both", count=1, tasks=(_task("node"),))
+    service = _service((plain, fenced, both), (PARALLEL, SERIAL, SERIAL), PARALLEL)
+    return replace(service, disaster=DisasterSpec(100, 99, 600))
+
+
 def _backup(name: str, member: str = "") -> TaskSpec:
     return TaskSpec(
         *(backup_task(name), Goal.FINISH, "dump", 0.1, 64),
@@ -220,9 +242,10 @@ SERVICES = {
 }
 
 BACKED_UP = "backed up"
-SCENARIOS = {"replacing": replacing, BACKED_UP: backed_up}
-"""Services that no seed chooses by itself: one needs more machines than seeds leave, the other is
-restored from backups."""
+EXTERNAL = "external"
+SCENARIOS = {"replacing": replacing, BACKED_UP: backed_up, EXTERNAL: external}
+"""Services that no seed chooses by itself: one needs more machines than seeds leave, one is
+restored from backups, and one has external volumes."""
 
 
 def _simulated(spec: ServiceSpec) -> ServiceSpec:

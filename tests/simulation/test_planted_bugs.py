@@ -42,7 +42,7 @@ from holdfast.core.plans.overrides import Canary
 from holdfast.core.records import ledger
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired, Seen, Volume
-from holdfast.core.recovery import decision, policy
+from holdfast.core.recovery import decision, policy, writers
 from holdfast.core.tasks import reconciler as reconcile
 from holdfast.core.tasks import tracker
 from holdfast.core.tasks.reconciler import Reconciler
@@ -389,6 +389,11 @@ def starts_what_fails_as_it_was(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(coordinator, "fails_as_it_is", lambda *others: False)
 
 
+def takes_every_driver_to_fence(patch: pytest.MonkeyPatch) -> None:
+    """An instance starts elsewhere while its former task may write to its external volume."""
+    patch.setattr(writers, "unfenced_volumes", lambda *others: set())
+
+
 PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
     (sends_before_it_stores, {"I9"}, 0, None),
     (lets_a_stale_scheduler_write, {"I1"}, 10, None),
@@ -432,6 +437,7 @@ PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
     (gives_back_an_empty_volume, {"I15"}, 3, None),
     (goes_on_once_it_is_ready, {"I6"}, 5, None),
     (starts_what_fails_as_it_was, {"LIVENESS"}, 39, None),
+    (takes_every_driver_to_fence, {"I2"}, 1, "external"),
 ]
 """Each bug with what sees it, the first seed where it is seen, and the service if it needs one."""
 

@@ -12,6 +12,7 @@ from holdfast.core.offers.revive import SWEEP_PERIOD
 from holdfast.core.operator.backups import ALL
 from holdfast.core.operator.data_loss import EMPTY
 from holdfast.core.operator.volumes import OWNER
+from holdfast.core.operator.writers import STOPPED
 from holdfast.core.plans.derive import DECOMMISSION, RECOVERY, custom_specs
 from holdfast.core.plans.overrides import OK, PlanOverrides
 from holdfast.core.plans.plan import Plan, Status
@@ -19,6 +20,7 @@ from holdfast.core.plans.step_status import planned_tasks
 from holdfast.core.records.ledger import TARGET_PATH
 from holdfast.core.records.pods import Reservation, Retired
 from holdfast.core.recovery.proposal import REPLACE_POD
+from holdfast.core.recovery.writers import unreachable_writers
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.volumes.grow import PATH, SIZE
 from holdfast.core.volumes.named import held_by
@@ -101,7 +103,7 @@ class World:
         self.uninstalled_at = 0.0
         self.judge.agents = self.agents
         self.judge.registered = self.master.agents
-        self.judge.recovery.gone = self.master.gone
+        self.judge.recovery.gone = self.judge.writers.gone = self.master.gone
         self.judge.schedulers = self.schedulers
         self.judge.target(spec)
 
@@ -283,6 +285,7 @@ class World:
         if verb is ev.Verb.VOLUMES_RESTORE:
             pod, together = self._owner(target, "force" in (parameters or {}))
         self.judge.losses.ordered(verb, pod, parameters or {})
+        self.judge.writers.ordered(parameters or {})
         match verb:
             case ev.Verb.POD_PAUSE:
                 self.judge.plans.to_pause.add(pod)
@@ -583,6 +586,7 @@ class World:
         """
         here = {agent.id for agent in self.agents if not agent.removed}
         wanted = self.pod_names()
+        self._confirm_stopped()
         for name, pod in self.newest.view.pods.items():
             if name not in wanted and any(task.failures > HOPELESS for task in pod.tasks):
                 self._skip_last_steps(name)
@@ -593,6 +597,15 @@ class World:
                 self._skip_last_steps(name)
             elif not self._is_there(held):
                 self.order(ev.Verb.POD_REPLACE, name, parameters={EMPTY: name})
+
+    def _confirm_stopped(self) -> None:
+        """The operator confirms it of unreachable writers once nothing of them runs any more."""
+        executors = (e for a in self.agents for e in (*a.executors.values(), *a.orphans))
+        there = {id_ for executor in executors for id_ in executor.tasks}
+        for name in dict.fromkeys((*self.pod_names(), *self.newest.view.pods)):
+            writers = unreachable_writers(self.newest.view, name)
+            if writers and all(there.isdisjoint(writer.tasks) for writer in writers):
+                self.order(ev.Verb.POD_RESTART, name, parameters={STOPPED: name, "force": "true"})
 
     def _skip_last_steps(self, name: str) -> None:
         """What an instance that leaves should do before, and cannot any more."""

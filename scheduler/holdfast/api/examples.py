@@ -75,6 +75,7 @@ _LOSS = {
     "volumes": ["c05f6a936fe14d3c"],
     "away": 1200.0,
     "only_copy": True,
+    "may_still_write": [],
     "message": "hello-1 starts with an EMPTY volume. Its data, c05f6a936fe14d3c, stays on agent"
     " 10.0.0.8, which has been unreachable for 20 min and may come back with it. It may be the"
     " only copy: svc.yml does not say that other instances of hello have copies of this data.",

@@ -24,6 +24,7 @@ from holdfast.api.source import ServiceSource, ask
 from holdfast.core.events import Verb
 from holdfast.core.operator.data_loss import EMPTY
 from holdfast.core.operator.volumes import FORCE
+from holdfast.core.operator.writers import STOPPED
 from holdfast.engine.loop import Answer
 
 Empty = Annotated[
@@ -31,6 +32,13 @@ Empty = Annotated[
     Query(
         description="The name of an instance that may start with an EMPTY volume although its"
         " data is unreachable and may be the only copy."
+    ),
+]
+Stopped = Annotated[
+    list[str] | None,
+    Query(
+        description="The name of an instance whose unreachable tasks have stopped, so that they no"
+        " longer write to its external volumes."
     ),
 ]
 Force = Annotated[
@@ -51,9 +59,10 @@ def ordered_body(name: str, tasks: list[str], answer: Answer, in_words: bool) ->
     return as_json({"pod": name, "tasks": tasks, **words})
 
 
-def named(empty: Sequence[str] | None) -> dict[str, str]:
-    """Return the parameter that allows these instances to start with an EMPTY volume."""
-    return {EMPTY: "\n".join(empty)} if empty else {}
+def named(empty: Sequence[str] | None, stopped: Sequence[str] | None) -> dict[str, str]:
+    """Return the parameters that name instances: those that may start with an EMPTY volume, and
+    those whose unreachable tasks have stopped."""
+    return {key: "\n".join(names) for key, names in ((EMPTY, empty), (STOPPED, stopped)) if names}
 
 
 def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) -> None:
@@ -119,7 +128,9 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
         message: str | None,
         parameters: Mapping[str, str],
     ) -> Response:
-        need_pod(name)
+        was_removed = any(left.pod == name for left in source.view.retired.values())
+        if not (was_removed and STOPPED in parameters):
+            need_pod(name)
         if is_true("force", force):
             parameters = {**parameters, FORCE: "true"}
         in_words = is_true("message", message)
@@ -136,17 +147,23 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
     }
 
     @router.post("/pod/{name}/restart", tags=["pods"], responses=ordered)
-    async def restart_pod(name: PodName, force: Force = None, message: InWords = None) -> Response:
+    async def restart_pod(
+        name: PodName, force: Force = None, stopped: Stopped = None, message: InWords = None
+    ) -> Response:
         """Restart the tasks of a pod instance on the same agent, with the same volumes.
 
         Refused if more than `max-unavailable` instances would be down, or if the disruption check
         of the pod does not allow it, unless `force` is true.
         """
-        return await order(Verb.POD_RESTART, name, force, message, {})
+        return await order(Verb.POD_RESTART, name, force, message, named(None, stopped))
 
     @router.post("/pod/{name}/replace", tags=["pods"], responses=ordered)
     async def replace_pod(
-        name: PodName, force: Force = None, empty: Empty = None, message: InWords = None
+        name: PodName,
+        force: Force = None,
+        empty: Empty = None,
+        stopped: Stopped = None,
+        message: InWords = None,
     ) -> Response:
         """Replace a pod instance: it starts on any suitable agent, with EMPTY volumes.
 
@@ -155,9 +172,10 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
         not allow it, unless `force` is true. If the agent with its data is unreachable, and this
         may be the only copy, the instance is replaced after its agent has been unreachable for ten
         minutes, unless the agent comes back before. With the name of the instance in `empty` it is
-        replaced at once.
+        replaced at once. If an unreachable task may still write to an external volume that is not
+        fenced, the command is refused unless `stopped` or `empty` names the instance.
         """
-        return await order(Verb.POD_REPLACE, name, force, message, named(empty))
+        return await order(Verb.POD_REPLACE, name, force, message, named(empty, stopped))
 
     loss: Responses = {200: ok(shapes.LossBody), 404: NOT_FOUND}
 

@@ -27,6 +27,7 @@ from holdfast.core.plans.step_status import any_plan_tasks, serves, vital_tasks
 from holdfast.core.records.failures import FORGOTTEN_SECONDS
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.recovery.decision import RecoveryDecision
+from holdfast.core.recovery.writers import unreachable_writers
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
@@ -210,14 +211,21 @@ def loss_body(view: View, name: str, now: float) -> LossBody:
     """Return what replacing the instance would lose at `now`, in seconds since the epoch."""
     down = {*view.upkeep.down, *view.upkeep.going}
     loss = loss_of(view.service, view.pods, down, view.away, name)
+    writers = unreachable_writers(view, name, view.away)
+    at_risk = sorted({volume for writer in writers for volume in writer.volumes})
+    risk = "".join(f" But {writer.words(name)}." for writer in writers)
     if loss is None:
+        spec = _spec(view, name)
+        has = spec is not None and spec.external_volumes
+        what = "keeps its external volumes" if has else "has no data to lose"
         return {
             "pod": name,
             "agent": None,
             "volumes": [],
             "away": None,
             "only_copy": False,
-            "message": f"{name} has no data to lose. It starts on any agent that fits.",
+            "may_still_write": at_risk,
+            "message": f"{name} {what}. It starts on any agent that fits.{risk}",
         }
     return {
         "pod": name,
@@ -225,7 +233,8 @@ def loss_body(view: View, name: str, now: float) -> LossBody:
         "volumes": list(loss.volumes),
         "away": None if loss.away_since is None else max(0.0, now - loss.away_since),
         "only_copy": loss.only_copy is not None,
-        "message": loss.words(now),
+        "may_still_write": at_risk,
+        "message": loss.words(now) + risk,
     }
 
 

@@ -10,7 +10,7 @@ from holdfast.api import pods, shapes
 from holdfast.api.answers import BAD_REQUEST, REFUSED, UNANSWERED, Responses, as_json, ok, said
 from holdfast.api.bodies import json_body, json_of, texts_in
 from holdfast.api.health import health, unfinished
-from holdfast.api.pod_routes import Empty, named
+from holdfast.api.pod_routes import Empty, Stopped, named
 from holdfast.api.source import ServiceSource, ask
 from holdfast.core.events import Verb
 from holdfast.core.plans.derive import RECOVERY
@@ -105,11 +105,12 @@ def add_recover(router: APIRouter, source: ServiceSource, answer_seconds: float)
     }
 
     @router.post("/recover", tags=["pods"], responses=ordered, openapi_extra=_ACTIONS)
-    async def recover(request: Request, empty: Empty = None) -> Response:
+    async def recover(request: Request, empty: Empty = None, stopped: Stopped = None) -> Response:
         """Run these commands; write each `action` exactly as it was shown.
 
         If one of them no longer applies, none is run. The same if one would abandon data that is
-        unreachable and may be the only copy, unless `empty` names its instance.
+        unreachable and may be the only copy, unless `empty` names its instance; or if an
+        unreachable task may still write to an external volume, unless `stopped` or `empty` does.
         """
         seen = texts_in(await json_of(request, _bad), _bad)
         answer = await ask(
@@ -117,7 +118,7 @@ def add_recover(router: APIRouter, source: ServiceSource, answer_seconds: float)
             Verb.RECOVER,
             "all",
             answer_seconds,
-            parameters={"seen": "\n".join(seen), **named(empty)},
+            parameters={"seen": "\n".join(seen), **named(empty, stopped)},
         )
         return as_json(answer.body, answer.status)
 

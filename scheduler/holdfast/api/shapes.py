@@ -155,7 +155,9 @@ class LossBody(TypedDict):
 
     `away` is for how many seconds that agent has been unreachable; null if it is reachable.
     `only_copy` is true if no other instance is known to have the data. If both apply, the command
-    to replace it needs its name in `empty`. `message` explains this.
+    to replace it needs its name in `empty`. `may_still_write` are the external volumes that an
+    unreachable task may still write to: if there are any, the command needs the name in `stopped`.
+    `message` explains this.
     """
 
     pod: str
@@ -163,6 +165,7 @@ class LossBody(TypedDict):
     volumes: list[str]
     away: float | None
     only_copy: bool
+    may_still_write: list[str]
     message: str
 
 

@@ -8,7 +8,7 @@ from holdfast.core.backups.faults import OF, last_made
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.plans.step_status import is_stopped_for_backup
 from holdfast.core.records.pods import Task
-from holdfast.core.recovery.decision import needs_operator
+from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import Cause
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
@@ -78,7 +78,8 @@ def _levels(view: View) -> Iterator[tuple[str, Level]]:
         yield name, Level.UNSETTLED if serves else _level(view, name)
     for name in view.starting:
         pod = view.pods.get(name)
-        if pod is None or (not pod.tasks and name not in view.upkeep.down):  # it never ran
+        never_served = name not in view.upkeep.down
+        if pod is None or (never_served and (not pod.tasks or _is_asked_about(view, name))):
             yield name, _level(view, name)
     for name, task in _failing_backups(view):
         yield name, Level.FAILURE if task.dead else Level.UNSETTLED
@@ -109,6 +110,11 @@ def _failing_backups(view: View) -> Iterator[tuple[str, Task]]:
             last = last_made(wanted.backup, record, pod.name) if record is not None else 0.0
             if task.state is not TaskState.FINISHED and last < task.failed.at:
                 yield f"{task.name}{OF}{pod.name}", task
+
+
+def _is_asked_about(view: View, name: str) -> bool:
+    decision = view.verdicts.get(name)
+    return decision is not None and decision.choice is Choice.ASK
 
 
 def _level(view: View, name: str) -> Level:

@@ -36,6 +36,7 @@ from holdfast.mesos.parse import parse_resource
 from holdfast.rebuild.cluster import Cluster, SeenAgent, SeenTask
 from holdfast.service.changes import running_part
 from holdfast.service.encode import config_id, pod_config_id
+from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import ANY_ROLE, Goal, PodSpec, ServiceSpec, TaskSpec
 
@@ -279,7 +280,9 @@ def _refuse_missing(
     lost: Collection[str],
 ) -> None:
     """An instance of which nothing is told may be on an agent that is away, with its data."""
-    there = [name for name in lost if name in ledger.pods]
+    away = [task for task in cluster.unreachable if task.framework_id in ids]
+    writers = {name for task in away if _may_write(ledger, name := task.labels.get(POD, ""))}
+    there = [name for name in lost if name in ledger.pods and name not in writers]
     if there:
         raise CannotRebuild(f"{', '.join(there)} are there: leave out --rebuild-lost for them")
     missing = [
@@ -287,7 +290,16 @@ def _refuse_missing(
         for pod, index in ledger.service.instances()
         if (name := f"{pod.type}-{index}") not in ledger.pods and name not in lost
     ]
-    away = [task for task in cluster.unreachable if task.framework_id in ids]
+    unconfirmed = sorted({name for name in missing if _may_write(ledger, name)} | writers - {*lost})
+    if unconfirmed:
+        options = " ".join(f"--rebuild-lost {name}" for name in sorted({*unconfirmed, *missing}))
+        raise CannotRebuild(
+            f"{', '.join(unconfirmed)} may still run on an unreachable agent and write to an"
+            " external volume that is not fenced: a second writer could destroy the data. Wait"
+            " until the agents are back. Only if you have made sure that these tasks have stopped,"
+            " and instances that Mesos does not show may start with EMPTY persistent volumes:"
+            f" {options}"
+        )
     if missing:
         hosts = sorted({task.labels.get("offer_hostname", task.agent_id) for task in away})
         where = f" The agents {', '.join(hosts)} are unreachable." if hosts else ""
@@ -298,6 +310,20 @@ def _refuse_missing(
         )
     if away:  # should they come back, others have taken their place
         ledger.give_up(task.id for task in away)
+
+
+def _may_write(ledger: Ledger, name: str) -> bool:
+    """Return whether the instance does not run in sight, and has a volume that is not fenced."""
+    pod = ledger.pods.get(name)
+    if not name or (pod is not None and pod.has_live_tasks):
+        return False
+    type_, index = type_and_index(name)
+    return any(
+        not volume.fenced
+        for spec in ledger.service.pods
+        if spec.type == type_
+        for volume in writable_volumes(ledger.service.name, spec, index).values()
+    )
 
 
 # -- one instance -----------------------------------------------------------------------------

@@ -7,6 +7,7 @@ import posixpath
 from collections.abc import Callable, Iterator
 from itertools import chain
 
+from holdfast.service.external_volumes import SHARING_RISK, shared_volumes, writable_volumes
 from holdfast.service.model import Goal, Operator, PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.one_off import WORK, launched_by_updates
 from holdfast.service.places import Locate, Path, nowhere
@@ -17,16 +18,44 @@ Remarks = Iterator[tuple[Path, str]]
 
 def advice(spec: ServiceSpec, locate: Locate = nowhere) -> tuple[Problem, ...]:
     """Return warnings about the pods of `spec` that keep data; `locate` finds their lines."""
-    problems = []
+    remarks: list[Remarks] = []
     for pod in spec.pods:
-        if not pod.volumes or not pod.count:
-            continue
         at = ("pods", pod.type)
-        remarks = (*(check(at, pod) for check in CHECKS), _runs_again(at, pod, spec))
-        for path, message in chain.from_iterable(remarks):
-            line, shown = locate(path)
-            problems.append(Problem(line, shown, message, kind=Kind.WARNING))
+        if pod.volumes and pod.count:
+            remarks += [check(at, pod) for check in CHECKS]
+            remarks.append(_runs_again(at, pod, spec))
+        remarks.append(_not_fenced(at, pod, spec))
+    remarks.append(_several_writers(spec))
+    problems = []
+    for path, message in chain.from_iterable(remarks):
+        line, shown = locate(path)
+        problems.append(Problem(line, shown, message, kind=Kind.WARNING))
     return tuple(problems)
+
+
+def _not_fenced(at: Path, pod: PodSpec, service: ServiceSpec) -> Remarks:
+    if pod.replacement is None or not pod.count:
+        return
+    for volume in writable_volumes(service.name, pod, 0).values():
+        if not volume.fenced:
+            yield (
+                (*at, "external-volumes", volume.name),
+                "`replacement-failure-policy` does not replace an unreachable instance, because "
+                "it may still write to this volume: it waits for an operator. If the driver cuts "
+                "off the former host before it mounts the volume elsewhere, set `fenced: true`",
+            )
+
+
+def _several_writers(service: ServiceSpec) -> Remarks:
+    """Warn once for each entry of svc.yml, not for each instance."""
+    found: dict[Path, str] = {}
+    for name, (first, *others) in shared_volumes((service,)):
+        for user in others:
+            found.setdefault(
+                ("pods", user.pod_type, "external-volumes", user.volume.name),
+                f"{first.instance} and {user.instance} both write to {name}. {SHARING_RISK}",
+            )
+    yield from found.items()
 
 
 def _one_replica(at: Path, pod: PodSpec) -> Remarks:

@@ -84,7 +84,7 @@ def pod_changed(old: PodSpec, new: PodSpec) -> bool:
 
     Not for `count`, placement and the like, which matter for new instances or for how updates
     proceed; not for hooks, which run in new instances only; not for resource sets that no task
-    uses; not for the rules by which volumes grow.
+    uses; not for the rules by which volumes grow; not for `fenced`.
     """
     return running_part(old) != running_part(_as_large(old, new))
 
@@ -138,6 +138,7 @@ def running_part(pod: PodSpec) -> PodSpec:
         after_replace=(),
         replacement=None,
         disruption_check=None,
+        external_volumes=tuple(replace(each, fenced=False) for each in pod.external_volumes),
         tasks=tuple(
             replace(task, cmd="", kill_grace_period=0, backup=None) if task.backup else task
             for task in pod.tasks

@@ -138,6 +138,7 @@ def read_external_volumes(section: Section) -> tuple[ExternalVolumeSpec, ...]:
                 volume_name=volume.words("volume-name") if volume.has("volume-name") else None,
                 mode=volume.member("volume-mode", AccessMode),
                 driver_options=options,
+                fenced=volume.boolean("fenced", False),
             )
         )
     return tuple(volumes)

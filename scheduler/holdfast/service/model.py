@@ -461,7 +461,10 @@ class HostVolumeSpec:
 
 @dataclass(frozen=True, slots=True)
 class ExternalVolumeSpec:
-    """A volume of a Docker volume driver. It is kept if the agent is lost."""
+    """A volume of a Docker volume driver. It is kept if the agent is lost.
+
+    `fenced` if the driver cuts off the former host before it mounts the volume on another one.
+    """
 
     name: str
     driver_name: str
@@ -469,6 +472,7 @@ class ExternalVolumeSpec:
     volume_name: str | None = None
     mode: AccessMode | None = None
     driver_options: Mapping[str, str] = field(default_factory=dict)
+    fenced: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -62,6 +62,7 @@ EXTERNAL_VOLUME = Keys(
     (
         *("type", "volume-name", "volume-mode", "driver-name", "driver-options"),
         "container-path",
+        "fenced",
     )
 )
 

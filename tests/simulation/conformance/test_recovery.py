@@ -91,7 +91,7 @@ def test_executor_volumes() -> None:
 def test_external_volumes(after: str) -> None:
     """Named after the instance, so that one that is replaced finds its data on another agent.
 
-    An operator has it replaced, or its policy some seconds after its agent is lost.
+    The driver is not said to fence, so an operator must name it, with a policy or without.
     """
     cluster = Cluster("external-volumes", machines=3, REPLACE_AFTER=after).deployed()
 
@@ -106,10 +106,9 @@ def test_external_volumes(after: str) -> None:
     assert named == "hello-world-hello-1"
     (agent,) = [agent for agent in cluster.world.agents if agent.hostname == host]
     agent.remove()
-    if not after:
-        cluster.run(300.0)
-        assert "hello-1-server" not in cluster.tasks()
-        cluster.order(ev.Verb.POD_REPLACE, "hello-1")
+    cluster.run(300.0)
+    assert "hello-1-server" not in cluster.tasks()
+    cluster.order(ev.Verb.POD_REPLACE, "hello-1", stopped="hello-1")
     cluster.until(lambda: "hello-1-server" in cluster.tasks())
     assert cluster.hosts("hello")[1] != host
     assert names() == [named]

@@ -15,7 +15,7 @@ from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.cluster import Cluster, parse_cluster
 from holdfast.rebuild.records import CannotRebuild, rebuild
 from holdfast.service.load import load
-from holdfast.service.model import ServiceSpec
+from holdfast.service.model import ExternalVolumeSpec, ServiceSpec
 from holdfast.state.memory import MemoryStore
 from tests.unit.core.world import ENDS, Agent, Running, World
 
@@ -255,3 +255,15 @@ def test_while_a_scheduler_is_connected_nothing_is_lost(spec: ServiceSpec) -> No
     world = deployed(spec)
     with pytest.raises(CannotRebuild, match="is connected"):
         rebuild(spec, world.told(connected=True), world.now)
+
+
+@pytest.mark.parametrize("count", [2, 1])
+def test_an_unreachable_writer_of_an_external_volume_must_be_named(spec, count) -> None:
+    """Also one that svc.yml does not ask for: `count` may be raised again."""
+    world = deployed(spec)
+    world.lose(int(world.pod("db-1").reservation.agent_id.removeprefix("agent-")))
+    volume = ExternalVolumeSpec("disk", "plain", "disk")
+    spec = replace(spec, pods=(replace(spec.pod("db"), count=count, external_volumes=(volume,)),))
+    with pytest.raises(CannotRebuild, match=r"db-1 may still run .* --rebuild-lost db-1"):
+        rebuild(spec, world.told(), world.now)
+    assert set(rebuild(spec, world.told(), world.now, lost=["db-1"]).ledger.pods) == {"db-0"}

@@ -149,6 +149,7 @@ def _pod(pod: PodSpec) -> Yaml:
                 "driver-options": _pairs(v.driver_options, "=", ";"),
                 "volume-name": v.volume_name,
                 "volume-mode": str(v.mode or ""),
+                "fenced": v.fenced,
                 "container-path": v.container_path,
             }
             for v in pod.external_volumes

@@ -271,6 +271,7 @@ def pods(draw: st.DrawFn, type_: str, number: int) -> PodSpec:
                 draw(st.none() | WORDS),
                 draw(st.none() | st.sampled_from(AccessMode)),
                 draw(st.dictionaries(st.sampled_from(["size", "io"]), VALUE)),
+                draw(st.booleans()),
             )
             for i in range(draw(st.integers(0, 2)))
         ),

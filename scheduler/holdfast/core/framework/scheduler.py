@@ -36,7 +36,9 @@ from holdfast.core.tasks.tracker import TaskKiller
 from holdfast.core.tasks.unrecorded import Unrecorded, newest
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import Offer, TaskStatus
+from holdfast.service.external_volumes import shared_with_others
 from holdfast.service.hosted import Hosted
+from holdfast.service.model import ServiceSpec
 
 MULTI_PATH = "multi"
 """The record that says that these are the records of many services."""
@@ -432,6 +434,15 @@ class FrameworkScheduler:
                 service = self._service(ledger, order.hosted, {})
                 self._services[definition.name] = service
                 self._carry_out(service, service.added(order, now))
+            self._warn_of_shared_volumes(definition)
+
+    def _warn_of_shared_volumes(self, definition: ServiceSpec) -> None:
+        """Warn if the service has taken this definition, and another writes to the same volume."""
+        targets = {name: ledger.service for name, ledger in self._ledgers().items()}
+        if targets.pop(definition.name, None) != definition:
+            return
+        if (text := shared_with_others(definition, targets.values())) is not None:
+            self._out.append(ef.Log(text, definition.name, warning=True))
 
     def _ledgers(self) -> dict[str, Ledger]:
         return {name: service.ledger for name, service in self._services.items()}

@@ -1,6 +1,6 @@
 """Finds names that two services of a framework would share, although their own names differ."""
 
-from holdfast.core.launch.containers import external_volume_name
+from holdfast.service.external_volumes import external_volume_name
 from holdfast.service.model import ServiceSpec
 from holdfast.service.task_env import Domains, service_domain
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from holdfast.core.records.pods import Port
 from holdfast.mesos.operations import as_labels
+from holdfast.service.external_volumes import PORTWORX, external_volume_name
 from holdfast.service.model import (
     ExternalVolumeSpec,
     HostVolumeSpec,
@@ -27,9 +28,6 @@ MESOS = "MESOS"
 
 _RESTRICTED = frozenset({"RLIMIT_MEMLOCK", "RLIMIT_MSGQUEUE", "RLIMIT_NICE", "RLIMIT_RTPRIO"})
 """Limits of which agents themselves have next to nothing, so that they cannot pass it on."""
-
-PORTWORX = "pxd"
-"""The driver whose volumes are named with dashes, and asked for on the node itself."""
 
 
 def executor_container(service: str, pod: PodSpec, index: int, ports: Sequence[Port]) -> Json:
@@ -161,20 +159,3 @@ def _external_volume(service: str, pod: PodSpec, index: int, volume: ExternalVol
         "mode": volume.mode.value if volume.mode else "RW",
         "source": {"type": "DOCKER_VOLUME", "docker_volume": docker},
     }
-
-
-def external_volume_name(
-    service: str, pod_type: str, index: int, volume: ExternalVolumeSpec
-) -> str:
-    """Return what the driver knows the instance's volume by: the data is found again under it,
-    anywhere.
-
-    As dcos-commons forms it, so that a service that moves here finds its volumes.
-    """
-    dash = volume.driver_name == PORTWORX
-    separator = "-" if dash else "_"
-    name = volume.volume_name or f"{service}{separator}{pod_type}"
-    name = name.lstrip("/").replace("/", "__")
-    if dash and volume.driver_options.get("shared") == "true":
-        return name
-    return f"{name}{separator}{index}"

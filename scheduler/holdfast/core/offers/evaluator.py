@@ -21,6 +21,7 @@ from holdfast.core.placement.owner import Owner, role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey, pools
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.recovery.writers import possible_writers
 from holdfast.core.volumes.grow import wait_to_grow
 from holdfast.core.volumes.shrink import Shrinking
 from holdfast.mesos.messages import Offer
@@ -319,6 +320,8 @@ class OfferEvaluator:
         if unrecorded is not None:
             result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
             return None, ""
+        if self._waits_for_writer(wanted, agents, result):
+            return None, ""
         pod = self._ledger.pods.get(wanted.name)
         if pod is not None and pod.reservation is not None:
             there = agents.holding(pod.reservation)
@@ -347,6 +350,28 @@ class OfferEvaluator:
             result.decisions.append(f"{pod.name}: {why}")
             agents.left(pod.reservation)
         return self._place(owner, wanted, agents, home_region, result, now), ANEW
+
+    def _waits_for_writer(
+        self, wanted: Requirement, agents: OfferedAgents, result: Evaluation
+    ) -> bool:
+        """Return whether another task may still write to an external volume of the instance.
+
+        An offer proves that its own tasks have ended only under the agent id that they ran on.
+        """
+        name = wanted.name
+        writers = possible_writers(self._ledger, name, wanted.config_id)
+        if not writers:
+            return False
+        if not all(writer.is_current(name) for writer in writers):
+            self._ledger.look_again(name)  # that one began after this start was decided
+            return True
+        held = self._ledger.pods[name].reservation
+        assert held is not None
+        there = agents.holding(held)
+        if there is not None and there.agent_id != held.agent_id:
+            why = "agent: it is back with another id, so the former task may still run there"
+            result.refuse(name, there.hostname, why)
+        return there is None or there.agent_id != held.agent_id
 
     def _place(
         self,

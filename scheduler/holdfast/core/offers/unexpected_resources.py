@@ -12,6 +12,7 @@ from holdfast.core.placement.owner import POD, RESOURCE_ID, SERVICE, foreign_own
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Retired
+from holdfast.core.recovery.writers import may_write
 from holdfast.core.view import Quarantined
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
@@ -127,9 +128,14 @@ class UnexpectedResources:
         return service.group_role is not None and resource.labels.get(SERVICE) != service.name
 
     def _follow(self, left: Retired, pool: AgentPool) -> None:
-        """Note where a retired reservation is now: its machine may have a new agent id."""
+        """Note where a retired reservation is now: its machine may have a new agent id.
+
+        Not while a task may write to an external volume: asked with the new id, Mesos would report
+        it as gone although it may still run.
+        """
         known = self._ledger.retired[left.id]
-        if known.reservation.agent_id != pool.agent_id:
+        moved = known.reservation.agent_id != pool.agent_id
+        if moved and not may_write(self._ledger, known.former):
             here = replace(
                 known.reservation, agent_id=pool.agent_id, hostname=pool.hostname, ip=pool.ip
             )

@@ -29,12 +29,14 @@ from holdfast.core.operator.volumes import (
     replace_pod,
     restart_pod,
 )
+from holdfast.core.operator.writers import STOPPED, confirm_stopped, refuse_unconfirmed
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
 from holdfast.core.plans.derive import RECOVERY, all_plans
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, REPLACE_POD, proposal
 from holdfast.core.recovery.recover import chosen, recover
+from holdfast.core.recovery.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.grow import PATH, SIZE, grow_volumes
 from holdfast.core.volumes.rule import GrowthRules
@@ -175,15 +177,23 @@ class CommandHandler:
     def _disrupt(self, command: Command, now: float) -> str:
         """Restart, replace or restore an instance, unless the others or its check forbid that."""
         name = command.target
+        writers = self._writers(name)
+        if command.verb is Verb.POD_REPLACE:
+            refuse_unconfirmed(self._ledger, name, writers, _stopped(command))
+        confirmed = writers if name in _stopped(command) else []
+        if confirmed and not self._has_reservation(name):
+            return confirm_stopped(self._ledger, name, confirmed)
         if command.verb is Verb.POD_REPLACE and name not in _named(command):
             later = put_off(self._ledger, self._loss(name), now)
             if later is not None:  # its check is asked then
+                confirm_stopped(self._ledger, name, confirmed)
                 return later
         self._must_start_again(name, anew=command.verb is not Verb.POD_RESTART)
         if command.parameters.get(FORCE) != "true" and name in self._ledger.pods:
             self._keep_budget(name)
             tasks = [task.name for task in self._ledger.pods[name].tasks if not task.dead]
             self._ask_first(name, ACTIONS[command.verb], tasks, now)
+        confirm_stopped(self._ledger, name, confirmed)
         if command.verb is Verb.POD_RESTART:
             text = restart_pod(self._ledger, name)
             if (why := self._coordinator.former_because(name)) is not None:
@@ -196,7 +206,22 @@ class CommandHandler:
             text = replace_pod(self._ledger, name, self._new_id, now)
             self._sweep(now)
         self._disruptions.done(name)
-        return text
+        return text + self._waits_for_writers(name)
+
+    def _writers(self, name: str) -> list[Writer]:
+        """Return the unreachable tasks that may write to external volumes of the instance."""
+        if not name.rpartition("-")[2].isdecimal():
+            return []  # there is no such instance, which the command finds out
+        return unreachable_writers(self._ledger, name, self._unreachable.away)
+
+    def _waits_for_writers(self, name: str) -> str:
+        """Return what to add to an answer if the instance cannot start because of them."""
+        writers = self._writers(name)
+        return f". {name} waits: {what_to_do(self._ledger, name, writers)}" if writers else ""
+
+    def _has_reservation(self, name: str) -> bool:
+        pod = self._ledger.pods.get(name)
+        return pod is not None and pod.reservation is not None
 
     def _restore_all(self, command: Command, now: float) -> str:
         """Restore all instances of a type, as an operator has confirmed by its name."""
@@ -268,11 +293,17 @@ class CommandHandler:
         proposed = proposal(self._recovery.verdicts.values(), orders, self._growth.proposed)
         actions = chosen(proposed, command.parameters["seen"].splitlines())
         resumes = any(action.order == CONTINUE_PLAN for action in actions)
-        for action in actions:
-            if action.order == REPLACE_POD:
-                self._must_start_again(action.target, anew=True, resumes=resumes)
-                refuse_unnamed(self._loss(action.target), _named(command), now)
-        return recover(self._ledger, actions, self._new_id, now)
+        writers = {a.target: self._writers(a.target) for a in actions if a.order == REPLACE_POD}
+        for name, found in writers.items():
+            self._must_start_again(name, anew=True, resumes=resumes)
+            refuse_unconfirmed(self._ledger, name, found, _stopped(command))
+            refuse_unnamed(self._loss(name), _named(command), now)
+        told = [confirm_stopped(self._ledger, name, w) for name, w in writers.items() if w]
+        # An instance that has left its agent already needs only the confirmation.
+        rest = [a for a in actions if a.order != REPLACE_POD or self._has_reservation(a.target)]
+        if rest or not told:
+            told.append(recover(self._ledger, rest, self._new_id, now))
+        return "; ".join(told)
 
     def _loss(self, name: str) -> DataLoss | None:
         """Return what replacing the instance would cost now."""
@@ -307,6 +338,7 @@ class CommandHandler:
         text = self._restores.give_back(returning, now)
         for left in returning:
             self._disruptions.done(left.pod)
+            text += self._waits_for_writers(left.pod)
         self._sweep(now)
         return text
 
@@ -314,3 +346,11 @@ class CommandHandler:
 def _named(command: Command) -> list[str]:
     """Return the instances that the order lets begin with an EMPTY volume."""
     return command.parameters.get(EMPTY, "").splitlines()
+
+
+def _stopped(command: Command) -> list[str]:
+    """Return the instances of which the order says that their unreachable tasks have stopped.
+
+    To give up the data of an instance by name says that, too: its machine is lost.
+    """
+    return command.parameters.get(STOPPED, "").splitlines() + _named(command)

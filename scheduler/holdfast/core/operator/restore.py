@@ -23,6 +23,7 @@ from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import RETURNED, VACANT, Pod, Reservation, Retired, Task
 from holdfast.core.recovery.replace import owe_restarts
+from holdfast.core.recovery.writers import may_write
 from holdfast.mesos.messages import Offer, TaskState
 
 RESTORED = "restored"
@@ -271,7 +272,10 @@ class VolumeRestores:
             newer = Retired(self._new_id(), pod, why, now)
             ledger.put_retired(newer)
             kept = what_is_kept(newer)
-        back = revived(left, look.agent if look is not None else None, now)
+        agent = look.agent if look is not None else None
+        if may_write(ledger, left.former):
+            agent = None  # an offer under another agent id does not prove that it has stopped
+        back = revived(left, agent, now)
         before = predecessor(pod) if pod is not None else None
         if before is not None and back.deployed is None and back.replaced is None:
             # It left before it was deployed, and takes over from what has run since. No backup is

@@ -15,6 +15,7 @@ from holdfast.core.records.pods import (
     Retired,
     Task,
 )
+from holdfast.core.recovery.writers import unreachable_writers
 from holdfast.core.view import Quarantined
 
 REPLACE = "replace"
@@ -253,6 +254,14 @@ def forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quaran
             f"a task of {left.pod} still runs on {where}. Nothing was changed. Repeat the"
             " command when it has stopped",
         )
+    for writer in unreachable_writers(ledger, left.pod):
+        if writer.retired == left.id:
+            raise CommandRefused(
+                409,
+                f"{left.pod}: {writer.words(left.pod)}. Nothing was changed. Make sure that it has"
+                f" stopped, type `holdfast pod restart {left.pod} --yes-stopped {left.pod}`, then"
+                " repeat the command",
+            )
     ledger.drop_retired(left.id)
     for volume in left.reservation.volumes:
         if volume.id in ledger.intents:

@@ -52,6 +52,7 @@ from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
+from holdfast.core.recovery.writers import possible_writers, what_to_do
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec, Strategy
 
@@ -112,6 +113,8 @@ class PlanCoordinator:
         self._knows_all = False
         self._for_data: set[str] = set()
         """Those that wait until another instance of their type is restored, or may be."""
+        self._for_writers: set[str] = set()
+        """Those that wait until another task has left their external volumes."""
         self._waiting: set[str] = set()
         """Those that must not be stopped before Mesos has told all, or while an update fails."""
         self._outcomes: dict[str, WorkResult] = {}
@@ -267,6 +270,8 @@ class PlanCoordinator:
         if self._for_data:
             types = {type_of(name) for name in self._changes}
             self._look_again(sorted(n for n in self._for_data if type_of(n) in types))
+        if self._changes:
+            self._look_again(sorted(self._for_writers))
         self._look_again(self._changes)
         self._changes.clear()
 
@@ -292,6 +297,7 @@ class PlanCoordinator:
             looked_at.append(entry[1])
         for name in gone:
             self._outcomes.pop(name, None)
+            self._for_writers.discard(name)
             self._headroom.forget(name)
         if leaving is not None:  # few things tell when it goes on, and it is but one
             self._look_at(LAST, leaving.name, now)
@@ -301,6 +307,7 @@ class PlanCoordinator:
     def _look_at(self, rank: Rank, name: str, now: float) -> None:
         self._held.discard(rank)
         self._waiting.discard(name)
+        self._for_writers.discard(name)
         outcome = self._decide(rank, name, now)
         self._outcomes[name] = outcome
         if outcome.wanted is not None:
@@ -366,7 +373,11 @@ class PlanCoordinator:
                         otherwise = self._as_it_was(jobs[number + 1 :], name, pod, former, now)
                         wanted = replace(wanted, otherwise=otherwise)
                     waits_for = self._unreachable.waits_for(name) or waits_for
-                    if pod is not None and pod.replace_at is not None:
+                    if not move.join and (
+                        own := possible_writers(self._ledger, name, job.config_id)
+                    ):
+                        waits_for += f"; {what_to_do(self._ledger, name, own)}"
+                    elif pod is not None and pod.replace_at is not None:
                         waits_for += AS_ORDERED
                     failed = (
                         [task for task in pod.tasks if task.dead and task.failures] if pod else []
@@ -529,7 +540,9 @@ class PlanCoordinator:
                 return Reason(short)
             if job.backs_up and self.fails(name) and not is_stopped_for_backup(pod):
                 return Reason(f"its backup is made when {name} serves again")
-            return None if move.join else self._awaits_data(name, job.work.spec)
+            if move.join:
+                return None
+            return self._awaits_data(name, job.work.spec) or self._awaits_writers(name, job)
         if not isinstance(move, Stop) or pod is None:
             return None
         short = self.shortage.of(job.work.spec, job.work.tasks)
@@ -546,6 +559,7 @@ class PlanCoordinator:
         wanted = job.work.spec if job.work.restart == move.reason else asked
         return (
             self._too_many_down(pod, job.work.spec.max_unavailable)
+            or (self._awaits_writers(name, job) if job.updates else None)
             or (self._others_fail(pod) if job.updates else None)
             or self._headroom.refusal(pod, wanted, now)
             or self._disruptions.refusal(
@@ -600,6 +614,15 @@ class PlanCoordinator:
         if reason is not None:
             self._for_data.add(name)
         return reason
+
+    def _awaits_writers(self, name: str, job: Job) -> Reason | None:
+        """Return which former or other instance may still write to its external volumes."""
+        writers = possible_writers(self._ledger, name, job.config_id)
+        if all(writer.is_current(name) for writer in writers):
+            return None  # an offer of its own agent may prove that they have ended
+        self._for_writers.add(name)
+        since = min((writer.since for writer in writers if writer.unreachable), default=None)
+        return Reason(what_to_do(self._ledger, name, writers), since=since)
 
     def _predecessor(self, name: str) -> Reason | None:
         """A task of an earlier incarnation that may not have stopped yet."""

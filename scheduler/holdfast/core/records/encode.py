@@ -58,6 +58,8 @@ def _task_to_json(task: Task) -> dict[str, Any]:
         **({"proving": task.proving} if task.proving is not None else {}),
         **({"last_status": task.last_status} if task.last_status else {}),
         **({"failed": failure_to_json(task.failed)} if task.failed else {}),
+        **({"fenced": list(task.fenced)} if task.fenced else {}),
+        **({"confirmed_stopped": True} if task.confirmed_stopped else {}),
     }
 
 
@@ -82,6 +84,8 @@ def _task_from_json(data: Json) -> Task:
         proving=data.get("proving"),
         last_status=data.get("last_status", ""),
         failed=failure_from_json(data["failed"]) if data.get("failed") else None,
+        fenced=tuple(data.get("fenced", ())),
+        confirmed_stopped=data.get("confirmed_stopped", False),
     )
 
 

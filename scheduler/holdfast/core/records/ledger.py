@@ -34,6 +34,7 @@ from holdfast.core.records.uninstall import (
     holding_to_json,
     uninstalling_to_json,
 )
+from holdfast.core.recovery.writers import unfenced_volumes
 from holdfast.core.tasks.unrecorded import ROLL_CALL, Unrecorded, newest
 from holdfast.core.updates.start import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.mesos.messages import TaskState
@@ -398,9 +399,13 @@ class Ledger:
             yield from (task.id for task in self.pods[name].tasks if not task.dead)
 
     def unsettled_on(self, agent_id: str) -> Iterator[str]:
-        """Those of `unsettled_tasks` that the pod instances on that agent have."""
+        """Those of `unsettled_tasks` that the pod instances on that agent have, and the former
+        tasks there that a successor waits for because of an external volume."""
         for name in self.index.on_agent(agent_id):
             yield from self._unsettled(self.pods[name])
+        for id_ in self.index.left_on(agent_id):
+            former = self.retired[id_].former
+            yield from (task.id for task in former.tasks if unfenced_volumes(self, former, task))
 
     def _unsettled(self, pod: Pod) -> list[str]:
         """Return the tasks that are not known to be dead; of an instance that is down one, for its

@@ -218,7 +218,9 @@ class Task:
     `proving` is since when it has to stay ready (`min-ready-secs`) before it counts as available:
     None once it has, and in a first installation, which does not wait. `last_status` is what else
     Mesos said when it entered its state: JSON, which takes less memory than objects. `failed` is
-    how it failed last, in this launch or in one before.
+    how it failed last, in this launch or in one before. `fenced` are the external volumes that
+    svc.yml declared as fenced while it ran; `confirmed_stopped` that an operator said so of it
+    while it was unreachable.
     """
 
     name: str
@@ -240,6 +242,8 @@ class Task:
     proving: float | None = None
     last_status: str = ""
     failed: LastFailure | None = None
+    fenced: tuple[str, ...] = ()
+    confirmed_stopped: bool = False
 
     @property
     def dead(self) -> bool:

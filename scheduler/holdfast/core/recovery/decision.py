@@ -47,7 +47,8 @@ class RecoveryInputs:
     By pod type, `down` are the instances that do not serve, `replacing` those that take over from
     a predecessor and have not yet. `paused` are instances whose recovery an operator holds up,
     `back` those whose agent has come back without what they hold, under the id given. `serving` is
-    how many instances serve, by pod type.
+    how many instances serve, by pod type. `writers` says of instances who may still write to their
+    external volumes, and what to do about it.
     """
 
     failures: Mapping[str, Failure]
@@ -58,6 +59,7 @@ class RecoveryInputs:
     paused: Container[str] = ()
     back: Mapping[str, str] = field(default_factory=dict)
     serving: Mapping[str, int] = field(default_factory=dict)
+    writers: Mapping[str, str] = field(default_factory=dict)
 
 
 def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
@@ -72,7 +74,10 @@ def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
 def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
     """Return what to do about the failed instance `name`; `spec` is its pod as it is asked for
     now."""
-    return replace(_verdict(name, spec, situation), cause=situation.failures[name].cause)
+    cause = situation.failures[name].cause
+    if cause is Cause.DOWN and name in situation.writers:
+        cause = Cause.BLOCKED
+    return replace(_verdict(name, spec, situation), cause=cause)
 
 
 def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
@@ -83,10 +88,12 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
         why = f"agent {host} and its volumes were marked gone in Mesos"
         return RecoveryDecision(name, Choice.REPLACE, why, since, since)
     if failure.cause is Cause.DRAINED:
-        then = _elsewhere(spec, situation)
+        then = f"{command} {_elsewhere(spec, situation)}"
+        if name in situation.writers:
+            then = f"But {situation.writers[name]}"
         why = (
             f"Mesos drained its agent {host}. It restarts there when the agent is reactivated"
-            f" (REACTIVATE_AGENT). {command} {then}"
+            f" (REACTIVATE_AGENT). {then}"
         )
         return RecoveryDecision(name, Choice.WAIT, why, since)
     if failure.cause is Cause.SERVICED:
@@ -102,6 +109,8 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
             f"agent {host} is back with another id ({situation.back[name]}) but without its"
             " reservation"
         )
+    if name in situation.writers:
+        return RecoveryDecision(name, Choice.ASK, f"{state}; {situation.writers[name]}", since)
     policy = spec.replacement
     if name in situation.paused and (policy is not None or failure.cause is Cause.DOWN):
         return RecoveryDecision(name, Choice.WAIT, f"{state}. Its recovery is paused", since)
@@ -165,6 +174,8 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
 
 def _elsewhere(spec: PodSpec, situation: RecoveryInputs) -> str:
     """Return what replacing an instance does."""
+    if not spec.volumes and spec.external_volumes:
+        return "starts it elsewhere, with the same external volumes"
     if not spec.volumes:
         return "starts it elsewhere, as it has no volumes"
     has_copies = only_copy(spec, situation.serving.get(spec.type, 0)) is None

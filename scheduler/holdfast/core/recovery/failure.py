@@ -29,6 +29,8 @@ class Cause(StrEnum):
     SERVICED = "serviced"
     UNREACHABLE = "unreachable"
     DOWN = "down"
+    BLOCKED = "blocked"
+    """Its place is in reach, but an unreachable task may still write to its external volume."""
 
 
 @dataclass(frozen=True, slots=True)

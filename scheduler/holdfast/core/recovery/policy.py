@@ -23,6 +23,7 @@ from holdfast.core.recovery.decision import (
 )
 from holdfast.core.recovery.disaster import disaster
 from holdfast.core.recovery.failure import Cause, Failure, failure_of, serviced, stage
+from holdfast.core.recovery.writers import unreachable_writers, waiting_instances, what_to_do
 from holdfast.service.instance_names import type_of
 
 SETTLE_SECONDS = 60.0
@@ -149,6 +150,8 @@ class RecoveryPolicy:
     def _is_let_go(self, pod: Pod, reason: str, now: float) -> bool:
         tasks = [task.name for task in pod.tasks if not task.dead]
         lacks = self._lacks(pod, True) if tasks else None
+        if reason == ORDERED and (writers := unreachable_writers(self._ledger, pod.name)):
+            lacks = what_to_do(self._ledger, pod.name, writers)
         refusal = (
             Reason(lacks)
             if lacks
@@ -189,7 +192,11 @@ class RecoveryPolicy:
         if failures or self.disaster:
             self._note_disaster(failures, now)
         self._basis = orders, self._ledger.history, self._unreachable.back, windows
-        if not failures and not self._verdicts:
+        writers = {
+            name: what_to_do(self._ledger, name, found)
+            for name, found in waiting_instances(self._ledger)
+        }
+        if not failures and not writers and not self._verdicts:
             return
         situation = RecoveryInputs(
             failures,
@@ -200,11 +207,16 @@ class RecoveryPolicy:
             self._paused(orders),
             self._unreachable.back,
             {pod_type: self._serving(pod_type) for pod_type in map(type_of, failures)},
+            writers,
         )
         before = self._verdicts
         self._verdicts = {
             name: verdict(name, self._ledger.service.pod(type_of(name)), situation)
             for name in failures
+        } | {
+            name: self._cannot_start(name, why, now)
+            for name, why in writers.items()
+            if name not in failures
         }
         for name, each in self._verdicts.items():
             if each != before.get(name):
@@ -212,6 +224,13 @@ class RecoveryPolicy:
                 text = f"{each} (in {left:.0f} s)" if each.deadline else str(each)
                 spec = self._ledger.service.pod(type_of(name))
                 self._out.log(text, warning=needs_operator(each, spec))
+
+    def _cannot_start(self, name: str, why: str, now: float) -> RecoveryDecision:
+        """Return the decision about an instance that has not failed, but waits for a writer."""
+        pod, before = self._ledger.pods.get(name), self._verdicts.get(name)
+        # Where it has a reservation, nothing is to be replaced.
+        cause = Cause.UNREACHABLE if pod is None or pod.reservation is None else Cause.BLOCKED
+        return RecoveryDecision(name, Choice.ASK, why, before.since if before else now, cause=cause)
 
     def _serving(self, pod_type: str) -> int:
         """Return how many instances of the type serve, and do not take over from another one."""

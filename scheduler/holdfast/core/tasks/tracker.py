@@ -15,6 +15,7 @@ from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.recovery.replace import owe_restarts
+from holdfast.core.recovery.writers import seen_running
 from holdfast.core.tasks.cause import fetch_failed
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after, runs
@@ -134,6 +135,8 @@ class TaskTracker:
         else:
             old = self._ledger.retired[owner]
             former = pod_after(old.former, status, self._ledger.spec_of, now, self._backoff)
+            if runs(status):
+                former = seen_running(self._ledger, former, status.task_id)
             if former != old.former:
                 self._ledger.put_retired(replace(old, former=former))
             if runs(status):
@@ -216,6 +219,8 @@ class TaskTracker:
     def _of_pod(self, old: Pod, status: TaskStatus, now: float) -> None:
         ledger, log = self._ledger, self._out.log
         new = pod_after(old, status, ledger.spec_of, now, self._backoff, self._readiness.due)
+        if runs(status):
+            new = seen_running(ledger, new, status.task_id)
         task = next(task for task in new.tasks if task.id == status.task_id)
         # Its place may be taken by now: it must not live beside its successor.
         if task.dead and runs(status) and self.kill(task.id, status.agent_id, now):

@@ -4,8 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.launch.containers import executor_container, external_volume_name, task_container
+from holdfast.core.launch.containers import executor_container, task_container
 from holdfast.core.records.pods import Port
+from holdfast.service.external_volumes import external_volume_name
 from holdfast.service.model import (
     AccessMode,
     ExternalVolumeSpec,

@@ -18,6 +18,9 @@ export const replace = (pod) => ({
   text: "",
   async look() {
     const loss = await ask(`pod/${part(pod)}/replace`);
+    if (!loss.only_copy && loss.may_still_write.length) {
+      return { text: loss.message, confirm: pod, why: "if that task has stopped", query: { stopped: pod } };
+    }
     return loss.only_copy
       ? { text: loss.message, confirm: pod, why: "to start it EMPTY", query: { empty: pod } }
       : { text: loss.message };

@@ -1,0 +1,237 @@
+"""Finds tasks that may still write to an external volume that a pod instance is about to use.
+
+Mesos does not account for external volumes, and the executor's lock does not reach another host.
+So a task counts as a writer until Mesos reports its end, its agent is marked as gone, or an
+operator confirms that it has stopped. A volume whose driver fences needs none of that.
+"""
+
+from collections.abc import Container, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+from holdfast.core.records.pods import Pod, Retired, Task
+from holdfast.service.external_volumes import writable_volumes
+from holdfast.service.instance_names import type_and_index
+from holdfast.service.model import ExternalVolumeSpec, ServiceSpec
+
+
+class Records(Protocol):
+    """The records of a service: a ledger, or a view of it."""
+
+    @property
+    def service(self) -> ServiceSpec: ...
+    @property
+    def configs(self) -> Mapping[str, ServiceSpec]: ...
+    @property
+    def pods(self) -> Mapping[str, Pod]: ...
+    @property
+    def retired(self) -> Mapping[str, Retired]: ...
+
+
+@dataclass(frozen=True, slots=True)
+class Writer:
+    """The `tasks`, by id, of the instance `pod` that may write to `volumes` from `hostname`.
+
+    `retired` is the id of their record if the instance has left that agent; `since` is when the
+    last of them entered its state.
+    """
+
+    pod: str
+    hostname: str
+    volumes: tuple[str, ...]
+    tasks: tuple[str, ...]
+    unreachable: bool
+    since: float
+    retired: str | None = None
+
+    def is_current(self, name: str) -> bool:
+        """Return whether it is the instance `name` itself, on the agent that it still has."""
+        return self.pod == name and self.retired is None
+
+    def words(self, name: str) -> str:
+        """Return what it is to the instance `name`."""
+        who = self.pod
+        if self.pod == name:
+            who = "it" if self.retired is None else "its former instance"
+        volumes = f"external volume{'s' if len(self.volumes) > 1 else ''} {', '.join(self.volumes)}"
+        if not self.unreachable:
+            return f"{who} on {self.hostname} still uses the {volumes}, and must stop first"
+        return (
+            f"{who} may still run on {self.hostname} and write to the {volumes}, which is not"
+            " known to be fenced: a second writer could destroy the data"
+        )
+
+
+def has_external_volumes(records: Records) -> bool:
+    """Return whether any definition on record has an external volume."""
+    return any(pod.external_volumes for each in records.configs.values() for pod in each.pods)
+
+
+def possible_writers(
+    records: Records, name: str, config_id: str | None = None, away: Container[str] = ()
+) -> list[Writer]:
+    """Return who must have stopped before the instance `name` starts in a new container.
+
+    That is the instance itself if it is unreachable, its former instances, and other instances
+    from which an update takes a volume over. `config_id` is what it starts with; by default its
+    own configuration or the target. `away` are the ids of agents that are out of reach.
+    """
+    if not has_external_volumes(records):
+        return []
+    index = type_and_index(name)[1]
+    own = records.pods.get(name)
+    definitions = [records.configs[config_id] if config_id else records.service]
+    if config_id is None and own is not None and own.tasks:
+        definitions.append(records.configs[own.launched_with])
+    # Only volumes that are declared as shared have the same name at another index.
+    types = sorted({pod.type for each in records.configs.values() for pod in each.pods})
+    holders: list[tuple[Pod, Retired | None]] = [
+        (pod, None) for type_ in types if (pod := records.pods.get(f"{type_}-{index}")) is not None
+    ]
+    holders += [(old.former, old) for old in records.retired.values() if old.former.index == index]
+    launches = [task for pod, _ in holders if pod.name == name for task in pod.tasks]
+    found = []
+    for pod, left in holders:
+        if pod.reservation is None:
+            continue
+        at_risk = {task.id: unfenced_volumes(records, pod, task) for task in pod.tasks}
+        if pod.name != name:
+            at_risk = {
+                task.id: at_risk[task.id]
+                & _taken_over(records, name, definitions, launches, pod, task)
+                for task in pod.tasks
+            }
+        elif left is not None and any(
+            t.launched >= left.at for t in launches if t.id not in at_risk
+        ):
+            continue  # a successor was launched, so this was decided before
+        tasks = [task for task in pod.tasks if at_risk[task.id]]
+        unreachable = pod.reservation.agent_id in away or any(task.uncertain for task in tasks)
+        if tasks and (unreachable or pod.name != name):
+            volumes = tuple(sorted(set[str]().union(*at_risk.values())))
+            ids = tuple(task.id for task in tasks)
+            retired = left.id if left is not None else None
+            host, since = pod.reservation.hostname, max(task.since for task in tasks)
+            found.append(Writer(pod.name, host, volumes, ids, unreachable, since, retired))
+    return found
+
+
+def unreachable_writers(records: Records, name: str, away: Container[str] = ()) -> list[Writer]:
+    """Return the possible writers of which only an operator can say that they have stopped."""
+    return [each for each in possible_writers(records, name, away=away) if each.unreachable]
+
+
+def may_write(records: Records, pod: Pod) -> bool:
+    """Return whether a task of this record may still write to a volume that is not fenced."""
+    return any(unfenced_volumes(records, pod, task) for task in pod.tasks)
+
+
+def unfenced_volumes(records: Records, pod: Pod, task: Task) -> set[str]:
+    """Return the external volumes that the task may still write to, whoever else mounts them.
+
+    A volume is fenced if svc.yml said so while the task was in reach, and does not deny it now.
+    """
+    if task.dead or task.confirmed_stopped:
+        return set()
+    launched = _volumes(records.configs[task.config_id], pod.type, pod.index)
+    if not launched:
+        return set()
+    denied = {
+        name
+        for spec in records.service.pods
+        for name, volume in writable_volumes(records.service.name, spec, pod.index).items()
+        if not volume.fenced
+    }
+    return {
+        name
+        for name, volume in launched.items()
+        if name in denied or not (volume.fenced or name in task.fenced)
+    }
+
+
+def seen_running(records: Records, pod: Pod, task_id: str) -> Pod:
+    """Return the record once Mesos has said that the task runs.
+
+    A confirmation that it has stopped is void. `fenced` in the target applies to it from now on.
+    """
+    task = next(task for task in pod.tasks if task.id == task_id)
+    launched = _volumes(records.configs[task.config_id], pod.type, pod.index)
+    if not launched:
+        return pod
+    fenced = tuple(
+        name
+        for name, volume in _volumes(records.service, pod.type, pod.index).items()
+        if volume.fenced
+        and name in launched
+        and not launched[name].fenced
+        and launched[name].driver_options == volume.driver_options
+    )
+    return pod.with_task(replace(task, fenced=fenced, confirmed_stopped=False))
+
+
+def what_to_do(records: Records, name: str, writers: Sequence[Writer]) -> str:
+    """Return why the instance waits for these writers, and what an operator can type."""
+    why = "; ".join(each.words(name) for each in writers)
+    hosts = ", ".join(sorted({each.hostname for each in writers if each.unreachable}))
+    if not hosts:
+        return why
+    pod = records.pods.get(name)
+    held = pod.reservation if pod is not None else None
+    restart, replace_ = (
+        f"`holdfast pod {verb} {name} --yes-stopped {name}`" for verb in ("restart", "replace")
+    )
+    command = replace_
+    if held is not None and not any(each.is_current(name) for each in writers):
+        command = restart
+    elif held is not None and held.volumes:
+        command = (
+            f"{replace_}, which starts it elsewhere with EMPTY persistent volumes; or, to keep them"
+            f" if the agent is back with another id, {restart}"
+        )
+    return (
+        f"{why}. Bring the agent back, or make sure that the task has stopped (turn {hosts} off,"
+        f" or cut it off from the storage) and type {command}"
+    )
+
+
+def waiting_instances(records: Records) -> Iterator[tuple[str, list[Writer]]]:
+    """Yield the wanted instances that do not run and have unreachable writers, with those."""
+    if not has_external_volumes(records):
+        return
+    holders = (*records.pods.values(), *(left.former for left in records.retired.values()))
+    indexes = {pod.index for pod in holders if any(task.uncertain for task in pod.tasks)}
+    for spec in records.service.pods:
+        for name in (f"{spec.type}-{index}" for index in sorted(indexes) if index < spec.count):
+            pod = records.pods.get(name)
+            runs = pod is not None and pod.has_live_tasks
+            if not runs and (writers := unreachable_writers(records, name)):
+                yield name, writers
+
+
+def _taken_over(
+    records: Records,
+    name: str,
+    definitions: Sequence[ServiceSpec],
+    launches: Sequence[Task],
+    other: Pod,
+    task: Task,
+) -> set[str]:
+    """Return the volumes of the instance `name` that the task of another one must have left.
+
+    Not those that one definition gives to both, nor those that `name` was launched with since.
+    """
+    type_, index = type_and_index(name)
+    wanted = {volume for each in definitions for volume in _volumes(each, type_, index)}
+    for each in (*definitions, records.configs[task.config_id]):
+        counts = {pod.type: pod.count for pod in each.pods}
+        if index < min(counts.get(type_, 0), counts.get(other.type, 0)):
+            wanted -= _volumes(each, type_, index).keys() & _volumes(each, other.type, index).keys()
+    for launch in launches:
+        if launch.launched > task.launched:
+            wanted -= _volumes(records.configs[launch.config_id], type_, index).keys()
+    return wanted
+
+
+def _volumes(service: ServiceSpec, pod_type: str, index: int) -> dict[str, ExternalVolumeSpec]:
+    pod = next((each for each in service.pods if each.type == pod_type), None)
+    return writable_volumes(service.name, pod, index) if pod is not None else {}

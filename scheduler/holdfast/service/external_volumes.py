@@ -1,0 +1,79 @@
+"""Names the external volumes of pod instances, and finds those that several of them write to."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+
+from holdfast.service.model import AccessMode, ExternalVolumeSpec, PodSpec, ServiceSpec
+
+PORTWORX = "pxd"
+"""The driver whose volumes are named with dashes, and asked for on the node itself."""
+
+
+def external_volume_name(
+    service: str, pod_type: str, index: int, volume: ExternalVolumeSpec
+) -> str:
+    """Return what the driver knows the instance's volume by: the data is found again under it,
+    anywhere.
+
+    As dcos-commons forms it, so that a service that moves here finds its volumes.
+    """
+    dash = volume.driver_name == PORTWORX
+    separator = "-" if dash else "_"
+    name = volume.volume_name or f"{service}{separator}{pod_type}"
+    name = name.lstrip("/").replace("/", "__")
+    if dash and volume.driver_options.get("shared") == "true":
+        return name
+    return f"{name}{separator}{index}"
+
+
+def writable_volumes(service: str, pod: PodSpec, index: int) -> dict[str, ExternalVolumeSpec]:
+    """Return the external volumes that an instance can write to, by `DRIVER/NAME`."""
+    return {
+        f"{volume.driver_name}/{external_volume_name(service, pod.type, index, volume)}": volume
+        for volume in pod.external_volumes
+        if volume.mode is not AccessMode.RO
+    }
+
+
+@dataclass(frozen=True, slots=True)
+class VolumeUser:
+    """A pod instance that can write to an external volume."""
+
+    service: str
+    pod_type: str
+    index: int
+    volume: ExternalVolumeSpec
+
+    @property
+    def instance(self) -> str:
+        return f"{self.pod_type}-{self.index}"
+
+
+def shared_volumes(services: Iterable[ServiceSpec]) -> Iterator[tuple[str, list[VolumeUser]]]:
+    """Yield each external volume that several instances can write to, with those instances."""
+    users: dict[str, list[VolumeUser]] = {}
+    for service in services:
+        for pod in service.pods:
+            for index in range(pod.count if pod.external_volumes else 0):
+                for name, volume in writable_volumes(service.name, pod, index).items():
+                    user = VolumeUser(service.name, pod.type, index, volume)
+                    users.setdefault(name, []).append(user)
+    return ((name, found) for name, found in users.items() if len(found) > 1)
+
+
+def shared_with_others(service: ServiceSpec, others: Iterable[ServiceSpec]) -> str | None:
+    """Return a warning if another service writes to an external volume of this one."""
+    for name, users in shared_volumes((service, *others)):
+        other = next((user for user in users if user.service != service.name), None)
+        if users[0].service == service.name and other is not None:
+            return (
+                f"{users[0].instance} of {service.name} and {other.instance} of {other.service}"
+                f" both write to the external volume {name}. {SHARING_RISK}"
+            )
+    return None
+
+
+SHARING_RISK = (
+    "That destroys its data unless it is a file system for several hosts, such as NFS; otherwise"
+    " give each its own `volume-name`"
+)

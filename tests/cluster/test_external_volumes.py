@@ -1,0 +1,94 @@
+"""An agent loses the master but not the storage, and the volume driver does not fence."""
+
+import time
+
+import pytest
+
+from holdfast_playground import network
+from holdfast_playground.cluster import ClusterSpec, running
+from holdfast_playground.launchers import LINUX_ISOLATION, obstacle_to_linux
+from holdfast_playground.mesos_command import PATH
+from tests.cluster.running_service import Scheduler, holdfast, wait_until
+
+OBSTACLE = obstacle_to_linux() or network.obstacle()
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(OBSTACLE is not None, reason=str(OBSTACLE))]
+
+TIMEOUT = 2
+SERVICE = f"""\
+name: single
+scheduler:
+  zookeeper: {{{{{{FRAMEWORK_ZOOKEEPER}}}}}}
+replacement-failure-policy: {{permanent-failure-timeout-secs: {TIMEOUT}, min-replace-delay-secs: 0}}
+pods:
+  db:
+    count: 1
+    external-volumes:
+      data: {{type: DOCKER, driver-name: folder, container-path: data}}
+    tasks:
+      server:
+        goal: RUNNING
+        cpus: 0.1
+        memory: 32
+        cmd: while sleep 0.2; do echo "$MESOS_TASK_ID" >> data/log; done
+"""
+
+
+def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
+    volume, programs = tmp_path / "volume", tmp_path / "bin"
+    volume.mkdir()
+    programs.mkdir()
+    (programs / "dvdcli").write_text(f'#!/bin/sh\n[ "$1" != mount ] || echo {volume}\n')
+    (programs / "dvdcli").chmod(0o755)
+    (tmp_path / "svc.yml").write_text(SERVICE)
+    (volume / "log").touch()
+    (volume / "log").chmod(0o666)
+    agents = tuple(
+        {
+            "MESOS_ISOLATION": f"{LINUX_ISOLATION},docker/volume",
+            "MESOS_DOCKER_VOLUME_CHECKPOINT_DIR": str(tmp_path / f"checkpoints-{number}"),
+            "PATH": f"{programs}:{PATH}",
+        }
+        for number in (1, 2)
+    )
+    spec = ClusterSpec(
+        agents=2,
+        launcher="linux",
+        network_namespaces=True,
+        agent_settings=agents,
+        ping_timeout_seconds=2,
+        max_ping_timeouts=3,
+    )
+
+    def written():
+        return (volume / "log").read_text().split("\n")[:-1]
+
+    with (
+        running(tmp_path / "cluster", spec, keep_logs=True) as cluster,
+        Scheduler(cluster, tmp_path / "svc.yml", tmp_path).start() as scheduler,
+    ):
+        scheduler.wait_well()
+        first = wait_until("the task writes", written)[0]
+        (old,) = (a for a in cluster.agents if a.ip == scheduler.instances()["db-0"]["agent"])
+        block = cluster.state.block
+        cluster.network.part(old.name, [block.master(1), block.zookeeper])
+        decision = wait_until(
+            "it is decided", lambda: scheduler.instances()["db-0"].get("decision")
+        )
+        lines, until = len(written()), time.monotonic() + 5 * TIMEOUT
+        wait_until("the policy's time has long passed", lambda: time.monotonic() > until)
+        assert set(written()[lines:]) == {first}, "the former task writes on, and alone"
+        assert decision["choice"] == "ask the operator"
+
+        command = "holdfast pod replace db-0 --yes-stopped db-0"
+        assert command in holdfast(scheduler.url, "explain", "db-0")
+        assert command in scheduler.get("health")["message"]
+        refused = holdfast(scheduler.url, "pod", "replace", "db-0", "--yes", "--force", fails=True)
+        assert command in refused
+        assert "--yes-stopped db-0" in holdfast(scheduler.url, "recover", "--yes", fails=True)
+
+        cluster.agent_kill(old.number)
+        holdfast(scheduler.url, *command.split()[1:])
+        second = wait_until("another task writes", lambda: set(written()) - {first}).pop()
+        scheduler.wait_well()
+        log = written()
+        assert set(log[log.index(second) :]) == {second}

@@ -1,0 +1,280 @@
+"""No second task starts on an external volume while the former one may still write to it."""
+
+from dataclasses import replace
+
+import pytest
+
+from holdfast.api.health import health
+from holdfast.api.pods import explained, loss_body
+from holdfast.core.events import Verb
+from holdfast.core.framework.view import FrameworkView
+from holdfast.core.operator.backups import BACKUP, SNAPSHOT
+from holdfast.core.recovery import writers
+from holdfast.core.recovery.proposal import proposal
+from holdfast.notify.alerts import Level, Subject, alerts, reason
+from holdfast.service.failure_model import ReplacementPolicy
+from holdfast.service.model import AccessMode, ExternalVolumeSpec, Goal, PodSpec
+from tests.simulation import services
+from tests.simulation.conformance.cluster import Cluster
+from tests.simulation.run import report, run
+from tests.simulation.world import World, quiet
+from tests.simulation.writer_judge import FENCING
+
+PLAIN = ExternalVolumeSpec("disk", "plain", "disk")
+UNDECLARED = replace(PLAIN, driver_name=FENCING)
+FENCED = replace(UNDECLARED, fenced=True)
+WITH_DATA = services._task("node")
+BARE = replace(WITH_DATA, volumes=())
+DB = PodSpec(
+    "db",
+    1,
+    (BARE,),
+    external_volumes=(PLAIN,),
+    replacement=ReplacementPolicy(timeout=10, delay=0),
+    allow_decommission=True,
+    min_serving_copies=0,
+)
+LONG = 1000.0
+"""Longer than the policy, and than a replacement that is put off, wait."""
+
+
+def service(*pods):
+    return services._service(pods, (services.SERIAL,) * len(pods), services.PARALLEL)
+
+
+class Storage(Cluster):
+    """A cluster that runs these pods; `old` is the machine of db-0."""
+
+    def __init__(self, *pods, spec=None):
+        with quiet():
+            self.world = World(3, spec or service(*pods), 3)
+        self.until(lambda: "db-0-node" in self.tasks())
+        self.old = self.agent_of("db-0-node")
+
+    @property
+    def view(self):
+        return self.world.newest.view
+
+    def cut(self):
+        self.run(30.0)
+        self.old.cut_off()
+        self.run(LONG)
+        return self
+
+    def change(self, *pods):
+        answer = self.world.order_update(service(*pods))
+        self.run(30.0)
+        assert answer.result().status == 200, answer.result()
+
+    def answer(self, verb, target="db-0", **parameters):
+        answer = self.world.order(verb, target, parameters=parameters)
+        self.run(1.0)
+        return answer.result().status, answer.result().body["message"]
+
+    def launches(self, name="db-0"):
+        return self.launched().count(f"{name}-node")
+
+    def waits(self, verb="replace", name="db-0", launches=1):
+        """Check that nothing starts, and that the operator is told what to type, everywhere."""
+        self.run(LONG)
+        assert self.launches(name) == launches
+        command = f"`holdfast pod {verb} {name} --yes-stopped {name}`"
+        code, body = health(self.view)
+        everything = FrameworkView("id", True, {"sim": self.view}, {}, frozenset(), None)
+        subject = Subject("sim", name)
+        assert (code, alerts(everything)[subject]) == (207, Level.ACTION_REQUIRED)
+        for text in (body["message"], explained(self.view, name), reason(everything, subject)):
+            assert command in text
+            assert "has no volumes" not in text
+
+    def goes_on(self, verb=Verb.POD_REPLACE, name="db-0"):
+        before = self.launches(name)
+        assert self.answer(verb, name, stopped=name)[0] == 200
+        self.until(lambda: self.launches(name) > before)
+
+
+@pytest.mark.parametrize(
+    "pod", [DB, replace(DB, replacement=None), replace(DB, tasks=(WITH_DATA,))], ids=range(3)
+)
+def test_an_unreachable_instance_waits_until_it_is_named(pod):
+    cluster = Storage(pod).cut()
+    assert loss_body(cluster.view, "db-0", 0.0)["may_still_write"] == ["plain/sim_db_0"]
+    for unnamed in ({}, {"force": "true"}, {"stopped": "db-1"}):
+        assert cluster.answer(Verb.POD_REPLACE, **unnamed)[0] == 409
+    assert cluster.answer(Verb.RECOVER, "all", seen="pod replace db-0")[0] == 409
+    cluster.world.newest.die()
+    cluster.waits()
+    cluster.goes_on()
+    cluster.end()
+
+
+def test_it_goes_on_by_itself_when_the_agent_is_back():
+    cluster = Storage(DB).cut()
+    cluster.end()
+    assert cluster.launches() == 1
+
+
+def test_naming_it_to_give_up_its_data_confirms_it_too():
+    cluster = Storage(DB).cut()
+    assert cluster.answer(Verb.POD_REPLACE, empty="db-0")[0] == 200
+    cluster.until(lambda: cluster.launches() == 2)
+
+
+@pytest.mark.parametrize("volume", [FENCED, replace(PLAIN, mode=AccessMode.RO)])
+def test_the_policy_replaces_what_cannot_write(volume):
+    assert Storage(replace(DB, external_volumes=(volume,))).cut().launches() == 2
+
+
+@pytest.mark.parametrize("replaced_before", [False, True])
+def test_an_agent_marked_as_gone_counts_as_fenced(replaced_before):
+    cluster = Storage(DB)
+    cluster.old.cut_off()
+    if replaced_before:
+        cluster.answer(Verb.POD_REPLACE)
+    cluster.waits()
+    cluster.world.master.mark_gone(cluster.old)
+    cluster.until(lambda: cluster.launches() == 2, seconds=60)
+
+
+def test_a_replacement_ordered_before_mesos_misses_the_agent_waits():
+    cluster = Storage(DB)
+    cluster.old.cut_off()
+    assert cluster.answer(Verb.POD_REPLACE)[0] == 200
+    cluster.waits()
+    assert cluster.answer(Verb.VOLUMES_FORGET)[0] == 409
+    (action,) = proposal(cluster.view.verdicts.values(), None)
+    assert cluster.answer(Verb.RECOVER, "all", seen=action.name, stopped="db-0")[0] == 200
+    cluster.until(lambda: cluster.launches() == 2)
+
+
+@pytest.mark.parametrize("task", [BARE, WITH_DATA])
+@pytest.mark.parametrize("replaced_before", [False, True])
+def test_an_agent_back_with_another_id_proves_nothing(task, replaced_before):
+    cluster = Storage(replace(DB, tasks=(task,)))
+    cluster.old.stop_process()
+    if replaced_before:
+        cluster.answer(Verb.POD_REPLACE)
+    cluster.old.lose_tasks(2 * LONG)
+    cluster.old.start_process()
+    cluster.run(LONG)
+    cluster.waits()
+    cluster.goes_on(Verb.POD_RESTART)
+    cluster.end()
+
+
+def test_a_confirmation_is_void_once_the_task_is_seen_again():
+    cluster = Storage(replace(DB, replacement=None)).cut()
+    cluster.old.kill = lambda task_id: None  # it outlasts the restart
+    assert cluster.answer(Verb.POD_RESTART, stopped="db-0")[0] == 200
+    cluster.old.join(reset=False)
+    cluster.run(60.0)
+    cluster.cut().waits()
+
+
+def test_count_lowered_and_raised_again():
+    cluster = Storage(DB).cut()
+    cluster.change(replace(DB, count=0))
+    assert "db-0" not in cluster.view.pods
+    cluster.change(DB)
+    cluster.waits()
+    cluster.goes_on()
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (UNDECLARED, (FENCED,)),
+        (FENCED, (UNDECLARED,)),
+        (PLAIN, ()),
+        (PLAIN, (replace(PLAIN, volume_name="other"),)),
+        (PLAIN, (replace(PLAIN, mode=AccessMode.RO),)),
+    ],
+)
+def test_an_update_does_not_excuse_an_unreachable_task(before, after):
+    cluster = Storage(replace(DB, external_volumes=(before,), replacement=None)).cut()
+    cluster.change(replace(DB, external_volumes=after))
+    cluster.waits()
+
+
+def test_fenced_applies_to_running_tasks_without_a_restart():
+    cluster = Storage(replace(DB, external_volumes=(UNDECLARED,))).deployed()
+    cluster.change(replace(DB, external_volumes=(FENCED,)))
+    cluster.world.newest.die()
+    cluster.run(120.0)
+    assert cluster.deployed().launches() == 1
+    assert cluster.cut().launches() == 2
+
+
+NAMED = replace(DB, external_volumes=(replace(PLAIN, volume_name="data"),), min_serving_copies=None)
+RENAMED = replace(NAMED, type="new")
+
+
+def test_a_renamed_pod_waits_for_the_unreachable_instance_with_its_volume():
+    cluster = Storage(NAMED).cut()
+    cluster.change(RENAMED)
+    cluster.waits(name="new-0", launches=0)
+    cluster.goes_on(name="new-0")
+
+
+def test_a_volume_passes_to_another_pod_after_the_former_has_stopped():
+    cluster = Storage(NAMED).deployed()
+    cluster.old.updates.late_until = cluster.world.clock.now + 30
+    cluster.old.cut_off()
+    cluster.change(RENAMED)
+    assert "db-0 on host" in explained(cluster.view, "new-0")
+    assert cluster.launches("new-0") == 0
+    cluster.end()
+    assert cluster.launches("new-0") == 1
+
+
+def test_pods_that_one_definition_lets_share_a_volume_do_not_wait(monkeypatch):
+    monkeypatch.setattr("tests.simulation.writer_judge.FENCING", "plain")  # as with NFS
+    cluster = Storage(NAMED).deployed()
+    cluster.change(NAMED, RENAMED)
+    assert set(cluster.deployed().tasks()) == {"db-0-node", "new-0-node"}
+
+
+def test_a_task_that_runs_once_is_a_writer_too():
+    cluster = Storage(replace(DB, tasks=(replace(BARE, goal=Goal.ONCE),)))
+    cluster.old.cut_off()
+    cluster.waits()
+
+
+def test_a_restore_waits():
+    pod = replace(DB, tasks=(WITH_DATA, services._backup("nightly")), min_serving_copies=None)
+    spec = replace(service(pod), plans=services.backup_plans("db", "nightly"))
+    cluster = Storage(spec=spec).deployed().cut()
+    status, text = cluster.answer(Verb.POD_RESTORE, **{BACKUP: "nightly", SNAPSHOT: "1234abcd"})
+    assert (status, "--yes-stopped db-0" in text) == (200, True)
+    cluster.waits()
+
+
+def test_a_return_to_a_former_volume_waits():
+    cluster = Storage(replace(DB, tasks=(WITH_DATA,))).deployed()
+    (volume,) = cluster.pod("db-0").reservation.volumes
+    cluster.answer(Verb.MAINTENANCE_START, cluster.old.hostname)
+    cluster.answer(Verb.POD_REPLACE)
+    cluster.until(lambda: cluster.launches() == 2 and "db-0-node" in cluster.tasks())
+    cluster.run(30.0)
+    cluster.answer(Verb.MAINTENANCE_END, cluster.old.hostname)
+    cluster.old = cluster.agent_of("db-0-node")
+    cluster.cut().order(Verb.VOLUMES_RESTORE, volume.id)
+    cluster.waits("restart", launches=2)
+    cluster.goes_on(Verb.POD_RESTART)
+
+
+def test_an_instance_replaced_without_a_confirmation_on_record_still_restarts(monkeypatch):
+    """As the records of a release that did not ask."""
+    with monkeypatch.context() as patch:
+        patch.setattr(writers, "unfenced_volumes", lambda *_: set())
+        cluster = Storage(replace(DB, external_volumes=(UNDECLARED,))).cut()
+    assert cluster.launches() == 2
+    assert cluster.answer(Verb.POD_RESTART)[0] == 200
+    cluster.until(lambda: cluster.launches() == 3)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4))
+def test_seeds(seed):
+    outcome = run(seed, service=services.EXTERNAL)
+    assert not outcome.violations, report(outcome)
