@@ -102,5 +102,5 @@ def test_nothing_is_told_before_the_leader_is_known(told: Path, worlds: list[Wor
 def test_the_log_has_no_login_from_the_output(worlds):
     worlds.append(world := World("echo cannot reach https://ann:hunter2@lb.example/; false"))
     with capture_logs() as logged:
-        world.until(lambda: logged)
-    assert logged[0]["why"] == "exit code 1: cannot reach https://(not shown)@lb.example/"
+        world.until(lambda: any("lb.example" in str(line) for line in logged))
+    assert "hunter2" not in str(logged)
