@@ -36,7 +36,12 @@ def inert(text: str) -> str:
 
 
 def for_apprise(text: str, schemes: Set[str], plain: bool) -> str:
-    """Return a title or body for a service; `plain` if Apprise sends it without escapes."""
+    """Return a text for a service; `plain` if Apprise sends it without escapes."""
     if plain and schemes & ALWAYS_MARKDOWN:
         return _MARKDOWN.sub(r"\\\g<0>", inert(text))
     return text if schemes & EXACT and (plain or "mailto" in schemes) else inert(text)
+
+
+def title_for_apprise(title: str, schemes: Set[str], plain: bool) -> str:
+    """Return a title for a service. For workflows of Slack, Apprise escapes only the body."""
+    return for_apprise(title, schemes - {"slack"}, plain)

@@ -17,7 +17,7 @@ import orjson
 import requests
 
 from holdfast.http_session import ask, open_session, proxies_for
-from holdfast.notify.markup import for_apprise, inert
+from holdfast.notify.markup import for_apprise, inert, title_for_apprise
 from holdfast.notify.message import Kind, Notification, Status
 from holdfast.notify.routes import BadRoutes, Route, Routes, Target, read_routes
 from holdfast.service.problems import Problem
@@ -193,8 +193,9 @@ def _apprise(route: Route) -> Send:
     as_text = apprise.NotifyFormat.TEXT
     plain = service.resolve_format(as_text) == as_text
     # A service that refuses a long message would refuse it at every retry, and block the route.
-    splits = service.overflow_mode == apprise.OverflowMode.SPLIT
-    overflow = apprise.OverflowMode.SPLIT if splits else apprise.OverflowMode.TRUNCATE
+    chosen = re.search(r"[?&;]overflow=", route.address, re.IGNORECASE)
+    kept = chosen or service.overflow_mode == apprise.OverflowMode.SPLIT
+    overflow = service.overflow_mode if kept else apprise.OverflowMode.TRUNCATE
 
     def send(message: Notification) -> None:
         url = route.address
@@ -203,7 +204,7 @@ def _apprise(route: Route) -> Send:
         to = apprise.Apprise.instantiate(url)
         type_ = types[message.status] if message.status else apprise.NotifyType.INFO
         if to is None or not to.notify(
-            title=for_apprise(message.title, schemes, plain),
+            title=title_for_apprise(message.title, schemes, plain),
             body=for_apprise(message.text, schemes, plain),
             notify_type=type_,
             body_format=as_text,

@@ -59,6 +59,12 @@ def test_slack_gets_escaped_text_without_markdown(tmp_path):
     assert "&lt;!channel&gt;" in body["attachments"][0]["text"]
 
 
+def test_a_workflow_of_slack_gets_no_mention_in_the_title(tmp_path):
+    text = sent(tmp_path, "https://hooks.slack.com/triggers/T1/1/abc")["text"]
+    assert text.count("!channel") == 2
+    assert "<!channel" not in text
+
+
 def test_discord_shows_the_signs_of_markdown(tmp_path):
     body = sent(tmp_path, DISCORD, replace(FIRING, text="in __init__: ||a|| *b*"))
     assert body["content"].endswith(r"in \_\_init\_\_: \|\|a\|\| \*b\*")
@@ -80,6 +86,12 @@ def test_opsgenie_gets_no_html(tmp_path):
 def test_a_long_text_is_cut_to_what_the_service_accepts(tmp_path):
     body = sent(tmp_path, f"pagerduty://{'k' * 32}@{TOKEN}", replace(FIRING, text="lost\n" * 400))
     assert 900 < len(body["payload"]["summary"]) <= 1024
+
+
+def test_the_url_can_leave_a_long_text_to_the_service(tmp_path):
+    url = f"pagerduty://{'k' * 32}@{TOKEN}?overflow=upstream"
+    body = sent(tmp_path, url, replace(FIRING, text="lost\n" * 400))
+    assert body["payload"]["summary"].count("lost") >= 400
 
 
 def test_commands_and_addresses_can_still_be_copied():
