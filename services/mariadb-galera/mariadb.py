@@ -14,6 +14,7 @@ restore  reads it into an empty volume, whose server then begins the cluster
 It needs Python 3.8 or later and nothing else but MariaDB.
 """
 
+import hashlib
 import itertools
 import json
 import os
@@ -45,6 +46,7 @@ LIBRARIES = ("/usr/lib/galera/libgalera_smm.so", "/usr/lib64/galera-4/libgalera_
 NO_CLUSTER = "00000000-0000-0000-0000-000000000000"
 CAPABILITIES, UTF8 = 0x88200, 45  # of clients: protocol 4.1, any way to prove who they are
 LONG, END, ERROR = 0xFC, 0xFE, 0xFF  # in the first byte of texts and packets
+LONGEST_NAME = 32  # of a cluster: with a longer one Galera starts, but servers cannot meet
 REGROUP_SECONDS = 20.0
 """After so long servers have found each other again if they can."""
 
@@ -321,6 +323,14 @@ def make_users() -> None:
     )
 
 
+def cluster_name(service: str) -> str:
+    """Return the name of the service, or its beginning and a digest if it is too long."""
+    if len(service) <= LONGEST_NAME:
+        return service
+    ending = f"-{hashlib.sha256(service.encode()).hexdigest()[:8]}"
+    return service[: LONGEST_NAME - len(ending)] + ending
+
+
 def own_settings() -> Iterator[str]:
     """Yield the settings that depend on the memory, the disk and the other servers."""
     memory, disk = int(os.environ["MEMORY_MB"]), int(os.environ["DISK_MB"])
@@ -346,6 +356,7 @@ def own_settings() -> Iterator[str]:
         "pc.recovery": "no",
     }
     peers = instance.peers()
+    yield f"wsrep_cluster_name={cluster_name(os.environ['FRAMEWORK_NAME'])}"
     yield f"wsrep_provider={library}"
     yield f'wsrep_provider_options="{";".join(f"{k}={v}" for k, v in options.items())}"'
     yield f"wsrep_cluster_address=gcomm://{','.join(f'{h}:{group}' for h in peers.values())}"

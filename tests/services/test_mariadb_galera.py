@@ -68,6 +68,24 @@ def primary(service: Service) -> str:
 
 
 @pytest.mark.slow
+def test_ready_servers_replicate_and_one_that_is_cut_off_is_not_ready(service: Service) -> None:
+    def inside(*command: str, fails: bool = False) -> str:
+        return holdfast(service.url, "exec", "mariadb-2", "--", *command, fails=fails)
+
+    def ask(statement: str) -> str:
+        return inside("mariadb", "--no-defaults", "-S", "data/mysql/mysqld.sock", "-Nse", statement)
+
+    assert ask("SELECT count(*) FROM mysql.wsrep_cluster_members") == "3\n"
+    ask("SET GLOBAL wsrep_provider_options = 'gmcast.isolate=1'")
+    try:
+        wait_until("it notices", lambda: "non-Primary" in ask("SHOW STATUS LIKE 'wsrep_cluster%'"))
+        assert "has not all their data" in inside("python3", "mariadb.py", "ready", fails=True)
+    finally:
+        ask("SET GLOBAL wsrep_provider_options = 'gmcast.isolate=0'")
+    wait_until("it is back", lambda: "Synced" in ask("SHOW STATUS LIKE 'wsrep_local_state%'"))
+
+
+@pytest.mark.slow
 def test_no_acknowledged_commit_is_lost(service: Service) -> None:
     with connected(service) as client, client.cursor() as cursor:
         cursor.execute("CREATE DATABASE test")

@@ -88,3 +88,9 @@ def test_a_server_that_starts_is_not_taken_for_lost_data(
 def test_operators_can_set_any_setting(server: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SETTINGS", "max_connections=500 init_connect='SET @a=1'")
     assert server.instance.settings() == {"max_connections": "500", "init_connect": "SET @a=1"}
+
+
+def test_long_names_are_shortened_for_galera_and_stay_distinct(server: ModuleType) -> None:
+    assert server.cluster_name("x" * 32) == "x" * 32, "running clusters keep their names"
+    names = {server.cluster_name("x" * 32 + ending) for ending in "ab"}
+    assert [len(name) for name in names] == [32, 32]
