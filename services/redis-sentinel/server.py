@@ -262,21 +262,44 @@ def hand_over() -> None:
         told = replication(instance.HOST)
         if told["role"] != "master" or told["connected_slaves"] == "0":
             return
-        server(instance.HOST, "client", "pause", f"{int(HAND_OVER_SECONDS * 1000)}", "write")
-        deadline = time.monotonic() + HAND_OVER_SECONDS
-        ordered = False
-        while time.monotonic() < deadline:
-            # What clients are told changes as soon as the other one leads.
-            leader = sentinel(instance.HOST, "get-master-addr-by-name", GROUP)
-            if ordered and leader[0] != instance.HOST:
-                return
-            if not ordered and replicas_have_all(replication(instance.HOST)):
-                sentinel(instance.HOST, "failover", GROUP)
-                ordered = True
-            time.sleep(0.1)
-        instance.say("no other server took the lead in time")
+        # This instance's Sentinel stops at the same moment. The replicas have one each.
+        found = leaders(replica_hosts(told))
+        if not found:
+            raise ConnectionError("the Sentinel of no replica answers")
+        # Longer than the attempt: no write may follow those that replicas were seen to have.
+        pause = int(2 * HAND_OVER_SECONDS * 1000)
+        server(instance.HOST, "client", "pause", str(pause), "write")
+        instance.say(f"handed the lead to {fail_over(max(found).told_by)}")
     except OSError as error:
         instance.say(f"stops without handing over: {error}")
+
+
+def fail_over(host: str) -> str:
+    """Have the Sentinel there choose another leader, and return that. Raises OSError."""
+    deadline = time.monotonic() + HAND_OVER_SECONDS
+    why = "a replica lacks writes"
+    while time.monotonic() < deadline:
+        # What clients are told changes as soon as the other one leads.
+        leader = sentinel(host, "get-master-addr-by-name", GROUP)[0]
+        if leader != instance.HOST:
+            return leader
+        is_under_way = "failover_in_progress" in by_name(sentinel(host, "master", GROUP))["flags"]
+        if not is_under_way and replicas_have_all(replication(instance.HOST)):
+            try:
+                # It may have ended since the first question, and must not be ordered twice.
+                if leader_by(host).host == instance.HOST:
+                    sentinel(host, "failover", GROUP)
+                    why = "the Sentinel has not finished"
+            except OSError as error:  # it learns only every 10 s that a replica may lead
+                why = str(error)
+        time.sleep(0.1)
+    raise ConnectionError(f"no other server took the lead in time: {why}")
+
+
+def replica_hosts(told: Mapping[str, str]) -> List[str]:
+    """Return the addresses of a leader's replicas, also of those placed after its launch."""
+    replicas = (told[f"slave{number}"] for number in range(int(told["connected_slaves"])))
+    return [dict(pair.split("=") for pair in each.split(","))["ip"] for each in replicas]
 
 
 def replicas_have_all(told: Mapping[str, str]) -> bool:

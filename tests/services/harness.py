@@ -2,6 +2,7 @@
 its machines are lost, and its instances are restarted and replaced.
 """
 
+import bisect
 import itertools
 import json
 import os
@@ -19,6 +20,8 @@ from pathlib import Path
 import pytest
 import requests
 
+from holdfast.service.load import load
+from holdfast.service.problems import ServiceError
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 
@@ -45,9 +48,34 @@ def paste(service: Scheduler, folder: Path) -> str:
     """Run the commands of `holdfast endpoints connect` in the folder; return their output."""
     told = holdfast(service.url, "endpoints", "connect")
     script = "\n".join(line for line in told.splitlines() if line.startswith("    "))
+    assert script, f"there is no command in {told}"
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     variables = {**os.environ, "HOLDFAST_URL": service.url, "PATH": path}
     return subprocess.check_output(["sh", "-ec", script], cwd=folder, env=variables, text=True)
+
+
+def files(folder: Path, pattern: str) -> list[Path]:
+    """Return the files that match, in order. Fails if there is none."""
+    found = sorted(folder.glob(pattern))
+    assert found, f"nothing in {folder} matches {pattern}"
+    return found
+
+
+def longest_name(kind: str, settings: Mapping[str, str]) -> str:
+    """Return the longest name that is accepted for the ready-made service with these settings."""
+
+    def name(length: int) -> str:
+        return f"{kind}-x".ljust(length, "x")
+
+    def is_refused(length: int) -> bool:
+        try:
+            load(SERVICES / kind / "svc.yml", {**settings, "FRAMEWORK_NAME": name(length)})
+        except ServiceError:
+            return True
+        return False
+
+    assert not is_refused(0), f"{kind} is refused with any name"
+    return name(bisect.bisect(range(256), False, key=is_refused) - 1)
 
 
 Write = Callable[[int], object]
@@ -59,13 +87,13 @@ class Service(Scheduler):
     def __init__(
         self,
         cluster: Cluster,
-        name: str,
+        kind: str,
         folder: Path,
         settings: Mapping[str, str],
         options: Sequence[str],
     ) -> None:
-        self.svc_yml = SERVICES / name / "svc.yml"
-        self.name, self.settings = name, settings
+        self.svc_yml = SERVICES / kind / "svc.yml"
+        self.name, self.settings = settings.get("FRAMEWORK_NAME", kind), settings
         super().__init__(cluster, self.svc_yml, folder, environment=settings, options=options)
 
 
@@ -79,7 +107,7 @@ def write_secrets(folder: Path, service: str, secrets: Mapping[str, str]) -> Non
 
 @contextmanager
 def deployed(
-    name: str,
+    kind: str,
     folder: Path,
     settings: Mapping[str, str],
     secrets: Mapping[str, str],
@@ -87,9 +115,11 @@ def deployed(
 ) -> Iterator[Service]:
     """Run the ready-made service on a cluster of its own until it is deployed.
 
+    It has the longest name that is accepted: the name is part of paths and certificates.
     `secrets` are values by name, below the folder of the service. Its backups go to `archive`.
     """
-    write_secrets(folder, name, secrets)
+    settings = {"FRAMEWORK_NAME": longest_name(kind, settings), **settings}
+    write_secrets(folder, settings["FRAMEWORK_NAME"], secrets)
     (folder / "state.key").write_text("11" * 32)
     options = [f"--state-key-file={folder / 'state.key'}"]
     options += [f"--secrets-dir={folder / 'secrets'}"] if secrets else []
@@ -103,7 +133,7 @@ def deployed(
     spec = spec or ClusterSpec(ping_timeout_seconds=2)
     with (
         running(folder / "cluster", spec, keep_logs=True) as cluster,
-        Service(cluster, name, folder, settings, options) as service,
+        Service(cluster, kind, folder, settings, options) as service,
     ):
         service.start()
         service.wait_well(2 * DEPLOY_SECONDS)  # HDFS starts ten JVMs, most one after the other
@@ -113,6 +143,7 @@ def deployed(
 def other_ports(service: Service, shift: int) -> dict[str, str]:
     """Return the settings of all ports for a second service on the same agents."""
     usual = re.findall(r"{{\^(\w+_PORT)}}(\d+)", service.svc_yml.read_text())
+    assert usual, f"{service.svc_yml} has no setting of a port"
     return {name: str(int(port) + shift) for name, port in usual}
 
 
@@ -162,7 +193,9 @@ def agent_of(service: Scheduler, instance: str) -> int:
 
 def volumes(service: Service) -> set[str]:
     """Return the ids of all volumes that instances have."""
-    return {each["id"] for told in service.instances().values() for each in told["volumes"]}
+    found = {each["id"] for told in service.instances().values() for each in told["volumes"]}
+    assert found, "no instance has a volume"
+    return found
 
 
 def running_tasks(service: Service, instance: str = "") -> set[str]:
@@ -175,10 +208,12 @@ def running_tasks(service: Service, instance: str = "") -> set[str]:
     }
 
 
-def said(cluster: Cluster, pod: str) -> str:
-    """Return what all instances of the pod type have written to their standard error."""
-    runs = f"agent-*/agents/0/work/slaves/*/frameworks/*/executors/{pod}__*/runs/latest/*stderr"
-    return "".join(path.read_text(errors="replace") for path in cluster.directory.glob(runs))
+def said(service: Scheduler, pod: str) -> str:
+    """Return what all instances of the pod type have written to stderr. Fails without a file."""
+    (framework,) = service.get("state/frameworkId")
+    executors = f"agent-*/agents/0/work/slaves/*/frameworks/{framework}/executors/*__{pod}-*"
+    found = files(service.cluster.directory, f"{executors}/runs/latest/*stderr")
+    return "".join(path.read_text(errors="replace") for path in found)
 
 
 EVENTS = (
@@ -315,10 +350,10 @@ def return_to_backup(service: Service, damage: Callable[[], object]) -> None:
         assert volumes(service) == wanted
 
 
-def _replaces(service: Service, instance: str) -> bool:
-    """Replace the instance, unless the others cannot do without it yet."""
+def allows(service: Service, *command: str) -> bool:
+    """Type a command that stops an instance; return False if the others cannot do without it."""
     try:
-        holdfast(service.url, "pod", "replace", instance, "--yes")
+        holdfast(service.url, *command)
     except AssertionError as error:
         if "disruption check" in str(error):
             return False
@@ -364,7 +399,9 @@ def survive(service: Service, writes: Writes, leader: Callable[[], str]) -> None
             "the agent is missed",
             lambda: service.instances()[replaced]["state"] == "unreachable",
         )
-        wait_until("it may be replaced", lambda: _replaces(service, replaced))
+        wait_until(
+            "it may be replaced", lambda: allows(service, "pod", "replace", replaced, "--yes")
+        )
 
     agents = [agent_of(service, name) for name in service.instances()]
     with measured("loss of all agents at once"):

@@ -12,9 +12,11 @@ from redis.exceptions import AuthenticationError
 
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
+from tests.services import harness
 
 SERVICE = Path(__file__).parents[2] / "services/redis/svc.yml"
 PASSWORD = "pass # 'word"
+NAME = harness.longest_name("redis", {})
 
 pytestmark = pytest.mark.skipif(
     not all(map(shutil.which, ("redis-server", "restic"))), reason="needs redis-server and restic"
@@ -34,6 +36,7 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Scheduler]:
     )
     options = ("--secrets-dir", str(folder / "secrets"), "--backup-repositories", str(repositories))
     environment = {
+        "FRAMEWORK_NAME": NAME,
         "PASSWORD_SECRET": "password",
         "NODE_DISK": "128",
         "BACKUP_REPOSITORY": "archive",
@@ -65,7 +68,7 @@ def kill_server(service: Scheduler) -> None:
 
 
 def volume(cluster: Cluster, id_: str) -> Path:
-    return cluster.agents[0].work_dir / "volumes" / "roles" / "redis-role" / id_
+    return cluster.agents[0].work_dir / "volumes" / "roles" / f"{NAME}-role" / id_
 
 
 def volume_id(service: Scheduler) -> str:
@@ -100,8 +103,8 @@ def test_a_restart_ends_it_cleanly_and_keeps_everything(service: Scheduler) -> N
     assert client(service).get("restart") == "kept"
     said = "".join(
         path.read_text(errors="replace")
-        for path in service.cluster.agents[0].work_dir.glob(
-            "slaves/*/frameworks/*/executors/*/runs/*/*stdout"
+        for path in harness.files(
+            service.cluster.agents[0].work_dir, "slaves/*/frameworks/*/executors/*/runs/*/*stdout"
         )
     )
     assert "Redis is now ready to exit, bye bye..." in said
@@ -127,7 +130,7 @@ def test_lost_files_are_told_and_not_taken_for_none(service: Scheduler) -> None:
         "it says so",
         lambda: any(
             told in path.read_text(errors="replace")
-            for path in box.glob("slaves/*/frameworks/*/executors/*/runs/*/*stderr")
+            for path in harness.files(box, "slaves/*/frameworks/*/executors/*/runs/*/*stderr")
         ),
     )
     assert not (folder / "appendonlydir").exists()

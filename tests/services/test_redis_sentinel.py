@@ -8,6 +8,7 @@ import pytest
 from redis import Redis, RedisError
 from redis.sentinel import Sentinel
 
+from tests.cluster.running_service import wait_until
 from tests.services import harness
 from tests.services.harness import Service, Write, Writes
 
@@ -60,14 +61,30 @@ def leader(service: Service) -> str:
 
 
 @pytest.mark.slow
+def test_ready_servers_replicate_and_the_leader_hands_over(service: Service) -> None:
+    with leading(service) as client:
+        client.set("first", "write")
+        assert client.wait(2, 1500) == 2
+    former = leader(service)
+    tasks = harness.running_tasks(service, former)
+    wait_until("it may be restarted", lambda: harness.allows(service, "pod", "restart", former))
+    wait_until(
+        "it is back",
+        lambda: service.is_well() and tasks.isdisjoint(harness.running_tasks(service, former)),
+    )
+    successor = service.instances()[leader(service)]["agent"]
+    assert f"{former}: handed the lead to {successor}" in harness.said(service, "redis")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
 def test_no_confirmed_write_is_lost(service: Service) -> None:
     with Writes(lambda: writing(service), (RedisError, OSError)) as writes:
         harness.survive(service, writes, lambda: leader(service))
     with leading(service) as client:
         writes.judge("redis-sentinel", set(map(int, client.smembers(NUMBERS))))
-    told = harness.said(service.cluster, "redis")
+    told = harness.said(service, "redis")
     assert "handing over" not in told, told
-    assert "in time" not in told, told
 
 
 @pytest.mark.slow

@@ -54,3 +54,29 @@ def test_a_leader_is_believed_if_most_sentinels_that_it_knows_of_answer(
     assert not server.are_most([told(3)])
     assert server.are_most([told(3), told(2)])
     assert not server.are_most([])
+
+
+def test_a_leader_hands_over_through_the_sentinel_of_a_replica(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Its own Sentinel stops at the same moment, and the other one refuses the first order."""
+    orders = []
+
+    def sentinel(host, command, _group):
+        if host != "10.0.0.1":
+            raise ConnectionError("Connection refused")
+        leader = "10.0.0.0" if len(orders) > 1 else "127.0.0.1"
+        if command == "failover":
+            orders.append(host)
+            if len(orders) == 1:
+                raise ConnectionError("NOGOODSLAVE")
+        if command == "master":
+            return f"ip {leader} flags master config-epoch 1 num-other-sentinels 2".split()
+        return [leader]
+
+    monkeypatch.setattr(server, "sentinel", sentinel)
+    monkeypatch.setattr(server, "server", lambda *_: [])
+    monkeypatch.setattr(server, "replication", lambda _: {"role": "master", **replicas(9, 9, 9)})
+    server.hand_over()
+    assert len(orders) == 2
+    assert "handed the lead to 10.0.0.0" in capsys.readouterr().err
