@@ -1,9 +1,10 @@
-"""One Kafka broker on the volume ./data. Usage: python3 broker.py run|ready|replace|watch
+"""One Kafka broker on the volume ./data. Usage: python3 broker.py run|ready|replace|leave|watch
 
 run      starts the broker
 ready    readiness check: the broker is registered, and all its partitions are in sync
 replace  hook of an instance that takes over from a lost one: refuses to start with an EMPTY volume
          what only the lost one had in sync
+leave    step before the broker is removed for good: fails while it has partitions
 watch    answers over HTTP: /metrics for Prometheus, and /may-stop, the disruption check
 
 It needs Python 3.8 or later and nothing else, and speaks Kafka's protocol itself: starting a JVM
@@ -26,29 +27,27 @@ from manifests import UNCLEAN, named
 BROKER = instance.INDEX
 SERVED = Path("data/served")  # this volume has served clients
 JAVA = "*/bin/java"  # of JRE_URI
-METADATA, OLDEST_VERSION = 3, 0  # the request that all releases of Kafka with ZooKeeper understand
-REPLICA_NOT_AVAILABLE = 9
+METADATA, VERSION = 3, 5  # from Kafka 1.0 on; it also names the replicas that are offline
+ALL_TOPICS = -1
 SECONDS = 5.0
 MOST_HEAP_MB = 6144  # more makes collecting garbage slow; the rest is for the cache of files
 
 
 class Partition(NamedTuple):
-    """`replicas` and `in_sync` have only brokers that run; `lacks_broker` if others do not."""
+    """`replicas` has all brokers that it is assigned to, `in_sync` only some of those that run."""
 
     topic: str
     number: int
     leader: int
     replicas: Sequence[int]
     in_sync: Sequence[int]
-    lacks_broker: bool
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.number}"
 
     @property
     def is_whole(self) -> bool:
-        complete = not self.lacks_broker and len(self.in_sync) == len(self.replicas)
-        return self.leader >= 0 and complete
+        return self.leader >= 0 and len(self.in_sync) == len(self.replicas)
 
 
 class Cluster(NamedTuple):
@@ -70,7 +69,7 @@ class Answer:
         return int(value)
 
     def text(self) -> str:
-        length = self.number("h")
+        length = max(self.number("h"), 0)  # -1 for null
         self._at += length
         return self._data[self._at - length : self._at].decode()
 
@@ -83,20 +82,27 @@ def ask(host: str, encrypted: bool = True) -> Cluster:
     port = int(os.environ["PEER_PORT"])
     with socket.create_connection((host, port), SECONDS) as plain:
         connection = secured(plain, host) if encrypted else plain
-        request = struct.pack(">hhihi", METADATA, OLDEST_VERSION, 1, -1, 0)
+        request = struct.pack(">hhihi?", METADATA, VERSION, 1, -1, ALL_TOPICS, False)
         connection.sendall(struct.pack(">i", len(request)) + request)
         with connection.makefile("rb") as stream:
             size = stream.read(4)
             data = stream.read(struct.unpack(">i", size)[0]) if len(size) == 4 else b""
     if not data:
         raise ConnectionError(f"{host}:{port} closed the connection")
-    answer = Answer(data)
+    return read_cluster(Answer(data))
+
+
+def read_cluster(answer: Answer) -> Cluster:
     answer.number()  # which request it answers
+    answer.number()  # how long it was throttled
     brokers = []
     for _ in range(answer.number()):
         brokers.append(answer.number())
-        answer.text()
-        answer.number()
+        answer.text()  # host
+        answer.number()  # port
+        answer.text()  # rack
+    answer.text()  # id of the cluster
+    answer.number()  # controller
     return Cluster(brokers, list(partitions(answer)))
 
 
@@ -104,11 +110,13 @@ def partitions(answer: Answer) -> Iterator[Partition]:
     for _ in range(answer.number()):
         answer.number("h")
         topic = answer.text()
+        answer.number("b")  # whether it is internal
         for _ in range(answer.number()):
-            error, number, leader = answer.number("h"), answer.number(), answer.number()
-            replicas, in_sync = answer.numbers(), answer.numbers()
-            lacks_broker = error == REPLICA_NOT_AVAILABLE
-            yield Partition(topic, number, leader, replicas, in_sync, lacks_broker)
+            answer.number("h")  # an error, which the following fields show, too
+            number, leader = answer.number(), answer.number()
+            replicas, in_sync, offline = answer.numbers(), answer.numbers(), answer.numbers()
+            in_sync = [each for each in in_sync if each not in offline]
+            yield Partition(topic, number, leader, replicas, in_sync)
 
 
 def secured(plain: socket.socket, host: str) -> ssl.SSLSocket:
@@ -182,7 +190,7 @@ def own_properties() -> Dict[str, str]:
     }
 
 
-# ready, replace -----------------------------------------------------------------------------
+# ready, replace, leave ----------------------------------------------------------------------
 
 
 def ready() -> None:
@@ -230,19 +238,41 @@ def lost_by_replacing() -> str:
     return f"It is unknown whether the others have all data: {told}."
 
 
+def leave() -> None:
+    """Return if this broker has no partitions. Unlike the disruption check, it also runs for a
+    broker that is down."""
+    why = "no broker answers"
+    for host in (*instance.peers().values(), instance.HOST):
+        try:
+            cluster = ask(host)
+        except OSError as error:
+            why = f"it is unknown whether it has partitions: {host} does not answer: {error}"
+            continue
+        why = may_stop(cluster, BROKER, "decommission")
+        if not why:
+            return
+        if cluster.brokers:
+            break
+    instance.fail(f"the broker is not removed: {why}")
+
+
 # watch --------------------------------------------------------------------------------------
 
 
 def may_stop(cluster: Cluster, broker: int, action: str) -> str:
     """Return why the broker must not be stopped for that now; "" if it may."""
-    if broker not in cluster.brokers:
-        return ""
+    if action == "decommission" and not cluster.brokers:
+        return (
+            "it is unknown whether it has partitions: the broker that was asked is still starting"
+        )
     held = [each for each in cluster.partitions if broker in each.replicas]
     if action == "decommission" and held:
         return (
             f"it still has partitions: {named(held)}. Move them to other brokers with"
             " kafka-reassign-partitions.sh"
         )
+    if broker not in cluster.brokers:
+        return ""
     alone = [each for each in held if each.in_sync == [broker]]
     if action == "replace" and alone:
         return f"only it has these partitions: {named(alone)}"
@@ -279,6 +309,5 @@ def watch() -> None:
 
 
 if __name__ == "__main__":
-    instance.run_command(
-        "broker.py", {"run": run, "ready": ready, "replace": replace, "watch": watch}
-    )
+    commands = (run, ready, replace, leave, watch)
+    instance.run_command("broker.py", {each.__name__: each for each in commands})

@@ -121,7 +121,7 @@ pods:
             port: {{#METRICS_PORT}}{{METRICS_PORT}}{{/METRICS_PORT}}{{^METRICS_PORT}}9308{{/METRICS_PORT}}
             env-key: WATCH_PORT
             advertise: true
-        configs:
+        configs: &programs
           broker: {template: broker.py, dest: broker.py, render: false}
           access: {template: access.py, dest: access.py, render: false}
           chroots: {template: chroots.py, dest: chroots.py, render: false}
@@ -134,6 +134,17 @@ pods:
           interval: 2
           delay: 0
           timeout: 15
+      leave:
+        goal: FINISH
+        essential: false
+        cmd: exec python3 broker.py leave
+        cpus: 0.01
+        memory: 32
+        env:
+          PEER_PORT: *peer-port
+        transport-encryption:
+          - {name: broker, type: TLS}
+        configs: *programs
 {{#BACKUP_REPOSITORY}}
 backups:
   nightly:
@@ -164,4 +175,8 @@ plans:
   deploy:
     phases:
       # The first time all at once; later max-unavailable lets one be down.
-      kafka: {pod: kafka, strategy: parallel}
+      kafka: {pod: kafka, strategy: parallel, steps: [default: [[broker, metrics]]]}
+  decommission:
+    phases:
+      # The disruption check is not asked about a broker that is down.
+      kafka: {pod: kafka, steps: [default: [[leave]]]}

@@ -183,10 +183,54 @@ def chroot_of(zookeeper: KazooClient, root: str) -> str:
     return f"{root}/restored/{chroot.decode()}"
 
 
-def segments(service: Service, instance: str, topic: str) -> list[Path]:
+def logs(service: Service, instance: str) -> Path:
     (volume,) = service.instances()[instance]["volumes"]
-    logs = f"agent-*/agents/0/work/volumes/roles/*/{volume['id']}/logs"
-    return sorted(service.cluster.directory.glob(f"{logs}/{topic}-0/*.log"))
+    pattern = f"agent-*/agents/0/work/volumes/roles/*/{volume['id']}/logs"
+    (folder,) = harness.files(service.cluster.directory, pattern)
+    return folder
+
+
+def segments(service: Service, instance: str, topic: str) -> list[Path]:
+    return harness.files(logs(service, instance), f"{topic}-0/*.log")
+
+
+def has_topic(service: Service, instance: str, topic: str) -> bool:
+    return (logs(service, instance) / f"{topic}-0").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_ready_brokers_replicate_and_none_is_removed_with_partitions(
+    service: Service, zookeeper: KazooClient
+) -> None:
+    def resize(count: int) -> None:
+        variables = {**service.settings, "NODE_COUNT": str(count)}
+        holdfast(service.url, "update", "start", str(SERVICE), "--yes", variables=variables)
+
+    def write(path: str, partitions: object) -> None:
+        node = json.dumps({"version": 1, "partitions": partitions}).encode()
+        zookeeper.create(f"/{service.name}/{path}", node)
+
+    resize(4)
+    wait_until("kafka-3 is ready", lambda: len(service.instances()) == 4 and service.is_well(), 240)
+    write("brokers/topics/spread", {"0": [0, 1, 2, 3]})
+    send(service, "spread", range(3))
+    copies = {segments(service, name, "spread")[0].read_bytes() for name in service.instances()}
+    assert len(copies) == 1
+    assert copies != {b""}
+
+    # Without this file the broker refuses to start again.
+    (logs(service, "kafka-3") / "meta.properties").unlink()
+    wait_until("it may stop", lambda: harness.allows(service, "pod", "restart", "kafka-3"))
+    wait_until("it is down", lambda: "are gone from the volume" in said(service, "kafka"), 180)
+    resize(3)
+    refusal = "the broker is not removed: it still has partitions: 1 (spread-0)"
+    wait_until("it is kept", lambda: refusal in holdfast(service.url, "explain"), 120, every=2)
+    assert service.told("plans/decommission")["status"] != "COMPLETE"
+
+    write("admin/reassign_partitions", [{"topic": "spread", "partition": 0, "replicas": [0, 1, 2]}])
+    wait_until("it is removed", lambda: "kafka-3" not in service.instances(), 240, every=1)
+    wait_until_replicated(service)
 
 
 @pytest.mark.slow
@@ -205,7 +249,7 @@ def test_strangers_are_refused(service: Service) -> None:
     assert not is_accepted(right | {"security_protocol": "PLAINTEXT"})
     assert not is_accepted(right | {"security_protocol": "SSL", "bootstrap_servers": peers})
     assert is_accepted(right)
-    assert "päss" not in said(service.cluster, "kafka") + holdfast(service.url, "logs", "kafka-0")
+    assert "päss" not in said(service, "kafka") + holdfast(service.url, "logs", "kafka-0")
 
 
 @pytest.mark.slow
@@ -215,7 +259,7 @@ def test_a_broker_with_a_new_password_stays_in_the_cluster(service: Service) -> 
     send(service, "kept", range(1))
     for password in ("changed", PASSWORD):
         former = harness.running_tasks(service, "kafka-1")
-        harness.write_secrets(service.log_file.parent, "kafka", {"password": password})
+        harness.write_secrets(service.log_file.parent, service.name, {"password": password})
         wait_until("it may stop", lambda: ask(service, 1, "restart")["allow"])
         holdfast(service.url, "pod", "restart", "kafka-1", "--watch", "--timeout", "110")
         assert former.isdisjoint(harness.running_tasks(service))
@@ -293,7 +337,7 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
     assigned = {"0": [1], "1": [2, 0]}
     for path, value in (("config", {"config": own}), ("brokers", {"partitions": assigned})):
         node = json.dumps({"version": 1, **value}).encode()
-        zookeeper.create(f"/kafka/{path}/topics/single", node)
+        zookeeper.create(f"/{service.name}/{path}/topics/single", node)
     single, letters = send(service, "single", range(60)), send(service, "letters", range(100))
     with reader(access(service), "readers") as consumer:
         consumer.commit({TopicPartition("letters", 0): OffsetAndMetadata(40, "", -1)})
@@ -307,8 +351,8 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
         backup = back_up(service)
         writes.wait_for_more()
     later = received(access(service), "busy")
-    zookeeper.create("/kafka/admin/delete_topics/letters")
-    wait_until("it is deleted", lambda: not segments(service, "kafka-2", "letters"), 120)
+    zookeeper.create(f"/{service.name}/admin/delete_topics/letters")
+    wait_until("it is deleted", lambda: not has_topic(service, "kafka-2", "letters"), 120)
     holdfast(service.url, "backup", "verify")
     wait_complete(service, "verify-nightly")
 
@@ -333,7 +377,7 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
         assert send(restored, "letters", range(7, 8))[len(letters)] == 7
 
     former = change_volumes(service, "restore", backup, "--yes-all", "kafka")
-    check_restored(service, "/kafka")
+    check_restored(service, f"/{service.name}")
     restored = change_volumes(service, "volumes", "restore", former, "--yes")
     assert received(access(service), "busy") == later
 
@@ -344,7 +388,7 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
         with copying(copy, service, "letters"):
             wait_until(
                 "the deleted topic is back",
-                lambda: segments(service, "kafka-2", "letters") and len(letters_of(service)) > 100,
+                lambda: has_topic(service, "kafka-2", "letters") and len(letters_of(service)) > 100,
                 120,
             )
         assert letters_of(service) == letters_of(copy)
@@ -353,7 +397,7 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
     change_volumes(service, "volumes", "restore", restored, "--yes")
     assert letters_of(service) == letters | {len(letters): 7}
     change_volumes(service, "restore", backup, "--yes-all", "kafka")
-    check_restored(service, "/kafka")
+    check_restored(service, f"/{service.name}")
     set_password(service, "shop", "changed")  # in the restored metadata, not in the former
     wait_until("it counts", lambda: is_accepted(access(service, "shop", "changed"), "shop"))
 
@@ -364,13 +408,13 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
     holdfast(service.url, "backup", "verify", damaged)
     wait_until(
         "the trial fails",
-        lambda: "damaged: 1 (data/logs/single-0/" in said(service.cluster, "kafka"),
+        lambda: "damaged: 1 (data/logs/single-0/" in said(service, "kafka"),
         DEPLOY_SECONDS,
         every=1,
     )
     holdfast(service.url, "plan", "stop", "verify-nightly")
     # No broker can be replaced while it has the only copy of a partition.
-    chroot = chroot_of(zookeeper, "/kafka")
+    chroot = chroot_of(zookeeper, f"/{service.name}")
     zookeeper.create(f"{chroot}/admin/delete_topics/single")
     wait_until(
         "it is deleted", lambda: not zookeeper.exists(f"{chroot}/brokers/topics/single"), 120
@@ -381,7 +425,9 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
 @pytest.mark.timeout(900)
 def test_no_acknowledged_message_is_lost(service: Service) -> None:
     cluster, brokers = service.cluster, access(service)
-    for volume in cluster.directory.glob("agent-*/agents/0/work/volumes/roles/kafka-role/*"):
+    for volume in harness.files(
+        cluster.directory, f"agent-*/agents/0/work/volumes/roles/{service.name}-role/*"
+    ):
         (volume / "lost+found").mkdir()  # as on a disk of its own: Kafka refuses it in its logs
     with Writes(lambda: sending(brokers), (KafkaError,)) as writes:
         wait_until("all may stop", lambda: ask(service, 0, "restart")["allow"])
@@ -415,7 +461,7 @@ def test_no_acknowledged_message_is_lost(service: Service) -> None:
         )
         holdfast(service.url, "pod", "replace", "kafka-1", "--yes")
         wait_until(
-            "no second broker 1 starts", lambda: "still registered" in said(cluster, "kafka")
+            "no second broker 1 starts", lambda: "still registered" in said(service, "kafka")
         )
         cluster.agent_remove(number)
         wait_complete(service, "recovery")

@@ -1,6 +1,8 @@
 """What services/kafka/broker.py decides when partitions have lost copies."""
 
+import struct
 from types import ModuleType
+from unittest.mock import Mock
 
 import pytest
 
@@ -21,13 +23,18 @@ def cluster(
     replicas: tuple[int, ...] = (ONE, TWO, THREE),
     running: tuple[int, ...] = (ONE, TWO, THREE),
 ) -> object:
-    """A cluster with one partition, as Kafka tells it: without brokers that do not run."""
-    here = [each for each in in_sync if each in running]
-    held = [each for each in replicas if each in running]
-    lacks = len(held) < len(replicas)
-    leader = here[0] if here else -1
-    partition = broker.Partition("orders", 0, leader, held, here, lacks)
-    return broker.Cluster(list(running), [partition])
+    """A cluster with one partition, read from an answer to version 5 of Metadata."""
+
+    def numbers(values):
+        return struct.pack(f">i{len(values)}i", len(values), *values)
+
+    leader = next((each for each in in_sync if each in running), -1)
+    data = struct.pack(">iii", 1, 0, len(running))
+    data += b"".join(struct.pack(">ih4sih", each, 4, b"host", 9093, -1) for each in running)
+    data += struct.pack(">h2sii", 2, b"id", ONE, 1)
+    data += struct.pack(">hh6s?ihii", 0, 6, b"orders", False, 1, 0, 0, leader)
+    data += numbers(replicas) + numbers(in_sync) + numbers(sorted({*replicas} - {*running}))
+    return broker.read_cluster(broker.Answer(data))
 
 
 def test_a_broker_may_stop_while_all_copies_are_in_sync(broker: ModuleType) -> None:
@@ -92,3 +99,37 @@ def test_a_partition_without_any_running_broker_is_not_whole(broker: ModuleType)
     lost = cluster(broker, in_sync=(TWO,), replicas=(TWO,), running=(ONE, THREE))
     under_replicated = 'kafka_topic_partition_under_replicated_partition{topic="orders"'
     assert f'{under_replicated},partition="0"}} 1' in list(broker.metrics(lost))
+
+
+def test_a_broker_that_is_down_is_not_removed_with_its_partitions(
+    broker: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    down = cluster(broker, in_sync=(ONE, THREE), running=(ONE, THREE))
+    assert "still has partitions" in broker.may_stop(down, TWO, "decommission")
+    assert broker.may_stop(down, TWO, "restart") == ""
+    replicas = 'kafka_topic_partition_replicas{topic="orders",partition="0"} 3'
+    assert replicas in list(broker.metrics(down))
+
+    starting = broker.Cluster([], [])
+    for answer, why in (
+        (Mock(return_value=down), "still has partitions: 1 (orders-0)"),
+        (Mock(side_effect=[starting, down]), "still has partitions"),
+        (Mock(return_value=starting), "unknown"),
+        (Mock(side_effect=ConnectionError("refused")), "unknown"),
+    ):
+        monkeypatch.setattr(broker, "ask", answer)
+        with pytest.raises(SystemExit):
+            broker.leave()
+        assert why in capsys.readouterr().err
+    moved = cluster(broker, (ONE, THREE), (ONE, THREE), (ONE, THREE))
+    monkeypatch.setattr(broker, "ask", lambda _host: moved)
+    broker.leave()
+
+
+def test_a_broker_that_is_not_in_sync_is_not_ready(
+    broker: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(broker, "ask", lambda _host: cluster(broker, in_sync=(ONE, THREE)))
+    with pytest.raises(SystemExit):
+        broker.ready()
+    assert "not in sync here yet: 1 (orders-0)" in capsys.readouterr().err
