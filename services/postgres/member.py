@@ -1,11 +1,13 @@
 """One member of a PostgreSQL cluster, on the volume ./data.
 
-Usage: python3 member.py create|users|run|watch|backup|restore
+Usage: python3 member.py create|users|run|ready|watch|replica|backup|restore
 
 create   hook of a first instance: only the first of all may make a database, the others copy it
 users    called by Patroni in a new database: makes the user for clients
 run      Patroni, which runs PostgreSQL, and `watch`
+ready    readiness check: this member leads, or the leader streams to it
 watch    answers the disruption check, and has metrics of the archive
+replica  succeeds on a standby that is ready: backups are made there
 backup   writes a base backup to its output, once all that it needs is in the archive
 restore  reads it into an empty volume, and repeats what the archive has up to a time
 
@@ -25,7 +27,19 @@ import time
 from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
-from typing import Any, Callable, Dict, Iterator, Mapping, NoReturn, Optional, Sequence
+from typing import (
+    Any,
+    Callable,
+    Collection,
+    Dict,
+    Iterator,
+    Mapping,
+    NoReturn,
+    Optional,
+    Sequence,
+    Set,
+)
+from urllib.error import HTTPError
 
 import instance
 import wal
@@ -39,7 +53,7 @@ NEW = Path("data/new")
 """There is no data yet that an empty database could take the place of. Made by the hook, removed by
 the readiness check."""
 
-PR_SET_CHILD_SUBREAPER = 36
+PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER = 4, 36
 MOST_BEHIND = 16 << 20  # bytes
 SECONDS = 5.0
 CHECKPOINT_SECONDS = 120.0
@@ -178,8 +192,25 @@ def write_settings() -> None:
         parameters["archive_timeout"] = "60s"
         if was_away():  # the leader may not have all that it misses; otherwise asking costs time
             recovery["restore_command"] = wal.restore_command(os.environ["FRAMEWORK_NAME"])
-    settings = {"postgresql": {"parameters": parameters, "recovery_conf": recovery}}
-    (SETTINGS / "settings.yml").write_text(json.dumps(settings))
+    settings = {
+        "parameters": parameters,
+        "recovery_conf": recovery,
+        "authentication": {"replication": certificate_files()},
+    }
+    (SETTINGS / "settings.yml").write_text(json.dumps({"postgresql": settings}))
+
+
+def certificate_files() -> Dict[str, str]:
+    """Return short paths of this member's certificate, valid as long as this process runs.
+
+    They are part of primary_conninfo, which PostgreSQL cuts after 1023 characters. The path of the
+    sandbox can take a third of that, and relative paths would start in the database's folder.
+    """
+    # After a change of user, the folder in /proc is closed to other processes of the new user.
+    ctypes.CDLL(None).prctl(PR_SET_DUMPABLE, 1, 0, 0, 0)
+    sandbox = f"/proc/{os.readlink('/proc/self')}/cwd"
+    endings = {"sslrootcert": "ca", "sslcert": "crt", "sslkey": "key"}
+    return {name: f"{sandbox}/member.{ending}" for name, ending in endings.items()}
 
 
 def was_away() -> bool:
@@ -221,6 +252,48 @@ def stop(patroni: int) -> None:
     os.kill(patroni, signal.SIGTERM)
 
 
+def ask_patroni(page: str, host: str = HOST) -> Any:
+    """Return a page of the API of that member's Patroni. Raises OSError."""
+    return instance.get_json(f"https://{host}:{os.environ['PATRONI_PORT']}/{page}", "member.ca")
+
+
+def streamed_to(cluster: Mapping[str, Any]) -> Set[str]:
+    """Return the standbys that the leader streams to, by its pg_stat_replication. Raises OSError.
+
+    Patroni calls a standby running even if it has never reached the leader.
+    """
+    return {
+        standby["application_name"]
+        for member in cluster["members"]
+        if member["role"] == "leader"
+        for standby in ask_patroni("patroni", member["host"]).get("replication", ())
+        if standby["state"] == "streaming"
+    }
+
+
+def require_ready() -> bool:
+    """End the program unless this member is ready. Return whether it is a standby."""
+    try:
+        is_standby = bool(ask_patroni(f"read-only?lag={MOST_BEHIND}")["role"] == "replica")
+        if is_standby and instance.NAME not in streamed_to(ask_patroni("cluster")):
+            instance.fail("does not replicate: no leader streams to it. `holdfast logs` says why")
+    except HTTPError as error:
+        instance.fail(f"PostgreSQL does not run yet, or is far behind the leader: {error}")
+    except OSError as error:
+        instance.fail(f"Patroni does not answer: {error}")
+    return is_standby
+
+
+def ready() -> None:
+    require_ready()
+    NEW.unlink(missing_ok=True)
+
+
+def replica() -> None:
+    if not require_ready():
+        instance.fail("leads, and has enough to do")
+
+
 def watch() -> None:
     if wal.ARCHIVE:
         threading.Thread(target=mark_time, daemon=True).start()
@@ -252,18 +325,19 @@ def metrics() -> str:
 
 def may_stop(asked: instance.Question) -> str:
     """Return why the member must not be stopped; "" if it may. Raises OSError."""
-    told = instance.get_json(f"https://{HOST}:{os.environ['PATRONI_PORT']}/cluster", "member.ca")
-    return obstacle(told, asked.pod, len(asked.others))
+    told = ask_patroni("cluster")
+    return obstacle(told, asked.pod, len(asked.others), streamed_to(told))
 
 
-def obstacle(cluster: Mapping[str, Any], name: str, others: int) -> str:
+def obstacle(cluster: Mapping[str, Any], name: str, others: int, streaming: Collection[str]) -> str:
     """Return why the cluster cannot do without a member now; "" if it can.
 
     `cluster` is what Patroni tells. It should have so many `others` besides that member.
+    `streaming` has the names of those that the leader streams to.
     """
     known = [member for member in cluster["members"] if member["name"] != name]
     timeline = max((member.get("timeline", 0) for member in cluster["members"]), default=0)
-    behind = [member["name"] for member in known if not follows(member, timeline)]
+    behind = [member["name"] for member in known if not follows(member, timeline, streaming)]
     if len(known) < others:
         return f"only {len(known)} of {others} other members run"
     if behind:
@@ -273,12 +347,14 @@ def obstacle(cluster: Mapping[str, Any], name: str, others: int) -> str:
     return ""
 
 
-def follows(member: Mapping[str, Any], timeline: int) -> bool:
-    """Return whether it leads, or has almost all that the leader wrote."""
+def follows(member: Mapping[str, Any], timeline: int, streaming: Collection[str]) -> bool:
+    """Return whether it leads, or replicates and has almost all that the leader wrote."""
     if member["state"] not in ("running", "streaming"):
         return False
     if member["role"] == "leader":
         return True
+    if member["name"] not in streaming:
+        return False
     lag = member["lag"]  # may be "unknown"
     return member.get("timeline") == timeline and isinstance(lag, int) and lag <= MOST_BEHIND
 
@@ -417,7 +493,7 @@ if __name__ == "__main__":
     os.environ["HOME"] = os.getcwd()
     commands: Dict[str, Callable[..., None]] = {
         **{"create": create, "users": users, "run": run, "watch": watch},
-        **{"backup": backup, "restore": restore},
+        **{"ready": ready, "replica": replica, "backup": backup, "restore": restore},
     }
     if len(sys.argv) < 2 or sys.argv[1] not in commands:
         sys.exit(f"usage: python3 member.py {'|'.join(commands)}")

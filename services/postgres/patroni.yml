@@ -18,13 +18,14 @@ postgresql:
   data_dir: data/postgres
   # Members know each other by their certificates, so that no password that changes can part them.
   authentication:
-    superuser: &certificate
+    superuser:
       username: patroni
       sslmode: verify-ca
       sslrootcert: {{{MESOS_SANDBOX}}}/member.ca
       sslcert: {{{MESOS_SANDBOX}}}/member.crt
       sslkey: {{{MESOS_SANDBOX}}}/member.key
-    replication: {<<: *certificate, username: replication}
+    # member.py adds the same files, by short paths.
+    replication: {username: replication, sslmode: verify-ca}
   pg_hba:
     - hostssl all,replication patroni,replication all cert map=members
     - hostssl all all all scram-sha-256

@@ -121,11 +121,9 @@ pods:
           max-consecutive-failures: 6
           delay: 0
           timeout: 10
-        # Ready is the leader, or a standby that has almost all it wrote; only then does the next member follow.
+        # Ready is the leader, or a standby that it streams to and that has almost all it wrote.
         readiness-check:
-          cmd: >-
-            curl -fsS --noproxy '*' --cacert member.ca -o /dev/null "https://$MESOS_CONTAINER_IP:$PATRONI_PORT/read-only?lag=16MB"
-            && rm -f data/new
+          cmd: exec python3 ./member.py ready
           interval: 2
           delay: 0
           timeout: 10
@@ -149,7 +147,7 @@ backups:
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     late-after: 26h
     # All have the same data, and the leader has enough to do.
-    member: exec curl -fs --noproxy '*' --cacert member.ca -o /dev/null "https://$MESOS_CONTAINER_IP:$PATRONI_PORT/replica"
+    member: exec python3 ./member.py replica
     command: exec python3 ./member.py backup
     restore: exec python3 ./member.py restore "$RESTORE_TIME"
     # Members know each other by the name of the service, and clients by the password in its secret.

@@ -20,11 +20,14 @@ import requests
 from holdfast_playground.cluster import ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.s3_server import KEY, own_address, serving
+from tests.services import harness
 from tests.services.harness import Write, Writes
 
 SERVICE = Path(__file__).parents[2] / "services/postgres/svc.yml"
 PASSWORD = "pass # 'word\""
+NAME = "Orders_database-production-eu-west-00001"  # the longest that is accepted
 DEPLOY_SECONDS = 180.0
+LOOP_SECONDS = 5  # of Patroni
 
 pytestmark = pytest.mark.skipif(
     not all(map(shutil.which, ("patroni", "pg_lsclusters", "barman-cloud-wal-archive", "restic"))),
@@ -36,7 +39,7 @@ def settings(store: str) -> dict[str, str]:
     """The settings of the service, with an archive in the object store."""
     return {
         **{"FRAMEWORK_USER": getpass.getuser(), "BACKUP_REPOSITORY": "archive"},
-        **{"NODE_CPUS": "0.5", "NODE_MEM": "512", "NODE_DISK": "512"},
+        **{"FRAMEWORK_NAME": NAME, "NODE_CPUS": "0.5", "NODE_MEM": "512", "NODE_DISK": "512"},
         **{"WAL_ARCHIVE": "s3://wal/archive", "WAL_ARCHIVE_OPTIONS": f"--endpoint-url {store}"},
     }
 
@@ -44,7 +47,7 @@ def settings(store: str) -> dict[str, str]:
 @pytest.fixture(scope="module")
 def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Scheduler]:
     folder = tmp_path_factory.mktemp("postgres")
-    secrets = folder / "secrets" / "postgres"
+    secrets = folder / "secrets" / NAME
     secrets.mkdir(parents=True)
     for name in ("superuser", "patroni"):
         (secrets / name).write_text(f"{PASSWORD}{name}")
@@ -145,6 +148,46 @@ def agent_of(service: Scheduler, name: str) -> int:
     return next(agent.number for agent in service.cluster.agents if agent.ip == address)
 
 
+def replicating(service: Scheduler) -> set[str]:
+    """The leader, and the standbys that it streams to."""
+    query = "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'"
+    with psycopg.connect(connection(service)) as client:
+        return {leader(service), *(name for (name,) in client.execute(query))}
+
+
+def test_ready_standbys_replicate_and_keep_their_settings(service: Scheduler) -> None:
+    assert len(NAME) == len(harness.longest_name("postgres", {}))
+    assert replicating(service) == set(service.instances())
+    standby = f"{connection(service)} target_session_attrs=standby"
+    with psycopg.connect(standby, autocommit=True) as client:
+
+        def is_left_alone() -> bool:
+            loaded = client.execute("SELECT pg_conf_load_time()").fetchone()
+            client.execute("SELECT pg_sleep(%s)", (LOOP_SECONDS + 2,))
+            return client.execute("SELECT pg_conf_load_time()").fetchone() == loaded
+
+        wait_until("an idle standby does not reload its settings", is_left_alone, 30)
+
+
+def test_a_standby_that_cannot_replicate_is_not_ready(service: Scheduler) -> None:
+    leading = leader(service)
+    standby, other = sorted(set(service.instances()) - {leading})
+    check = ("exec", standby, "--", "python3", "member.py", "ready")
+    holdfast(service.url, *check)
+    end = "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE application_name = %s"
+    with psycopg.connect(connection(service), autocommit=True) as client:
+        client.execute("SET synchronous_commit = local")
+        client.execute("ALTER ROLE replication NOLOGIN")
+        try:
+            client.execute(end, (standby,))
+            assert "does not replicate" in holdfast(service.url, *check, fails=True)
+            assert not may_stop(service, other)
+        finally:
+            client.execute("ALTER ROLE replication LOGIN")
+    wait_until("it replicates again", lambda: may_stop(service, leading))
+
+
+@pytest.mark.timeout(600)
 def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
     with inserts(service) as writes:
         lost = agent_of(service, leader(service))
@@ -179,6 +222,21 @@ def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
             DEPLOY_SECONDS,
         )
         writes.note("replacement")
+
+        # No standby is ready before there is a leader, so all must start without waiting.
+        before = processes(service)
+        agents = [agent_of(service, name) for name in service.instances()]
+        for agent in agents:
+            service.cluster.agent_kill(agent)
+        for agent in agents:
+            service.cluster.agent_start(agent)
+        wait_until(
+            "all members are back",
+            lambda: service.is_well() and before.isdisjoint(processes(service)),
+            DEPLOY_SECONDS,
+        )
+        writes.note("loss of all agents at once")
+        assert replicating(service) == set(service.instances())
     writes.judge("postgres", written(service))
 
 

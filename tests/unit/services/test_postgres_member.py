@@ -1,4 +1,4 @@
-"""What services/postgres/member.py answers when a member is to be stopped on purpose."""
+"""When services/postgres/member.py calls a member ready, and lets one be stopped on purpose."""
 
 from types import ModuleType
 from typing import Any
@@ -6,6 +6,8 @@ from typing import Any
 import pytest
 
 from tests.unit.services.conftest import Program
+
+STANDBYS = {"postgres-1", "postgres-2"}
 
 
 @pytest.fixture
@@ -33,26 +35,60 @@ def cluster(**changed: dict[str, Any]) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", ["postgres-0", "postgres-1", "postgres-2"])
 def test_any_member_of_a_whole_cluster_may_stop(member: ModuleType, name: str) -> None:
-    assert member.obstacle(cluster(), name, others=2) == ""
+    assert member.obstacle(cluster(), name, others=2, streaming=STANDBYS) == ""
 
 
 @pytest.mark.parametrize(
     "wrong", [{"lag": 1 << 30}, {"lag": "unknown"}, {"timeline": 2}, {"state": "creating replica"}]
 )
 def test_none_stops_while_another_one_is_behind(member: ModuleType, wrong: dict[str, Any]) -> None:
-    assert "postgres-2" in member.obstacle(cluster(_2=wrong), "postgres-0", others=2)
-    assert member.obstacle(cluster(_2=wrong), "postgres-2", others=2) == "", (
+    assert "postgres-2" in member.obstacle(
+        cluster(_2=wrong), "postgres-0", others=2, streaming=STANDBYS
+    )
+    assert member.obstacle(cluster(_2=wrong), "postgres-2", others=2, streaming=STANDBYS) == "", (
         "it is the one to restart"
     )
 
 
 def test_none_stops_while_another_one_is_down(member: ModuleType) -> None:
     two = {"members": cluster()["members"][:2]}
-    assert "1 of 2" in member.obstacle(two, "postgres-0", others=2)
-    assert member.obstacle(two, "postgres-2", others=2) == ""
+    assert "1 of 2" in member.obstacle(two, "postgres-0", others=2, streaming=STANDBYS)
+    assert member.obstacle(two, "postgres-2", others=2, streaming=STANDBYS) == ""
 
 
 def test_the_leader_does_not_stop_without_a_standby_that_has_all_writes(member: ModuleType) -> None:
     assert "acknowledged" in member.obstacle(
-        cluster(_1={"role": "replica"}), "postgres-0", others=2
+        cluster(_1={"role": "replica"}), "postgres-0", others=2, streaming=STANDBYS
     )
+
+
+def test_none_stops_while_another_one_runs_without_replicating(member: ModuleType) -> None:
+    assert "postgres-2" in member.obstacle(cluster(), "postgres-1", 2, {"postgres-1"})
+
+
+@pytest.mark.parametrize(
+    ("role", "state", "is_ready"),
+    [
+        ("master", None, True),
+        ("primary", None, True),
+        ("replica", "streaming", True),
+        ("replica", "catchup", False),
+        ("replica", None, False),
+    ],
+)
+def test_a_standby_is_ready_only_while_the_leader_streams_to_it(
+    member: ModuleType, monkeypatch: pytest.MonkeyPatch, role, state, is_ready
+) -> None:
+    """A leader does not wait for standbys: those of a new service start after it."""
+    standbys = {"replication": [{"application_name": "node-1", "state": state}]} if state else {}
+    pages = {
+        "read-only": {"role": role},
+        "cluster": cluster(_0={"host": "10.0.0.5"}),
+        "patroni": standbys,
+    }
+    monkeypatch.setattr(member, "ask_patroni", lambda page, *_: pages[page.partition("?")[0]])
+    if is_ready:
+        assert member.require_ready() is (role == "replica")
+    else:
+        with pytest.raises(SystemExit):
+            member.require_ready()
