@@ -134,11 +134,16 @@ replace() {
 restore() {
     rm -rf "$STORE" "$JOIN" "$VOTED" # what an interrupted run has left
     { cat >data/snapshot && sync data/snapshot; } || fail "cannot write to the volume"
+    # etcdutl exists from 3.5 on, and from 3.6 on etcdctl cannot restore.
+    tool=$(command -v etcdutl) || tool=etcdctl
     # The ids of a cluster and its members are made of its token and their addresses.
-    etcdctl snapshot restore data/snapshot --data-dir "$STORE" --name "$NAME" \
+    "$tool" snapshot restore data/snapshot --data-dir "$STORE" --name "$NAME" \
         --initial-cluster "$NAME=$PEER_URL" --initial-advertise-peer-urls "$PEER_URL" \
         --initial-cluster-token "${FRAMEWORK_NAME:?}-$(date +%s)" >&2 ||
-        fail "etcdctl cannot restore the snapshot"
+        fail "$tool cannot restore the snapshot. From etcd 3.6 on, agents need etcdutl in PATH."
+    # For a command that it does not have, etcdctl may print its help and succeed.
+    [ -d "$STORE/member" ] ||
+        fail "$tool has restored nothing. From etcd 3.6 on, agents need etcdutl in PATH."
     rm data/snapshot
     write_join new "$NAME=$PEER_URL"
 }

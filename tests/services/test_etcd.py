@@ -275,6 +275,36 @@ def test_a_snapshot_becomes_a_new_cluster_that_others_join(executor: Executor) -
     assert executor.run(broken, executor.pod.tasks[0].cmd).returncode == 1
 
 
+def test_etcdutl_restores_where_etcdctl_cannot(executor: Executor) -> None:
+    """As from 3.6 on. The installed release's program for restoring stands in for etcdutl."""
+    former = executor.deploy(0, 1)
+    executor.ctl(former, "put", "kept", "yes")
+    saved, programs = executor.folder / "saved", executor.folder / "programs"
+    executor.ctl(former, "snapshot", "save", str(saved))
+    executor.stop(former)
+    executor.placed = {}
+    first = executor.place(0, 2)
+    programs.mkdir()
+
+    def restore_with(name, script):
+        (programs / name).write_text(f"#!/bin/sh\n{script}\n")
+        (programs / name).chmod(0o755)
+        path = f"{programs}:{os.environ['PATH']}"
+        return executor.run(first, f"exec sh ./member.sh restore <{saved}", PATH=path)
+
+    done = restore_with("etcdctl", "echo Usage")
+    if not shutil.which("etcdutl"):
+        assert done.returncode == 1
+        assert "agents need etcdutl" in done.stderr
+    done = restore_with(
+        "etcdutl", f'exec {shutil.which("etcdutl") or shutil.which("etcdctl")} "$@"'
+    )
+    assert done.returncode == 0, done.stderr
+    executor.start(first)
+    wait_for(lambda: executor.ready(first), "ready member")
+    assert executor.ctl(first, "get", "--print-value-only", "kept") == "yes\n"
+
+
 def test_restart_on_its_data_at_another_address(executor: Executor) -> None:
     first, second, third = (executor.deploy(index, index + 1) for index in range(3))
     executor.ctl(first, "put", "kept", "yes")

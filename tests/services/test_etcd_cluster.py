@@ -71,6 +71,14 @@ def leader(service: Service) -> str:
 
 
 @pytest.mark.slow
+def test_ready_members_vote_and_replicate(service: Service) -> None:
+    listed = ask(members(service)[0], "cluster/member/list")["members"]
+    assert {each["name"] for each in listed if not each.get("isLearner")} == {*service.instances()}
+    ask(members(service)[0], "kv/put", key="first", value="write")
+    assert [ask(each, "kv/range", key="first")["count"] for each in members(service)] == ["1"] * 3
+
+
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_no_acknowledged_write_is_lost(service: Service) -> None:
     with Writes(lambda: writing(service), (requests.RequestException,)) as writes:
