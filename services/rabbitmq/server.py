@@ -6,7 +6,8 @@ create   hook of a first instance: only the first of all begins a cluster, the o
 replace  hook of an instance that takes over from a lost one: removes the lost node from the cluster
          and its queues, and joins; never begins a cluster
 run      starts the node
-ready    readiness check: the node serves clients; a new one first gets members of the queues
+ready    readiness check: the node serves clients, and has caught up with its quorum queues; a new
+         one first gets members of them
 health   health check: fails only if Erlang runs, and RabbitMQ in it has stopped for good
 alive    succeeds while the node answers
 watch    answers the disruption check
@@ -264,6 +265,8 @@ def ready() -> None:
             instance.fail(f"the node has not caught up with these streams yet: {streams}")
         require_caught_up()  # a backup may stop it as soon as it is ready
         NEW.unlink()
+    elif STARTING.exists():
+        require_caught_up()  # the disruption check counts every member that runs
     STARTING.unlink(missing_ok=True)
     SERVED.touch()
 

@@ -129,6 +129,25 @@ def rabbitmqctl(service: Service, *words: str) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_ready_nodes_replicate_also_after_a_restart(service: Service) -> None:
+    with connected(service) as channel:
+        channel.queue_declare("early", durable=True, arguments={"x-queue-type": "quorum"})
+    await_copies(service, "early")
+    former = harness.running_tasks(service, "rabbitmq-2")
+    wait_until("it may stop", lambda: harness.allows(service, "pod", "restart", "rabbitmq-2"))
+    wait_until(
+        "it is ready again",
+        lambda: service.is_well() and former.isdisjoint(harness.running_tasks(service)),
+        SECONDS,
+        every=1,
+    )
+    members = "[element(1, ra:members({'%2F_early', N}, 5000)) || N <- [node() | nodes()]]."
+    assert rabbitmqctl(service, "eval", members) == "[ok,ok,ok]\n"
+    rabbitmqctl(service, "delete_queue", "early")
+
+
+@pytest.mark.slow
 def test_operators_set_any_setting(service: Service) -> None:
     for name, value in (("channel_max", 100), ("mnesia_table_loading_retry_limit", 99999)):
         told = rabbitmqctl(service, "eval", f"application:get_env(rabbit, {name}).")

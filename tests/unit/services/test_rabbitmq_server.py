@@ -96,11 +96,30 @@ def test_the_readiness_check_starts_no_program_once_it_has_succeeded(
     monkeypatch.setenv("CLIENT_PORT", "5671")
     monkeypatch.setattr(server, "ask", lambda *_question: {})
     monkeypatch.setattr(server, "evaluate", evaluated.append)
+    monkeypatch.setattr(server, "require_caught_up", lambda: evaluated.append("caught up"))
     (server.DATABASE / "stream/__events_1").mkdir(parents=True)
     server.STARTING.touch()
     server.ready()
     server.ready()
-    assert evaluated == [server.START_COORDINATOR]
+    assert evaluated == [server.START_COORDINATOR, "caught up"]
+
+
+def test_a_restarted_node_is_not_ready_before_it_has_caught_up(
+    server: ModuleType,
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CLIENT_PORT", "5671")
+    monkeypatch.setattr(server, "ask", lambda *_question: {})
+    monkeypatch.setattr("rabbitmq_node.evaluate", lambda _code: "['%2F_orders']")
+    server.DATABASE.mkdir(parents=True)
+    server.STARTING.touch()
+    for _ in range(2):
+        with pytest.raises(SystemExit):
+            server.ready()
+        assert "has not caught up with these queues yet" in capsys.readouterr().err
 
 
 def test_a_node_that_waits_or_does_not_answer_is_not_killed(
