@@ -53,6 +53,7 @@ EPOCHS = ("last-promised-epoch", "last-writer-epoch")
 HOSTS = Path("hosts")  # Java reads names from it
 NOWHERE = "# has never been started"
 BEGUN = Path("segment")  # the journal's last segment when it was started
+WANTED = Path("transaction")  # what a standby name node must have read since its start
 SECONDS = 5.0
 HOSTS_SECONDS = 5.0
 JOIN_SECONDS = 60.0
@@ -288,6 +289,7 @@ def run() -> None:
     join()
     if KIND == "name" and not IMAGE.exists():
         fail(f"the file system is gone from the volume ({IMAGE}). Nothing was started.")
+    WANTED.unlink(missing_ok=True)
     if KIND == "journal":
         BEGUN.write_text(str(last_segment(own_edits())))
     become(java(KIND, IMAGE))
@@ -385,14 +387,45 @@ def name_waits() -> str:
     state = name_node(os.environ["POD_INSTANCE"])
     if state["FSState"] != "Operational":
         return "in safe mode: data nodes have not reported enough blocks yet"
-    return "" if state["State"] == "active" or active() else "no name node is active"
+    if state["State"] == "active":
+        return ""
+    leader = active()
+    if not leader:
+        return "no name node is active"
+    if not WANTED.exists() or not WANTED.read_text():
+        WANTED.write_text(str(last_transaction(leader)))
+    if last_transaction(os.environ["POD_INSTANCE"]) < int(WANTED.read_text()):
+        return f"it has not read the edits of {leader} from the journal nodes yet"
+    return ""
+
+
+def name_info(name: str, attribute: str) -> Any:
+    """Return one attribute of NameNodeInfo there: all of them are costly. Raises OSError."""
+    query = f"/jmx?get=Hadoop:service=NameNode,name=NameNodeInfo::{attribute}"
+    with get(name, "NAME_HTTP_PORT", query) as answer:
+        found = json.load(answer)["beans"]
+    if not found:
+        raise ConnectionError(f"{name} still reads its files")
+    return json.loads(found[0][attribute])
+
+
+def last_transaction(name: str) -> int:
+    return int(name_info(name, "JournalTransactionInfo")["LastAppliedOrWrittenTxId"])
 
 
 def data_waits() -> str:
     """Return why clients cannot use this data node yet; "" if they can."""
+    # A data node lists name nodes that refuse it, too. And they list one that was just restarted.
     node = beans(os.environ["POD_INSTANCE"], "DATA_HTTP_PORT", "service=DataNode,name=DataNodeInfo")
     known = json.loads(node["NamenodeAddresses"])
-    return "" if known and all(known.values()) else "not registered with the name nodes yet"
+    if not known or not all(known.values()):
+        return "not registered with the name nodes yet"
+    leader = active()
+    if not leader:
+        return "no name node is active"
+    live = name_info(leader, "LiveNodes")
+    silent = [each["lastContact"] for name, each in live.items() if name.startswith(f"{IP}:")]
+    return "" if silent and min(silent) <= SILENT_SECONDS else f"{leader} gets no reports from it"
 
 
 # watch --------------------------------------------------------------------------------------

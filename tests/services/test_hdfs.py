@@ -123,6 +123,23 @@ def active(service: Scheduler) -> tuple[str, str]:
     return "", ""
 
 
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_ready_nodes_replicate(service: Service) -> None:
+    def told(address: str) -> dict[str, str]:
+        url = f"http://{address}/jmx?qry=Hadoop:service=NameNode,name=NameNodeInfo"
+        return dict(requests.get(url, timeout=10).json()["beans"][0])
+
+    for address in service.get("endpoints/http")["address"]:
+        assert int(json.loads(told(address)["JournalTransactionInfo"])["LastAppliedOrWrittenTxId"])
+    assert "hdfs_data_nodes 3" in active(service)[1].splitlines()
+    files = Files(service)
+    with Writes(lambda: nullcontext(files.write), ERRORS) as writes:
+        first = min(writes.acknowledged)
+    assert files.is_whole(first)
+    shell(service, "./hdfs dfs -rm -r /files")
+
+
 def shell(service: Scheduler, script: str) -> str:
     """Run each line where operators have ./hdfs, and return the output of all."""
     command = ("exec", "client-0", "--", "sh", "-ec")
@@ -202,7 +219,7 @@ def test_no_acknowledged_file_is_lost(service: Service) -> None:
         service.wait_well(DEPLOY_SECONDS)
         writes.note("return of the agent")
         before = harness.running_tasks(service)
-        changed = settings(**{"dfs.namenode.handler.count": "11"})
+        changed = {**service.settings} | settings(**{"dfs.namenode.handler.count": "11"})
         holdfast(service.url, "update", "start", str(service.svc_yml), variables=changed)
         wait_until(
             "all nodes were restarted",

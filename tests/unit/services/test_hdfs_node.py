@@ -203,3 +203,27 @@ def test_a_server_of_zookeeper_without_a_name_is_left_out(
 
     monkeypatch.setattr(program.socket, "getaddrinfo", resolve)
     assert program.servers(program.SERVERS) == [("10.0.0.9", 2181)]
+
+
+def test_a_data_node_is_ready_only_if_the_active_name_node_hears_from_it(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    data = node("data-0")
+    monkeypatch.setattr(data, "beans", lambda *_: {"NamenodeAddresses": '{"name-0": "BP-1"}'})
+    monkeypatch.setattr(data, "active", lambda: "name-0")
+    answers = iter(["{}", alive(60), alive(1)])
+    monkeypatch.setattr(data, "name_info", lambda *_: json.loads(next(answers)))
+    silent = "name-0 gets no reports from it"
+    assert [data.data_waits() for _ in range(3)] == [silent, silent, ""]
+
+
+def test_a_standby_name_node_is_ready_only_once_it_reads_the_edits(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    name, last = node("name-1"), {"name-0": 9, "name-1": 4}
+    monkeypatch.setattr(name, "name_node", lambda _: {"FSState": "Operational", "State": "standby"})
+    monkeypatch.setattr(name, "active", lambda: "name-0")
+    monkeypatch.setattr(name, "last_transaction", last.get)
+    assert "has not read the edits of name-0" in name.name_waits()
+    last.update({"name-0": 20, "name-1": 9})
+    assert name.name_waits() == "", "a standby is always a segment behind"
