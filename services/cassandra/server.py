@@ -1,7 +1,8 @@
 """One Cassandra node on the volume ./data. Usage: python3 server.py COMMAND
 
 run      starts the node
-ready    readiness check: the node has joined the ring, and answers clients
+ready    readiness check: the node has joined the ring, answers clients, and reaches another node
+serves   the same without the last part, which needs a JVM
 repair   copies what this node has missed from the others, and the other way round
 leave    moves the data of this node to the others, before it is removed for good
 snapshot links all files of the node as they are now; `clear` removes the links
@@ -17,8 +18,9 @@ import re
 import subprocess
 import sys
 import tarfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Dict, Iterator, List, Mapping, Optional
+from typing import Dict, Iterator, List, Mapping, Optional, Set
 
 import cql
 import instance
@@ -28,6 +30,8 @@ JOINED = DATA / "joined"
 """This volume's node has joined the ring."""
 RACK = DATA / "rack"
 PASSWORD_SET = DATA / "password-set"
+MET = Path("met")
+"""In the sandbox: since its start the node has seen another one up."""
 SNAPSHOT = "holdfast"
 
 USER, FIRST_PASSWORD = "cassandra", "cassandra"
@@ -70,6 +74,7 @@ def run() -> None:
         )
     if replaced and not instance.peers():
         instance.fail("no other node is known, so nothing can be copied. Nothing was started.")
+    MET.unlink(missing_ok=True)
     home = release()
     (home / "conf/cassandra.yaml").write_text(
         merged((home / "conf/cassandra.yaml").read_text(), settings())
@@ -208,6 +213,37 @@ def former_rack(replaced: str) -> str:
 
 
 def ready() -> None:
+    serves()
+    # After a loss of all nodes one is the first, and must not wait for the others.
+    if MET.exists() or not another_one_answers():
+        return
+    if not nodes_up(nodetool("status", output=subprocess.PIPE)) - {instance.HOST}:
+        instance.fail(
+            "does not replicate: other nodes run, but it reaches none. Check STORAGE_PORT and"
+            " `holdfast logs`"
+        )
+    MET.touch()
+
+
+def another_one_answers() -> bool:
+    def answers(host: str) -> bool:
+        try:
+            with cql.Connection(host, access(), instance.SECONDS):
+                return True
+        except OSError:
+            return False
+
+    hosts = instance.peers().values()
+    with ThreadPoolExecutor(max(len(hosts), 1)) as pool:
+        return any(pool.map(answers, hosts))
+
+
+def nodes_up(status: str) -> Set[str]:
+    """Return the addresses of the nodes that are up in the output of `nodetool status`."""
+    return set(re.findall(r"^U[NLJM] +(\S+)", status, re.MULTILINE))
+
+
+def serves() -> None:
     # A node listens for clients only once it has joined the ring and has its data.
     with cql.Connection(instance.HOST, access()):
         pass
@@ -242,11 +278,13 @@ def set_password() -> None:
 # repair, leave ------------------------------------------------------------------------------
 
 
-def nodetool(*arguments: str) -> None:
+def nodetool(*arguments: str, output: Optional[int] = None) -> str:
+    """Run it, or end the program. Return what it prints if `output` is subprocess.PIPE."""
     command = [str(release() / "bin/nodetool"), "-p", str(jmx_port()), *arguments]
-    code = subprocess.run(command).returncode
-    if code:
-        instance.fail(f"nodetool {' '.join(arguments)} ended with {code}; see above")
+    done = subprocess.run(command, stdout=output, text=True)
+    if done.returncode:
+        instance.fail(f"nodetool {' '.join(arguments)} ended with {done.returncode}; see above")
+    return done.stdout or ""
 
 
 def repair() -> None:
@@ -309,5 +347,5 @@ def watch() -> None:
 
 
 if __name__ == "__main__":
-    commands = (run, ready, repair, leave, snapshot, clear, backup, watch)
+    commands = (run, ready, serves, repair, leave, snapshot, clear, backup, watch)
     instance.run_command("server.py", {each.__name__: each for each in commands})

@@ -90,11 +90,12 @@ pods:
           cql: {template: cql.py, dest: cql.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
         # There is no health check: a node that reads its log after a crash, or is busy, must not be killed for that.
-        readiness-check: &ready
+        readiness-check:
           cmd: exec python3 server.py ready
           interval: 2
           delay: 0
-          timeout: 15
+          # It runs nodetool until the node has seen another one.
+          timeout: 60
       watch:
         goal: RUNNING
         essential: false
@@ -109,8 +110,12 @@ pods:
             env-key: WATCH_PORT
             advertise: true
         configs: *programs
-        # It can tell something as soon as its node is ready.
-        readiness-check: *ready
+        # It can tell something as soon as its node answers clients.
+        readiness-check:
+          cmd: exec python3 server.py serves
+          interval: 2
+          delay: 0
+          timeout: 15
       repair:
         goal: FINISH
         essential: false

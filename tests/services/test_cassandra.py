@@ -8,12 +8,13 @@ from functools import partial
 import pytest
 
 from holdfast.ready_made.services.cassandra.cql import QUORUM, Access, Connection, CqlError
-from tests.cluster.running_service import wait_until
+from tests.cluster.running_service import holdfast, wait_until
 from tests.services import cassandra_software, harness
 from tests.services.harness import Service, Write, Writes
 
 pytestmark = harness.needs("java", "restic")
 
+ALL = 5  # the consistency level
 QUICK = "-Dcassandra.ring_delay_ms=8000 -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 
 
@@ -69,12 +70,23 @@ def written(service: Service, keyspace: str) -> set[int]:
     return {struct.unpack(">i", value)[0] for (value,) in rows if value}
 
 
-def _succeeds(node: Connection, statement: str) -> bool:
+def _succeeds(node: Connection, statement: str, consistency: int = QUORUM) -> bool:
     try:
-        node.query(statement, QUORUM)
+        node.query(statement, consistency)
     except CqlError:  # other nodes may not know the table yet
         return False
     return True
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_ready_nodes_replicate(service: Service) -> None:
+    holdfast(service.url, "exec", "cassandra-2", "--", "test", "-e", "met")
+    with connected(service, 30) as node:
+        make_table(node, "first")
+        insert = "INSERT INTO first.numbers (n) VALUES (1)"
+        # A node that missed the new table asks for it only after a minute.
+        wait_until("all three nodes acknowledge", partial(_succeeds, node, insert, ALL), 150)
 
 
 @pytest.mark.slow

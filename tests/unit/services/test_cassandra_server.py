@@ -2,6 +2,7 @@
 
 from pathlib import Path
 from types import ModuleType
+from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -73,3 +74,30 @@ def test_nodes_find_each_other_after_a_loss_of_all(server: ModuleType) -> None:
     """Each would wait for another one that has started (casskop 384)."""
     server.JOINED.touch()
     assert server.seeds() == ["127.0.0.1", "10.0.0.5", "10.0.0.7"]
+
+
+STATUS = """Datacenter: datacenter1
+Status=Up/Down
+--  Address    Load       Tokens  Owns (effective)  Host ID   Rack
+UN  127.0.0.1  104.3 KiB  16      100.0%            6d194555  rack1
+{}  10.0.0.5   98.1 KiB   16      100.0%            0b1f4a7e  rack1
+"""
+
+
+def test_a_node_that_reaches_none_of_the_running_nodes_is_not_ready(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    nodetool = Mock(side_effect=[STATUS.format("DN"), STATUS.format("UN")])
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(server, "serves", Mock())
+    monkeypatch.setattr(server, "nodetool", nodetool)
+    monkeypatch.setattr(server.cql, "Connection", Mock(side_effect=ConnectionError))
+    server.ready()
+    assert not nodetool.called, "the first node after a loss of all does not wait"
+
+    monkeypatch.setattr(server, "another_one_answers", lambda: True)
+    with pytest.raises(SystemExit):
+        server.ready()
+    server.ready()
+    server.ready()
+    assert nodetool.call_count == 2, "no JVM is started once it has succeeded"
