@@ -93,6 +93,15 @@ def stored(service: Service) -> set[int]:
 
 
 @pytest.mark.slow
+def test_ready_servers_replicate(service: Service) -> None:
+    with connected(service) as (runner, stream):
+        runner.run(stream.add_stream(name="first", subjects=["first"], num_replicas=3))
+        runner.run(stream.publish("first", b"message"))
+        wait_until("all servers have the stream", lambda: is_complete(service, "first"), 15)
+        runner.run(stream.delete_stream("first"))
+
+
+@pytest.mark.slow
 def test_no_acknowledged_message_is_lost(service: Service) -> None:
     with connected(service) as (runner, stream):
         runner.run(stream.add_stream(name=STREAM, subjects=[STREAM], num_replicas=3))

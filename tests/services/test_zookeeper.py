@@ -72,6 +72,13 @@ def leader(service: Service) -> str:
 
 
 @pytest.mark.slow
+def test_ready_servers_vote_and_replicate(service: Service) -> None:
+    host = service.instances()[leader(service)]["agent"]
+    metrics = requests.get(f"http://{host}:2280/metrics", timeout=10).text
+    assert "zk_synced_followers 2" in metrics.splitlines()
+
+
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_no_acknowledged_write_is_lost(service: Service) -> None:
     with connected(service) as client:

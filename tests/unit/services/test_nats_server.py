@@ -1,6 +1,7 @@
 """Decisions of services/nats/server.py when servers are stopped or lost."""
 
 from contextlib import nullcontext
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -145,3 +146,20 @@ def test_servers_without_a_name_are_removed_only_if_all_others_answer(
     assert "node-2" in server.former_server()
     monkeypatch.setattr(server, "answers", lambda _host: True)
     assert server.former_server() == ""
+
+
+def test_only_the_first_server_of_a_new_cluster_is_ready_without_a_leader(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    def monitor(_host, page):
+        if page == "healthz":
+            raise OSError("503")
+        return {"meta_cluster": {}}
+
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(server, "monitor", monitor)
+    with pytest.raises(OSError, match="503"):
+        server.ready()
+    server.ALONE.parent.mkdir()
+    server.ALONE.touch()
+    server.ready()

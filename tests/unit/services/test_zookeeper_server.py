@@ -3,6 +3,7 @@
 from pathlib import Path
 from types import ModuleType
 from typing import Any
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -62,3 +63,15 @@ def test_without_a_leader_nothing_is_begun(
     monkeypatch.setattr(server, "Session", refused)
     assert "No member with a leader answers" in server.join()
     assert not server.MEMBERS.exists()
+
+
+def test_a_server_without_a_leader_is_not_ready(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    connected = MagicMock()
+    lines = connected.return_value.__enter__.return_value.makefile.return_value.__enter__
+    lines.return_value = ["This ZooKeeper instance is not currently serving requests\n"]
+    monkeypatch.setattr(server, "connected", connected)
+    with pytest.raises(ConnectionError, match="not currently serving"):
+        server.ready()
+    assert not server.SERVED.exists()
