@@ -17,6 +17,7 @@ It needs Python 3.8 or later and nothing else.
 """
 
 import os
+import re
 import signal
 import subprocess
 from glob import glob
@@ -60,7 +61,16 @@ def hook(command: str) -> None:
 
 def etcd() -> None:
     idle_without_master()
+    # A connection may come from another address of the machine than the one in the certificate.
+    os.environ[any_address_variable(subprocess.check_output(["etcd", "--version"]))] = "true"
     member("run")
+
+
+def any_address_variable(version: bytes) -> str:
+    """Return the variable with which that etcd accepts peers from any address. 3.6 renamed it."""
+    release = tuple(map(int, re.findall(rb"\d+", version)[:2]))
+    prefix = "ETCD" if release >= (3, 6) else "ETCD_EXPERIMENTAL"
+    return f"{prefix}_PEER_SKIP_CLIENT_SAN_VERIFICATION"
 
 
 def idle_without_master() -> None:
@@ -190,6 +200,8 @@ def ready() -> None:
         instance.fail("etcd does not vote yet")
     if len(known) < MASTERS:
         return  # a new service: the next instance may follow, with which all of them start
+    if KEEPS_MASTER and not ask(instance.HOST, "MASTER_PORT", "cluster/status").get("Leader"):
+        instance.fail("its master follows no leader yet")
     if instance.HOST not in volumes(known):
         instance.fail("the masters do not know this volume server yet")
     instance.get(f"https://{instance.HOST}:{os.environ['S3_PORT']}/healthz", *FILES)

@@ -163,9 +163,21 @@ def save_names(host: str, output: IO[bytes]) -> int:
     output.write(b"%d\n" % snapshot.stat().st_size)
     with snapshot.open("rb") as file:
         shutil.copyfileobj(file, output)
-    status = subprocess.check_output([*etcdctl, "snapshot", "status", str(snapshot), "-w", "json"])
+    revision = revision_of(snapshot)
     snapshot.unlink()
-    return int(json.loads(status)["revision"])
+    return revision
+
+
+def revision_of(snapshot: Path) -> int:
+    # etcdutl exists from 3.5 on, and from 3.6 on etcdctl cannot read snapshots.
+    tool = shutil.which("etcdutl") or "etcdctl"
+    command = [tool, "snapshot", "status", str(snapshot), "-w", "json"]
+    try:
+        return int(json.loads(subprocess.check_output(command))["revision"])
+    except (subprocess.CalledProcessError, ValueError):
+        instance.fail(
+            f"{tool} cannot read the snapshot. From etcd 3.6 on, agents need etcdutl in PATH."
+        )
 
 
 def entries(etcd: Servers, host: str, revision: int) -> Iterator[Tuple[str, bytes]]:

@@ -89,8 +89,6 @@ def set_etcd_variables() -> None:
         os.environ[f"{kind}_KEY_FILE"] = "server.key"
         os.environ[f"{kind}_TRUSTED_CA_FILE"] = "server.ca"
         os.environ[f"{kind}_CLIENT_CERT_AUTH"] = "true"
-    # A connection may come from another address of the machine than the one in the certificate.
-    os.environ["ETCD_EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION"] = "true"
     client = {"API": "3", "CACERT": "server.ca", "CERT": "server.crt", "KEY": "server.key"}
     os.environ.update({f"ETCDCTL_{name}": value for name, value in client.items()})
     os.environ.update(SCHEME="https", DISK_MB=os.environ["META_DISK_MB"])

@@ -139,7 +139,7 @@ def versions(service: Scheduler) -> dict[tuple[str, str | None], str]:
 
 def volume_files(service: Scheduler, bucket: str) -> list[Path]:
     """Return the files in which the present instances have the objects of the bucket."""
-    return [
+    found = [
         file
         for told in service.instances().values()
         for volume in told["volumes"]
@@ -147,15 +147,33 @@ def volume_files(service: Scheduler, bucket: str) -> list[Path]:
             f"agent-*/agents/0/work/volumes/roles/*/{volume['id']}/{bucket}_*.dat"
         )
     ]
+    assert found, f"no instance has a file of {bucket}"
+    return found
 
 
 def copies(service: Scheduler, bucket: str, content: bytes) -> list[Path]:
-    return [file for file in volume_files(service, bucket) if content in file.read_bytes()]
+    found = [file for file in volume_files(service, bucket) if content in file.read_bytes()]
+    assert found, f"no file of {bucket} has {content!r}"
+    return found
 
 
 def inside(service: Service, script: str, fails: bool = False) -> str:
     words = ("exec", "seaweedfs-0", "--", "bash", "-o", "pipefail", "-c", script)
     return holdfast(service.url, *words, fails=fails)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_ready_instances_replicate(service: Service) -> None:
+    status = (
+        "curl -fsS --noproxy '*' --cacert server.ca --cert server.crt --key server.key"
+        " https://{}:9333/cluster/status"
+    )
+    hosts = [told["agent"] for told in service.instances().values()]
+    (leader,) = {json.loads(inside(service, status.format(host)))["Leader"] for host in hosts}
+    assert leader.partition(":")[0] in hosts
+    store(patient(service), "twice", "object", b"THE MARK")
+    assert len(copies(service, "twice", b"THE MARK")) == 2
 
 
 @pytest.mark.slow

@@ -130,3 +130,22 @@ def test_no_instance_is_restored_alone(settings: dict[str, str], least: int) -> 
     (pod,) = load(ready_made.SERVICES / "seaweedfs" / "svc.yml", settings).pods
     assert pod.first_fills_others("nightly")
     assert pod.min_serving_copies == least
+
+
+def test_snapshots_of_etcd_3_6_are_read_by_etcdutl(
+    backup: ModuleType,
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    def install(name, script):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+
+    monkeypatch.setenv("PATH", str(tmp_path))
+    install("etcdctl", "echo Usage")
+    with pytest.raises(SystemExit):
+        backup.revision_of(tmp_path / "snapshot")
+    assert "agents need etcdutl" in capsys.readouterr().err
+    install("etcdutl", """echo '{"revision": 7}'""")
+    assert backup.revision_of(tmp_path / "snapshot") == 7

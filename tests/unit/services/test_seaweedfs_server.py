@@ -118,3 +118,26 @@ def test_the_address_for_backups_is_in_the_certificate_of_each_gateway() -> None
     (certificate,) = certificates(spec, pod, 0, gateway, held, 0.0)
     (address,) = re.findall("s3:https://(.+?):8333/", (folder / "README.md").read_text())
     assert address in certificate.names
+
+
+@pytest.mark.parametrize(("release", "is_experimental"), [("3.4.23", True), ("3.6.5", False)])
+def test_etcd_gets_the_variable_of_its_release(
+    server: ModuleType, release, is_experimental
+) -> None:
+    variable = server.any_address_variable(f"etcd Version: {release}\nGit SHA: 1\n".encode())
+    assert ("EXPERIMENTAL" in variable) is is_experimental
+
+
+def test_an_instance_whose_master_follows_no_leader_is_not_ready(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("S3_PORT", "8333")
+    monkeypatch.setattr(server, "masters", lambda: ["10.0.0.5", "127.0.0.1", "10.0.0.7"])
+    monkeypatch.setattr(server, "is_healthy", lambda _host: True)
+    monkeypatch.setattr(server, "volumes", lambda _known: {"127.0.0.1": []})
+    monkeypatch.setattr(server.instance, "get", Mock())
+    monkeypatch.setattr(server, "ask", Mock(side_effect=[{"Leader": "10.0.0.5:9333"}, {}]))
+    server.ready()
+    with pytest.raises(SystemExit):
+        server.ready()
+    assert "follows no leader" in capsys.readouterr().err
