@@ -192,10 +192,8 @@ def agent_of(service: Scheduler, instance: str) -> int:
 
 
 def volumes(service: Service) -> set[str]:
-    """Return the ids of all volumes that instances have."""
-    found = {each["id"] for told in service.instances().values() for each in told["volumes"]}
-    assert found, "no instance has a volume"
-    return found
+    """Return the ids of all volumes that instances have. During a restore there may be none."""
+    return {each["id"] for told in service.instances().values() for each in told["volumes"]}
 
 
 def running_tasks(service: Service, instance: str = "") -> set[str]:
@@ -324,6 +322,7 @@ def change_volumes(service: Service, *command: str) -> str:
     Return one of the volumes that they have left.
     """
     former = volumes(service)
+    assert former, "no instance has a volume"
     holdfast(service.url, *command)
     wait_until(
         f"the service is well after {command}",
