@@ -1,4 +1,4 @@
-"""An agent loses the master but not the storage, and the volume driver does not fence."""
+"""The volume driver does not fence: an unmount is slow or fails, or an agent loses the master."""
 
 import time
 
@@ -31,13 +31,25 @@ pods:
         memory: 32
         cmd: while sleep 0.2; do echo "$MESOS_TASK_ID" >> data/log; done
 """
+DRIVER = """\
+#!/bin/sh
+if [ "$1" = mount ]; then
+  echo "mount $AGENT" >> {folder}/calls
+  echo {folder}/volume
+elif [ -e {folder}/busy ]; then
+  exit 1
+else
+  sleep 5
+  echo "unmount $AGENT" >> {folder}/calls
+fi
+"""
 
 
 def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
     volume, programs = tmp_path / "volume", tmp_path / "bin"
     volume.mkdir()
     programs.mkdir()
-    (programs / "dvdcli").write_text(f'#!/bin/sh\n[ "$1" != mount ] || echo {volume}\n')
+    (programs / "dvdcli").write_text(DRIVER.format(folder=tmp_path))
     (programs / "dvdcli").chmod(0o755)
     (tmp_path / "svc.yml").write_text(SERVICE)
     (volume / "log").touch()
@@ -47,6 +59,7 @@ def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
             "MESOS_ISOLATION": f"{LINUX_ISOLATION},docker/volume",
             "MESOS_DOCKER_VOLUME_CHECKPOINT_DIR": str(tmp_path / f"checkpoints-{number}"),
             "PATH": f"{programs}:{PATH}",
+            "AGENT": str(number),
         }
         for number in (1, 2)
     )
@@ -62,11 +75,42 @@ def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
     def written():
         return (volume / "log").read_text().split("\n")[:-1]
 
+    def calls():
+        return (tmp_path / "calls").read_text().splitlines()
+
+    def close_its_host():
+        host = scheduler.instances()["db-0"]["agent"]
+        holdfast(scheduler.url, "maintenance", "start", host)
+        return host
+
+    def arrives(host, mounts):
+        wait_until("it is mounted", lambda: sum(c.startswith("mount") for c in calls()) == mounts)
+        holdfast(scheduler.url, "maintenance", "end", host)
+        scheduler.wait_well()
+
+    command = "holdfast pod replace db-0 --yes-stopped db-0"
     with (
         running(tmp_path / "cluster", spec, keep_logs=True) as cluster,
         Scheduler(cluster, tmp_path / "svc.yml", tmp_path).start() as scheduler,
     ):
         scheduler.wait_well()
+        host = close_its_host()
+        holdfast(scheduler.url, "pod", "replace", "db-0", "--yes", "--force")
+        arrives(host, mounts=2)
+        here, there = ("1", "2") if calls()[0] == "mount 1" else ("2", "1")
+        assert calls() == [f"mount {here}", f"unmount {here}", f"mount {there}"]
+
+        (tmp_path / "busy").touch()
+        host = close_its_host()
+        wait_until("the operator is asked", lambda: command in scheduler.get("health")["message"])
+        assert "could not destroy its container" in scheduler.get("health")["message"]
+        assert command in holdfast(scheduler.url, "pod", "replace", "db-0", "--yes", fails=True)
+        assert len(calls()) == 3
+        (tmp_path / "busy").unlink()
+        holdfast(scheduler.url, *command.split()[1:])
+        arrives(host, mounts=3)
+
+        (volume / "log").write_text("")
         first = wait_until("the task writes", written)[0]
         (old,) = (a for a in cluster.agents if a.ip == scheduler.instances()["db-0"]["agent"])
         block = cluster.state.block
@@ -79,7 +123,6 @@ def test_a_second_writer_starts_only_after_a_confirmation(tmp_path):
         assert set(written()[lines:]) == {first}, "the former task writes on, and alone"
         assert decision["choice"] == "ask the operator"
 
-        command = "holdfast pod replace db-0 --yes-stopped db-0"
         assert command in holdfast(scheduler.url, "explain", "db-0")
         assert command in scheduler.get("health")["message"]
         refused = holdfast(scheduler.url, "pod", "replace", "db-0", "--yes", "--force", fails=True)

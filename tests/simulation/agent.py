@@ -108,6 +108,8 @@ class Agent:
         self.orphans: list[Executor] = []
         self.tasks: dict[str, Task] = {}
         self.fail_launches = 0
+        self.unmount_seconds = (1.0, 30.0)
+        """For how long a container with external volumes outlasts its executor."""
         self.updates = Updates()
         self._held: list[tuple[int, Callable[[], None]]] = []
         self._arrival = {"in": 0.0, "out": 0.0}
@@ -560,7 +562,8 @@ class Agent:
             and all(task.terminal for task in executor.tasks.values())
         ):
             executor.exiting = True  # what still comes to it ends with its container
-            self._clock.after(self._clock.between(0.01, 0.5), lambda: self._exited(executor))
+            seconds = self.unmount_seconds if executor.mounts else (0.01, 0.5)
+            self._clock.after(self._clock.between(*seconds), lambda: self._exited(executor))
 
     def _exited(self, executor: Executor) -> None:
         if self.executors.get(executor.id) is executor:

@@ -75,6 +75,12 @@ class Executor:
     began: float = 0.0
     exiting: bool = False
 
+    @property
+    def mounts(self) -> bool:
+        """Whether its container has external volumes."""
+        volumes = self.info.get("container", {}).get("volumes", ())
+        return any("docker_volume" in each.get("source", {}) for each in volumes)
+
 
 @dataclass(slots=True)
 class Updates:

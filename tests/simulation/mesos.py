@@ -314,7 +314,7 @@ class Master:
             del known.infos[executor_id]
             if self.allocator.offered_on(agent.id):
                 known.offered_before_its_end.add(executor_id)
-            self._tell("FAILURE", (agent.id, executor_id))
+            self._tell("FAILURE", (agent.id, executor_id, True))
             self.allocator.soon()
 
     # -- calls --------------------------------------------------------------------------------

@@ -394,6 +394,11 @@ def takes_every_driver_to_fence(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(writers, "unfenced_volumes", lambda *others: set())
 
 
+def takes_the_end_of_a_task_for_an_unmount(patch: pytest.MonkeyPatch) -> None:
+    """An instance starts elsewhere while its former container has its external volume mounted."""
+    patch.setattr(writers, "_may_be_mounted", lambda *others: False)
+
+
 PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
     (sends_before_it_stores, {"I9"}, 0, None),
     (lets_a_stale_scheduler_write, {"I1"}, 10, None),
@@ -438,6 +443,7 @@ PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
     (goes_on_once_it_is_ready, {"I6"}, 5, None),
     (starts_what_fails_as_it_was, {"LIVENESS"}, 39, None),
     (takes_every_driver_to_fence, {"I2"}, 1, "external"),
+    (takes_the_end_of_a_task_for_an_unmount, {"I2"}, 35, "external"),
 ]
 """Each bug with what sees it, the first seed where it is seen, and the service if it needs one."""
 

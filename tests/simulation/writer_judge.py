@@ -1,7 +1,8 @@
 """Judges who writes to external volumes.
 
 I2: two containers never write to one, unless the driver fences, the agent of the former one is
-marked as gone, or an operator has named the instance since the former one was launched.
+marked as gone, or an operator has named the instance since the former one was launched. On
+another machine a container counts until it is gone: it has the volume mounted after its tasks end.
 """
 
 from collections.abc import Callable, Container, Iterable, Mapping
@@ -42,7 +43,7 @@ class WriterJudge:
         for elsewhere in agents if volumes else ():
             for other in (*elsewhere.executors.values(), *elsewhere.orphans):
                 both = volumes & _unfenced(other)
-                writes = any(task.alive for task in other.tasks.values())
+                writes = elsewhere is not agent or any(task.alive for task in other.tasks.values())
                 if other is not executor and both and writes and not self._allowed(executor, other):
                     self._violate(
                         "I2",

@@ -31,6 +31,7 @@ from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.quotas import QuotaLimits, Quotas
 from holdfast.core.offers.requirement import Requirement
 from holdfast.core.offers.revive import Demand
+from holdfast.core.offers.unmounts import Unmounts
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.operator.commands import CommandHandler
 from holdfast.core.operator.restore import VolumeRestores
@@ -90,6 +91,7 @@ class Core:
             conduct.backoff,
         )
         self._unreachable = UnreachableAgents(ledger, self._reconciler, self._out)
+        self._unmounts = Unmounts(ledger)
         self._coordinator = PlanCoordinator(
             *(ledger, self._headroom, self._disruptions, self._stopper, self._unreachable),
             self._readiness,
@@ -300,6 +302,7 @@ class Core:
             self._take(event, now)
         self._tasks.step(now)
         self._unreachable.look(self._offers.values(), now)
+        self._unmounts.look(self._offers.values(), self._subscribed_at, now)
 
     def _take(self, event: ev.Event, now: float) -> None:
         match event:
@@ -336,6 +339,7 @@ class Core:
                     self._unreachable.failed(agent_id, now)
                     self._inspections.forget(agent_id)
                     concerned = self.ledger.unsettled_on
+                self._unmounts.executor_exited(event)
                 self._uninstall.agent_failed(agent_id)
                 self._tasks.ask(concerned(agent_id), now)
             case ev.CallFailed():
@@ -481,7 +485,7 @@ class Core:
     def _want_offers(self, others: Collection[str], now: float) -> None:
         """Ask for offers while something waits for one. Each new need is worth a REVIVE."""
         ledger, waits = self.ledger, self._demand.instances_wait
-        needs = {*others}
+        needs = {*others, *self._unmounts.needs(self._coordinator.waits_for_writers)}
         needs |= {f"room for {name} as of {ledger.target_id}" for name in self._headroom.waiting}
         needs |= {f"who has what was on {agent_id}" for agent_id in self._unreachable.silent}
         if waits and self._inspections.answers:

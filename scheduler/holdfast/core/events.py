@@ -72,10 +72,15 @@ class OperationStatusReceived:
 
 @dataclass(frozen=True, slots=True)
 class AgentFailed:
-    """The master's hint that an agent (or an executor on it) is gone; never proof of either."""
+    """The master's hint that an agent (or an executor on it) is gone.
+
+    It is proof only if `destroyed`: the agent has destroyed the executor's container. That is False
+    if the agent has no exit status, as when destroying it failed, and None if nothing is said.
+    """
 
     agent_id: str
     executor_id: str | None = None
+    destroyed: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -64,8 +64,8 @@ class Listener(EventListener):
         except ValueError as error:
             log.warning("ignored the message of an executor", executor=executor_id, why=str(error))
 
-    def agent_failed(self, agent_id: str, executor_id: str | None) -> None:
-        self._post(ev.AgentFailed(agent_id, executor_id))
+    def agent_failed(self, agent_id: str, executor_id: str | None, destroyed: bool | None) -> None:
+        self._post(ev.AgentFailed(agent_id, executor_id, destroyed))
 
     def failed_over(self, message: str) -> None:
         self._end(Fatal(message, EXIT_LEADERSHIP_LOST))

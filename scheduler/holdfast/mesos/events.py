@@ -15,6 +15,9 @@ from holdfast.mesos.parse import (
 
 _log = logging.getLogger(__name__)
 
+NO_EXIT_STATUS = -1
+"""The status of an executor whose container could not be destroyed, or never ran (slave.cpp)."""
+
 
 class EventListener(ABC):
     """Receives each kind of event in its own method. The methods must return quickly."""
@@ -42,7 +45,8 @@ class EventListener(ABC):
         """An executor has sent `data` in base64. Messages can be lost."""
 
     @abstractmethod
-    def agent_failed(self, agent_id: str, executor_id: str | None) -> None: ...
+    def agent_failed(self, agent_id: str, executor_id: str | None, destroyed: bool | None) -> None:
+        """`destroyed` tells whether the agent has confirmed that the container is gone."""
 
     def understand(self, event: Json) -> Callable[[], None]:
         """Parse an event; calling the result delivers it. Raises the errors listed in
@@ -75,6 +79,7 @@ class EventListener(ABC):
                 self.agent_failed,
                 failure["agent_id"]["value"],
                 executor["value"] if executor else None,
+                failure["status"] != NO_EXIT_STATUS if executor and "status" in failure else None,
             )
         _log.debug("ignored an event of type %s", kind)
         return _nothing

@@ -185,7 +185,8 @@ class TaskStatus:
 
     `has_check` tells whether the task has a check (its readiness check), `check_exit_code` its
     result; None until it has run. `timestamp` is in seconds. `raw` has the fields that are shown to
-    users.
+    users. `destroy_failed` if the agent could not kill the container's processes or clean up after
+    them, although the state is terminal.
     """
 
     task_id: str
@@ -202,6 +203,7 @@ class TaskStatus:
     timestamp: float = 0.0
     container_ip: str | None = None
     raw: Json = field(default_factory=dict)
+    destroy_failed: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,6 +27,9 @@ from holdfast.printable import printable
 
 _NO_LABELS: Mapping[str, str] = MappingProxyType({})
 NANOSECONDS = 1_000_000_000
+_DESTROY_FAILED = re.compile(r"Abnormal executor termination: (?!unknown container)")
+"""Mesos has no reason code for it (slave.cpp, sendExecutorTerminatedStatusUpdate). A container is
+unknown after a reboot, which leaves nothing of it."""
 _SHOWN = ("source", "reason", "timestamp", "healthy", "check_status", "container_status")
 """Fields of a task status that are shown to users, besides the ids of the task and its agent."""
 _FETCH_ENDED = re.compile("Failed to fetch all URIs .* terminated with signal Killed")
@@ -93,6 +96,8 @@ def parse_task_status(message: Json) -> TaskStatus:
             timestamp=float(message.get("timestamp", 0.0)),
             container_ip=_container_ip(message),
             raw={key: message[key] for key in _SHOWN if key in message},
+            destroy_failed=message.get("source") == "SOURCE_AGENT"
+            and _DESTROY_FAILED.search(message.get("message", "")) is not None,
         )
     except _MALFORMED as error:
         raise _malformed("task status", error) from error

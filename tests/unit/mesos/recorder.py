@@ -59,7 +59,7 @@ class Recorder(EventListener):
     def message(self, executor_id: str, data: str) -> None:
         self._note("message", (executor_id, data))
 
-    def agent_failed(self, agent_id: str, executor_id: str | None) -> None:
+    def agent_failed(self, agent_id: str, executor_id: str | None, destroyed: bool | None) -> None:
         self._note("agent_failed", (agent_id, executor_id))
 
     def failed_over(self, message: str) -> None:

@@ -9,7 +9,7 @@ from holdfast.core.offers.requirement import Requirement
 from holdfast.core.placement.difference import Json, Placement
 from holdfast.core.plans.step_status import RESTART, vital_tasks
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import VACANT, Pod, Task
+from holdfast.core.records.pods import VACANT, Mount, Pod, Task
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
@@ -137,6 +137,7 @@ class Launcher:
                 paused=name in self._ledger.paused.get(wanted.name, ()),
                 certified=certified(self.signer, now) if spec.transport_encryption else None,
                 failed=before.failed if before else None,
+                mount=Mount.FAILED if before and _left_mounted(before) else None,
             )
         order = [task.name for task in wanted.spec.tasks]
         known = [name for name in order if name in tasks]
@@ -157,6 +158,11 @@ def _spared(
     gone = {name: config for name, config in finished.items() if name not in kept}
     spared = {name: config for name, config in old.spared.items() if name not in wanted.tasks}
     return {**spared, **gone}
+
+
+def _left_mounted(task: Task) -> bool:
+    """Return whether a container that the agent could not destroy may outlast the next one."""
+    return task.mount is Mount.FAILED and not task.confirmed_stopped
 
 
 def _has_run(pod: Pod, before: Task | None) -> bool:

@@ -8,11 +8,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 
+from holdfast.core.offers.unmounts import UNMOUNT_SECONDS
 from holdfast.core.placement.owner import POD, RESOURCE_ID, SERVICE, foreign_owner, role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Retired
-from holdfast.core.recovery.writers import may_write
+from holdfast.core.recovery.writers import awaits_unmount, may_write
 from holdfast.core.view import Quarantined
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
@@ -58,6 +59,8 @@ class UnexpectedResources:
             left = index.left.get(id_)
             if left is not None:
                 self._follow(self._ledger.retired[left], pool)
+                if self._is_evidence(self._ledger.retired[left], pool):
+                    continue
             for resource in resources:
                 foreign = None if left is not None else self._foreign_owner(resource)
                 ordered = self._ordered(resource, foreign)
@@ -116,6 +119,11 @@ class UnexpectedResources:
             for labels, volume, hostname in found
             if POD in labels and labels.get(RESOURCE_ID) not in given_up
         }
+
+    def _is_evidence(self, left: Retired, pool: AgentPool) -> bool:
+        """Return whether it stays reserved, since only an offer of all of it shows an unmount."""
+        here = left.reservation.agent_id == pool.agent_id
+        return here and not self._ledger.uninstalling and awaits_unmount(self._ledger, left.former)
 
     def _foreign_owner(self, resource: Resource) -> str | None:
         service = self._ledger.service.name
@@ -224,6 +232,7 @@ class UnexpectedResources:
                 role == pool.role
                 and all(volume.id in self._ledger.intents for volume in volumes)
                 and all(task.dead for task in left.tasks)
+                and (self._ledger.uninstalling or not may_write(self._ledger, left.former))
                 and self._missing(left.id, offered, now, self._patience(left))
             ):
                 self._destroyed -= {volume.id for volume in volumes}
@@ -232,6 +241,8 @@ class UnexpectedResources:
                     self._ledger.drop_intent(volume.id)
 
     def _patience(self, left: Retired) -> float:
+        if any(task.unmounting for task in left.tasks):
+            return UNMOUNT_SECONDS  # the executor's resources are offered only after that
         seen_to_go = all(volume.id in self._destroyed for volume in left.reservation.volumes)
         return GONE_SECONDS if seen_to_go else UNSEEN_SECONDS
 

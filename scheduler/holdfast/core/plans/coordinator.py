@@ -320,6 +320,11 @@ class PlanCoordinator:
         """Whether an offer is wanted for more than tasks that join a running executor."""
         return any(not wanted.join for wanted in self.wanted.values())
 
+    @property
+    def waits_for_writers(self) -> bool:
+        """Whether an instance waits until another task has left its external volumes."""
+        return bool(self._for_writers)
+
     def _ranked(self, names: Iterable[str]) -> list[Entry]:
         """Those of the instances that are wanted, with their place in the order of the service."""
         ranked = ((self._ledger.rank(name), name) for name in names)

@@ -10,6 +10,7 @@ from holdfast.core.records.pods import (
     BackupSource,
     Certified,
     DestroyIntent,
+    Mount,
     Pod,
     Port,
     Predecessor,
@@ -60,6 +61,7 @@ def _task_to_json(task: Task) -> dict[str, Any]:
         **({"failed": failure_to_json(task.failed)} if task.failed else {}),
         **({"fenced": list(task.fenced)} if task.fenced else {}),
         **({"confirmed_stopped": True} if task.confirmed_stopped else {}),
+        **({"mount": task.mount.value} if task.mount else {}),
     }
 
 
@@ -86,6 +88,7 @@ def _task_from_json(data: Json) -> Task:
         failed=failure_from_json(data["failed"]) if data.get("failed") else None,
         fenced=tuple(data.get("fenced", ())),
         confirmed_stopped=data.get("confirmed_stopped", False),
+        mount=Mount(data["mount"]) if data.get("mount") else None,
     )
 
 

@@ -17,7 +17,7 @@ from holdfast.core.records.backups import BackupRecord, backup_path, backup_to_j
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.index import Index, PeerAddresses
 from holdfast.core.records.journal import Entry, Journal, entry_to_json, journal_path
-from holdfast.core.records.pods import DestroyIntent, Pod, Retired
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
 from holdfast.core.records.replacements import ReplacementHistory, history_to_json
 from holdfast.core.records.sizes import (
     SIZES_PATH,
@@ -392,7 +392,11 @@ class Ledger:
         for pod in self.pods.values():
             yield from self._unsettled(pod)
         for retired in self.retired.values():
-            yield from (task.id for task in retired.tasks if not task.dead)
+            yield from (t.id for t in retired.tasks if not t.dead or self._holds(retired.former, t))
+
+    def _holds(self, pod: Pod, task: Task) -> bool:
+        """Return whether the container of an ended task may still have an unfenced volume."""
+        return task.mount is not None and bool(unfenced_volumes(self, pod, task))
 
     def live_tasks_on(self, agent_id: str) -> Iterator[str]:
         for name in self.index.on_agent(agent_id):
@@ -415,6 +419,7 @@ class Ledger:
         has finished waits for the agent as well while the deploy plan has more to launch there.
         """
         known = [task.id for task in pod.tasks if not task.dead]
+        known = known or [task.id for task in pod.tasks if self._holds(pod, task)][:1]
         if known or not pod.tasks or pod.reservation is None:
             return known
         goals = {task.name: task.goal for task in self.spec_of(pod).tasks}

@@ -6,6 +6,7 @@ before the call that acts on it is sent.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from enum import StrEnum
 from typing import Any
 
 from immutables import Map
@@ -205,6 +206,19 @@ class Certified:
     signer: str
 
 
+class Mount(StrEnum):
+    """What is known of the external volumes in the container of a task."""
+
+    HELD = "held"
+    """The task has ended, and its container is not known to be gone."""
+    OVERDUE = "overdue"
+    """The same, for so long that the operator is asked."""
+    FAILED = "failed"
+    """The agent could not destroy this container, or an earlier one of the task on that agent."""
+    RELEASED = "released"
+    """The container is gone, and the end of the task is still to be reported."""
+
+
 @dataclass(frozen=True, slots=True)
 class Task:
     """The last launch of one task of a pod instance, and what became of it.
@@ -220,7 +234,8 @@ class Task:
     Mesos said when it entered its state: JSON, which takes less memory than objects. `failed` is
     how it failed last, in this launch or in one before. `fenced` are the external volumes that
     svc.yml declared as fenced while it ran; `confirmed_stopped` that an operator said so of it
-    while it was unreachable.
+    while it was unreachable, or that its volumes are unmounted. `mount` is None for a task that has
+    ended if nothing of it is left to wait for.
     """
 
     name: str
@@ -244,6 +259,12 @@ class Task:
     failed: LastFailure | None = None
     fenced: tuple[str, ...] = ()
     confirmed_stopped: bool = False
+    mount: Mount | None = None
+
+    @property
+    def unmounting(self) -> bool:
+        """It has ended, and evidence may still come that its external volumes are unmounted."""
+        return self.mount in (Mount.HELD, Mount.OVERDUE)
 
     @property
     def dead(self) -> bool:

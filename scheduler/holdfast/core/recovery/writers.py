@@ -1,15 +1,16 @@
 """Finds tasks that may still write to an external volume that a pod instance is about to use.
 
 Mesos does not account for external volumes, and the executor's lock does not reach another host.
-So a task counts as a writer until Mesos reports its end, its agent is marked as gone, or an
-operator confirms that it has stopped. A volume whose driver fences needs none of that.
+So a task counts as a writer until its container is known to be gone, its agent is marked as gone,
+or an operator confirms that it has stopped. A volume whose driver fences needs none of that.
 """
 
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from holdfast.core.records.pods import Pod, Retired, Task
+from holdfast.core.records.pods import Mount, Pod, Retired, Task
+from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import ExternalVolumeSpec, ServiceSpec
@@ -33,7 +34,8 @@ class Writer:
     """The `tasks`, by id, of the instance `pod` that may write to `volumes` from `hostname`.
 
     `retired` is the id of their record if the instance has left that agent; `since` is when the
-    last of them entered its state.
+    last of them entered its state. `unreachable` if the operator is asked. `mount` is what is known
+    of their container once all of them have ended.
     """
 
     pod: str
@@ -43,6 +45,7 @@ class Writer:
     unreachable: bool
     since: float
     retired: str | None = None
+    mount: Mount | None = None
 
     def is_current(self, name: str) -> bool:
         """Return whether it is the instance `name` itself, on the agent that it still has."""
@@ -54,6 +57,17 @@ class Writer:
         if self.pod == name:
             who = "it" if self.retired is None else "its former instance"
         volumes = f"external volume{'s' if len(self.volumes) > 1 else ''} {', '.join(self.volumes)}"
+        if self.mount is not None:
+            ended = f"{who} has ended on {self.hostname}, but"
+            if not self.unreachable:
+                return f"{ended} the agent must first unmount the {volumes}"
+            why = "Mesos has not reported that its container is gone"
+            if self.mount is Mount.FAILED:
+                why = "the agent could not destroy its container"
+            return (
+                f"{ended} {why}, so the {volumes} may still be mounted there: mounting it on"
+                " another host could destroy the data"
+            )
         if not self.unreachable:
             return f"{who} on {self.hostname} still uses the {volumes}, and must stop first"
         return (
@@ -106,13 +120,18 @@ def possible_writers(
         ):
             continue  # a successor was launched, so this was decided before
         tasks = [task for task in pod.tasks if at_risk[task.id]]
-        unreachable = pod.reservation.agent_id in away or any(task.uncertain for task in tasks)
-        if tasks and (unreachable or pod.name != name):
+        mount = _worst_mount(tasks) if all(task.dead for task in pod.tasks) else None
+        unreachable = (
+            pod.reservation.agent_id in away
+            or any(task.uncertain for task in tasks)
+            or mount in (Mount.OVERDUE, Mount.FAILED)
+        )
+        if tasks and (unreachable or pod.name != name or (left and mount)):
             volumes = tuple(sorted(set[str]().union(*at_risk.values())))
             ids = tuple(task.id for task in tasks)
             retired = left.id if left is not None else None
             host, since = pod.reservation.hostname, max(task.since for task in tasks)
-            found.append(Writer(pod.name, host, volumes, ids, unreachable, since, retired))
+            found.append(Writer(pod.name, host, volumes, ids, unreachable, since, retired, mount))
     return found
 
 
@@ -126,12 +145,18 @@ def may_write(records: Records, pod: Pod) -> bool:
     return any(unfenced_volumes(records, pod, task) for task in pod.tasks)
 
 
+def awaits_unmount(records: Records, pod: Pod) -> bool:
+    """Return whether an offer of the reservation is still needed to show that it is unmounted."""
+    tasks = (task for task in pod.tasks if task.unmounting or not task.dead)
+    return any(unfenced_volumes(records, pod, task) for task in tasks)
+
+
 def unfenced_volumes(records: Records, pod: Pod, task: Task) -> set[str]:
     """Return the external volumes that the task may still write to, whoever else mounts them.
 
     A volume is fenced if svc.yml said so while the task was in reach, and does not deny it now.
     """
-    if task.dead or task.confirmed_stopped:
+    if task.confirmed_stopped or (task.dead and not _may_be_mounted(pod, task)):
         return set()
     launched = _volumes(records.configs[task.config_id], pod.type, pod.index)
     if not launched:
@@ -153,6 +178,7 @@ def seen_running(records: Records, pod: Pod, task_id: str) -> Pod:
     """Return the record once Mesos has said that the task runs.
 
     A confirmation that it has stopped is void. `fenced` in the target applies to it from now on.
+    It stands for its container, in which other tasks may have ended.
     """
     task = next(task for task in pod.tasks if task.id == task_id)
     launched = _volumes(records.configs[task.config_id], pod.type, pod.index)
@@ -166,7 +192,11 @@ def seen_running(records: Records, pod: Pod, task_id: str) -> Pod:
         and not launched[name].fenced
         and launched[name].driver_options == volume.driver_options
     )
-    return pod.with_task(replace(task, fenced=fenced, confirmed_stopped=False))
+    pod = pod.with_task(replace(task, fenced=fenced, confirmed_stopped=False))
+    if task.state is not TaskState.RUNNING:
+        return pod
+    tasks = (t if t.mount is Mount.FAILED else replace(t, mount=None) for t in pod.tasks)
+    return replace(pod, tasks=tuple(tasks))
 
 
 def what_to_do(records: Records, name: str, writers: Sequence[Writer]) -> str:
@@ -188,6 +218,11 @@ def what_to_do(records: Records, name: str, writers: Sequence[Writer]) -> str:
             f"{replace_}, which starts it elsewhere with EMPTY persistent volumes; or, to keep them"
             f" if the agent is back with another id, {restart}"
         )
+    if all(each.mount for each in writers if each.unreachable):
+        return (
+            f"{why}. Make sure that the volume is not mounted on {hosts} (unmount it, or turn the"
+            f" machine off) and type {command}"
+        )
     return (
         f"{why}. Bring the agent back, or make sure that the task has stopped (turn {hosts} off,"
         f" or cut it off from the storage) and type {command}"
@@ -199,13 +234,24 @@ def waiting_instances(records: Records) -> Iterator[tuple[str, list[Writer]]]:
     if not has_external_volumes(records):
         return
     holders = (*records.pods.values(), *(left.former for left in records.retired.values()))
-    indexes = {pod.index for pod in holders if any(task.uncertain for task in pod.tasks)}
+    indexes = {pod.index for pod in holders if any(t.uncertain or t.mount for t in pod.tasks)}
     for spec in records.service.pods:
         for name in (f"{spec.type}-{index}" for index in sorted(indexes) if index < spec.count):
             pod = records.pods.get(name)
             runs = pod is not None and pod.has_live_tasks
             if not runs and (writers := unreachable_writers(records, name)):
                 yield name, writers
+
+
+def _may_be_mounted(pod: Pod, task: Task) -> bool:
+    """Return whether the container of a task that has ended may still be there."""
+    gone = any(each.state is TaskState.GONE_BY_OPERATOR for each in pod.tasks)
+    return not gone and (task.unmounting or task.mount is Mount.FAILED)
+
+
+def _worst_mount(tasks: Sequence[Task]) -> Mount | None:
+    mounts = {task.mount for task in tasks}
+    return next((m for m in (Mount.FAILED, Mount.OVERDUE, Mount.HELD) if m in mounts), None)
 
 
 def _taken_over(

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from holdfast.core.effects import AcknowledgeOperation
 from holdfast.core.plans.step_status import at_goal
-from holdfast.core.records.pods import DEAD, DRAINED, NEVER_STARTED, UNCERTAIN, Pod, Task
+from holdfast.core.records.pods import DEAD, DRAINED, NEVER_STARTED, UNCERTAIN, Mount, Pod, Task
 from holdfast.core.tasks.cause import (
     CHECKED,
     NO_SANDBOX,
@@ -159,9 +159,26 @@ def pod_after(
     pod = pod.with_task(task)
     if pod.reservation and _proves_volumes(status):
         pod = replace(pod, reservation=pod.reservation.proven())
+    if task.dead and not before.dead and launched.external_volumes:
+        pod = pod.with_task(replace(task, mount=_mount_after(pod, task, status)))
     if task.state in (TaskState.RUNNING, TaskState.FINISHED) and not task.paused:
         pod = replace(pod, hook=None)
     return pod
+
+
+def _mount_after(pod: Pod, task: Task, status: TaskStatus) -> Mount | None:
+    """Return what is known of the external volumes of a task that has just ended."""
+    if status.destroy_failed or task.mount is Mount.FAILED:
+        return Mount.FAILED
+    arrived = pod.reservation is not None and pod.reservation.confirmed
+    if not arrived or task.state in NEVER_STARTED or task.mount is Mount.RELEASED:
+        return None
+    return Mount.HELD
+
+
+def ended_by_agent(task: Task) -> bool:
+    """Return whether the agent reported the end of the task, and not its executor."""
+    return task.dead and json.loads(task.last_status or "{}").get("source") == "SOURCE_AGENT"
 
 
 def _proves_volumes(status: TaskStatus) -> bool:
