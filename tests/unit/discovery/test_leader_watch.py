@@ -75,7 +75,9 @@ def watches() -> Iterator[list[LeaderWatch]]:
 
 def watching(watches: list[LeaderWatch], views: Mapping[str, View]) -> LeaderWatch:
     """The answers are decided on at once, as the engine would do."""
-    ledger = SimpleNamespace(service=views[NAME].service, pods=views[NAME].pods, uninstalling=None)
+    ledger = SimpleNamespace(
+        service=views[NAME].service, pods=views[NAME].pods, uninstalling=None, deployed=None
+    )
     leaders, lock = EndpointLeaders(ledger, {}), threading.Lock()
     list(leaders.step(time.monotonic()))
 

@@ -18,7 +18,7 @@ HANDOVER_SECONDS = 3.0
 handover."""
 
 FOLLOW_SECONDS = 5.0
-"""Without a readiness check, a shorter no after a start is taken for recovery, not following."""
+"""A shorter no after a start may be recovery, not following."""
 
 YIELD_SECONDS = 25.0
 """A shorter no of a leader may be a fault that passes, so a doubted claim does not win by it."""
@@ -53,6 +53,7 @@ class Seen:
     `leads` and `ready` are its last answer, given without a break from `since` until `at`. `silent`
     says that it has not answered after that. `claimed`: it has ever said that it leads. `rose`: its
     claim followed a no, and nobody was elected since. `rivals` claimed at the same time.
+    `settled`: it has followed after its start, so that its no was no recovery.
     """
 
     task_id: str
@@ -62,6 +63,7 @@ class Seen:
     rose: bool = False
     standing: Standing = Standing.UNKNOWN
     rivals: frozenset[str] = frozenset()
+    settled: bool = False
     silent: bool = True
     since: float = -math.inf
     at: float = -math.inf
@@ -77,12 +79,14 @@ class Election:
 
     `elected` got the clients last; it is the `leader` while it says so. `former` have led before,
     or claimed to. `running` has the task id of each instance that runs. Nothing is decided until
-    all of them were `asked` by this scheduler; then it is `known`.
+    all of them were `asked` by this scheduler; then it is `known`. `late` have restarted, or joined
+    a service that was deployed already.
     """
 
     elected: str | None = None
     former: frozenset[str] = frozenset()
     seen: Mapping[str, Seen] = field(default_factory=dict)
+    late: frozenset[str] = frozenset()
     running: Mapping[str, str] = field(default_factory=dict)
     asked: frozenset[str] = frozenset()
     known: bool = False
@@ -95,10 +99,18 @@ class Election:
         return tuple(sorted(others)) if self.known else ()
 
 
-def with_running(election: Election, running: Mapping[str, str], now: float) -> Election:
-    """Take in which tasks run. What other tasks said is forgotten, but not who has led."""
+def with_running(
+    election: Election, running: Mapping[str, str], now: float, *, deployed: bool = False
+) -> Election:
+    """Take in which tasks run. What other tasks said is forgotten, but not who has led.
+
+    `deployed` says that the service's first deployment was complete before.
+    """
     seen = {name: s for name, s in election.seen.items() if running.get(name) == s.task_id}
-    return _decided(replace(election, running=running, seen=seen), now)
+    late = election.late | (election.seen.keys() - seen.keys())
+    if deployed:
+        late |= {n for n in running if n not in seen and election.running.get(n) != running[n]}
+    return _decided(replace(election, running=running, seen=seen, late=late), now)
 
 
 def with_answer(election: Election, answer: Answer, now: float) -> Election:
@@ -141,6 +153,7 @@ def _after(before: Seen | None, answer: Answer, leads: bool, now: float) -> Seen
         rose=leads and (before.rose if same else had_started),
         standing=before.standing if same or leads else Standing.UNKNOWN,
         rivals=before.rivals if same else frozenset(),
+        settled=before.settled and (same or leads),
         silent=False,
         since=before.since if unbroken else now,
         at=now,
@@ -166,7 +179,17 @@ def _compared(election: Election, name: str) -> Seen:
         standing = Standing.PROVEN
     elif leader.at >= own.since and (own.claimed or own.ready or _lasted(own) >= FOLLOW_SECONDS):
         standing = Standing.FOLLOWED
-    return replace(own, standing=max(own.standing, standing))
+    settled = _lasted(own) >= FOLLOW_SECONDS and _start_is_known(election, name)
+    return replace(own, standing=max(own.standing, standing), settled=own.settled or settled)
+
+
+def _start_is_known(election: Election, name: str) -> bool:
+    """Return whether a long no of the instance can be told from its start.
+
+    Without a readiness check it cannot: a server may recover or copy data for any time. Only the
+    instances of the first deployment have none to recover.
+    """
+    return election.seen[name].ready is not None or name not in election.late
 
 
 def _together(one: Seen, other: Seen) -> float:
@@ -196,7 +219,11 @@ def _wins(election: Election, name: str) -> bool:
     own, last = election.seen[name], election.seen.get(election.elected or "")
     doubted = name in election.former
     opponents = own.rivals if doubted else own.rivals - election.former
-    if own.rose and (not doubted or own.standing is Standing.PROVEN):
+    if (
+        own.rose
+        and (not doubted or own.standing is Standing.PROVEN)
+        and _may_replace(election, name)
+    ):
         return all(not _rose(election, other) for other in opponents)
     if last is not None and last.claims:
         return False
@@ -207,6 +234,14 @@ def _wins(election: Election, name: str) -> bool:
     if doubted and election.elected is not None:
         opponents |= {election.elected}
     return all(_has_yielded(election, other, name) for other in opponents)
+
+
+def _may_replace(election: Election, name: str) -> bool:
+    """Return whether the instance has followed surely enough to take the clients of the leader."""
+    own = election.seen[name]
+    if election.leader is None or own.settled:
+        return True
+    return election.seen[election.leader].silent and own.standing >= Standing.FOLLOWED
 
 
 def _rose(election: Election, name: str) -> bool:
@@ -221,7 +256,7 @@ def _has_yielded(election: Election, name: str, to: str) -> bool:
         return False
     if not claim.rivals and (seen.claimed or seen.ready):
         return True
-    if seen.claimed and (to not in election.former or claim.standing >= Standing.FOLLOWED):
+    if seen.claimed and (to not in election.former or claim.settled):
         return True
     all_answer = all(n in election.seen and not election.seen[n].silent for n in election.running)
     return _lasted(seen) >= YIELD_SECONDS and (all_answer or not claim.rivals)

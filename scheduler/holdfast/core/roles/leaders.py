@@ -44,6 +44,7 @@ class EndpointLeaders:
         self._ledger = ledger
         self._elections = stored_elections(stored)
         self._record = elections_to_json(self._elections)
+        self._deployed = ledger.deployed is not None
         self.status: Mapping[str, RoleStatus] = {}
 
     def heard(self, endpoint: str, answer: Answer, now: float) -> None:
@@ -78,7 +79,10 @@ class EndpointLeaders:
                 tasks = listening_tasks(ledger.service, ledger.pods, spec)
                 running = {name: task.id for name, task in tasks.items()}
                 election = _of_pod(before.get(spec.name, Election()), spec)
-                self._elections[spec.name] = with_running(election, running, now)
+                self._elections[spec.name] = with_running(
+                    election, running, now, deployed=self._deployed
+                )
+        self._deployed = ledger.deployed is not None
         record = elections_to_json(self._elections)
         done = ledger.uninstalling is not None and ledger.uninstalling.deregistering
         if record != self._record and not done:

@@ -15,6 +15,7 @@ def elections_to_json(elections: Mapping[str, Election]) -> Record | None:
         endpoint: {
             "elected": election.elected,
             "former": sorted(election.former),
+            "late": sorted(election.late),
             "seen": {name: _seen_to_json(seen) for name, seen in election.seen.items()},
         }
         for endpoint, election in elections.items()
@@ -30,6 +31,7 @@ def stored_elections(stored: Stored) -> dict[str, Election]:
                 data["elected"],
                 frozenset(data["former"]),
                 {name: _seen_from_json(seen) for name, seen in data["seen"].items()},
+                frozenset(data.get("late", ())),
             )
             for endpoint, data in stored.get(ROLES_PATH, {"endpoints": {}})["endpoints"].items()
         }
@@ -46,6 +48,7 @@ def _seen_to_json(seen: Seen) -> dict[str, Any]:
         "rose": seen.rose,
         "standing": int(seen.standing),
         "rivals": sorted(seen.rivals),
+        "settled": seen.settled,
     }
 
 
@@ -58,4 +61,5 @@ def _seen_from_json(data: Mapping[str, Any]) -> Seen:
         data["rose"],
         Standing(data["standing"]),
         frozenset(data["rivals"]),
+        data.get("settled", data["standing"] >= Standing.FOLLOWED and not data["leads"]),
     )

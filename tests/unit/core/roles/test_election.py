@@ -43,6 +43,7 @@ class Servers:
 
 def failed_over(ready=None):
     servers = Servers(ready, a=YES, b=NO)
+    servers.say(5)
     assert servers.say(a=SILENT, b=YES) == "b"
     return servers
 
@@ -67,7 +68,55 @@ def test_a_busy_leader_keeps_its_clients_for_a_while_and_gets_them_back():
 
 def test_a_follower_that_is_elected_replaces_a_leader_that_is_cut_off():
     servers = Servers(a=YES, b=NO)
+    servers.say(5)
+    servers.restart_scheduler()
     assert (servers.say(b=YES), servers.election.withheld) == ("b", ("a",))
+
+
+@pytest.mark.parametrize("takeover", [False, True])
+@pytest.mark.parametrize(
+    ("starting", "started", "seconds"),
+    [(None, None, 2), (None, None, 8), (None, None, 600), (False, True, 600), (True, True, 2)],
+)
+def test_a_standby_that_restarts_as_a_leader_gets_no_clients(starting, started, seconds, takeover):
+    servers = Servers(started, a=YES, b=NO)
+    servers.say(70)
+    servers.restart("b")
+    servers.ready["b"] = starting
+    servers.say(seconds)
+    if takeover:
+        servers.restart_scheduler()
+    servers.ready["b"] = started
+    assert (servers.say(30, b=YES), servers.election.withheld) == ("a", ("b",))
+    for answer in (SILENT, NO):
+        servers.say(20, a=answer)
+        assert "b" not in servers.leaders
+        assert servers.say(a=YES) == "a"
+
+
+def test_a_short_no_at_the_first_start_does_not_count():
+    servers = Servers(a=YES, b=NO)
+    assert servers.say(b=YES) == "a"
+    assert servers.say(5, a=SILENT) == "a"
+
+
+@pytest.mark.parametrize(("ready", "leader"), [(None, SILENT), (None, NO), (True, YES)])
+def test_a_restarted_standby_that_is_elected_gets_the_clients_at_once(ready, leader):
+    servers = Servers(ready, a=YES, b=NO)
+    servers.restart("b")
+    servers.say(7)
+    assert servers.say(a=leader, b=YES) == "b"
+
+
+def test_a_record_without_late_and_settled_opens():
+    servers = Servers(a=YES, b=NO)
+    servers.say(5)
+    record = elections_to_json({"e": servers.election})
+    del record["endpoints"]["e"]["late"]
+    for seen in record["endpoints"]["e"]["seen"].values():
+        del seen["settled"]
+    servers.election = stored_elections({ROLES_PATH: record})["e"]
+    assert servers.say(b=YES) == "b"
 
 
 def test_of_two_claims_without_a_history_none_wins_by_the_silence_of_the_other():
@@ -163,7 +212,8 @@ def random_history(seed):
     """Check one history, in which `truth` is the instance that was really elected last.
 
     Former leaders may go on claiming. Any instance can be silent, or restart and say no for up to
-    4 s. The true leader says no only then.
+    4 s. The true leader says no only then. Beside a true leader that answers, another instance can
+    start for any time, and then take itself for the leader.
     """
     dice = random.Random(seed)
     servers, truth = Servers(dice.choice([None, True]), a=YES, b=NO, c=NO), "a"
@@ -176,7 +226,7 @@ def random_history(seed):
 
     for _ in range(12):
         name = dice.choice("abc")
-        match dice.choice(["elect", "silence", "heal", "restart", "demote", "takeover"]):
+        match dice.choice(["elect", "silence", "heal", "restart", "demote", "takeover", "usurp"]):
             case "elect" if not believes[name]:
                 wait(7, **believes)  # it is elected from a healthy state, and that is seen
                 former, truth = truth, name
@@ -194,6 +244,15 @@ def random_history(seed):
                 wait(dice.randint(1, 4), **{name: NO})
                 servers.ready[name] = ready
                 wait(1, **{name: believes[name]})
+            case "usurp" if name != truth:
+                wait(2, **believes)
+                servers.restart(name)
+                ready = servers.ready[name]
+                servers.ready[name] = False if ready else None
+                wait(dice.choice([0, 2, 8, 70]), **{name: NO})
+                servers.ready[name], believes[name] = ready, YES
+                wait(5, **believes)
+                assert servers.leaders == {truth}, f"seed {seed}: not followed"
             case "demote" if name != truth:
                 believes[name] = NO
                 wait(1, **{name: NO})
@@ -218,7 +277,13 @@ def forget_former_leaders(election, name):
 
 
 @pytest.mark.parametrize(
-    ("function", "bug"), [("_has_yielded", silence_yields), ("with_leader", forget_former_leaders)]
+    ("function", "bug"),
+    [
+        ("_has_yielded", silence_yields),
+        ("with_leader", forget_former_leaders),
+        ("_may_replace", lambda election, name: True),
+        ("_start_is_known", lambda election, name: True),
+    ],
 )
 def test_the_random_histories_find_a_planted_bug(function, bug, monkeypatch):
     monkeypatch.setattr(rule, function, bug)

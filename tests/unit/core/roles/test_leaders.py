@@ -37,6 +37,12 @@ def say(world, *answers):
     return world.step(*(ev.RoleAnswered("db", "primary", answer) for answer in said))
 
 
+def follow(world, *answers):
+    say(world, *answers)
+    world.round(6.0)
+    say(world, *answers)
+
+
 def settle(world, instance, endpoint="primary"):
     parameters = {"instance": instance}
     command = ev.Command(
@@ -52,9 +58,29 @@ def world():
     hosted = Hosted("db", YAML, {}, {})
     world.step(ev.DefineService("h", hosted, hosted.spec("ours")))
     world.until(lambda: world.well("db"))
-    say(world, True, False)
+    follow(world, True, False)
     say(world, None, True)
     return world
+
+
+def test_an_instance_that_joins_a_deployed_service_does_not_replace_its_leader():
+    world = MultiWorld()
+    for count in (1, 2):
+        hosted = Hosted("db", YAML.replace("count: 2", f"count: {count}"), {}, {})
+        world.step(ev.DefineService("h", hosted, hosted.spec("ours")))
+        world.until(lambda: world.well("db"))
+    follow(world, True, False)
+    say(world, True, True)
+    assert view(world).roles["primary"].leader == "node-0"
+
+
+def test_an_instance_of_the_first_deployment_replaces_a_leader_that_it_followed():
+    world, hosted = MultiWorld(), Hosted("db", YAML, {}, {})
+    world.step(ev.DefineService("h", hosted, hosted.spec("ours")))
+    world.until(lambda: world.well("db"))
+    follow(world, True, False)
+    say(world, True, True)
+    assert view(world).roles["primary"].leader == "node-1"
 
 
 def test_a_leader_is_stored_in_the_step_that_shows_it(world):
