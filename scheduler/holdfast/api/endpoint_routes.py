@@ -21,13 +21,13 @@ from holdfast.api.answers import (
 from holdfast.api.parameters import EndpointName, OwnEndpointName, PodName
 from holdfast.api.source import ServiceSource, Views, ask
 from holdfast.core.events import Verb
+from holdfast.core.framework.shared_names import backend_name
 from holdfast.core.roles.leaders import INSTANCE
 from holdfast.core.view import View
 from holdfast.discovery import forms, instances
 from holdfast.discovery.forms import Form
 from holdfast.discovery.leader_watch import Leaders, waits_for_permission
 from holdfast.discovery.names import names_of
-from holdfast.service.instance_names import service_key
 
 Format = Annotated[
     str | None,
@@ -130,7 +130,7 @@ def add_endpoints_of_all(router: APIRouter, services: Views, leaders: Leaders) -
         """Show the addresses of all endpoints that have a port, of all services."""
         if format is None:
             raise HTTPException(404)
-        return _in_form(format, _all_with_ports(services().values()), leaders)
+        return _in_form(format, _all_with_ports(services().values()), leaders, of_all=True)
 
 
 def _all_with_ports(views: Iterable[View]) -> Iterator[tuple[View, str]]:
@@ -143,8 +143,11 @@ def _all_with_ports(views: Iterable[View]) -> Iterator[tuple[View, str]]:
                 yield view, name
 
 
-def _in_form(format: str, wanted: Iterable[tuple[View, str]], leaders: Leaders) -> Response:
-    """Return the endpoints in that form. Raises HTTPException."""
+def _in_form(
+    format: str, wanted: Iterable[tuple[View, str]], leaders: Leaders, *, of_all: bool = False
+) -> Response:
+    """Return the endpoints in that form. In the list `of_all` services, a name that two of them
+    have gets no servers. Raises HTTPException."""
     if format not in list(Form):
         known = ", ".join(Form)
         raise HTTPException(400, f"`format` is {format[:40]!r}; expected one of {known}.")
@@ -155,10 +158,11 @@ def _in_form(format: str, wanted: Iterable[tuple[View, str]], leaders: Leaders) 
             found = instances.listeners(view, name)
             targets += forms.prometheus(view.service.name, found, leader)
         return as_json(targets)
-    backends = {
-        f"{service_key(view.service.name)}-{name}": instances.serving(view, name, leaders)
-        for view, name in wanted
-    }
+    backends = {}
+    for view, name in wanted:
+        backend = backend_name(view.service.name, name)
+        shared = of_all and backend in view.clashes
+        backends[backend] = () if shared else instances.serving(view, name, leaders)
     return (
         as_text(forms.haproxy(backends))
         if format == Form.HAPROXY

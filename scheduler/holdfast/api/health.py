@@ -27,7 +27,8 @@ def health(view: View) -> tuple[int, HealthBody]:
     """
     claims, commands = list(view.leader_alarms().values()), view.waiting_commands()
     asked = claims + [str(each) for each in view.verdicts.values() if each.choice is Choice.ASK]
-    asked += (*map(str, view.growth), *commands)
+    clashes = list(dict.fromkeys(view.clashes.values()))
+    asked += (*map(str, view.growth), *commands, *clashes)
     errors = [error for plan in view.plans for error in plan.errors]
     left = unfinished(view)
     fails = next(iter(failing(view).values()), "") or _names(left, Status.DELAYED)
@@ -68,7 +69,7 @@ def health(view: View) -> tuple[int, HealthBody]:
         code, status, message = 200, "running", "nothing is left to do"
         if any(plan.interrupted and plan.name == DEPLOY for plan in view.plans):
             message += "; updates are paused"
-    notes = [*view.notes, *(alarm for alarm in claims + commands if alarm != message)]
+    notes = [*view.notes, *(alarm for alarm in claims + commands + clashes if alarm != message)]
     if not may_read.get():
         message, notes = WITHOUT_CREDENTIALS, []
     return code, {

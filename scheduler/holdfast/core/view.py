@@ -86,6 +86,7 @@ class View:
     what was ordered for them. `starting` are the instances that have no place yet or are not
     ready, each since when; `at` is the moment of all this. `policy` says which commands may run on
     the scheduler's machine. `roles` has the leaders of endpoints, where they are known.
+    `clashes` has an alarm for each name that leads to nobody, because something else has it, too.
     """
 
     service: ServiceSpec
@@ -126,6 +127,7 @@ class View:
     at: float = 0.0
     policy: Policy = DEFAULT_POLICY
     roles: Mapping[str, RoleStatus] = field(default_factory=dict)
+    clashes: Mapping[str, str] = field(default_factory=dict)
 
     def leader_alarms(self) -> dict[str, str]:
         """Return a message for each endpoint with an instance that claims to lead in vain."""

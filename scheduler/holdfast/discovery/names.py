@@ -38,14 +38,15 @@ class Names:
 
 
 def names_of(views: Iterable[View], leaders: Leaders) -> Names:
-    """Return the names of all services."""
-    names = Names()
+    """Return the names of all services. One that two endpoints or services share is left out."""
+    names, shared = Names(), set[str]()
     for view in views:
+        shared.update(view.clashes)
         domain = service_domain(view.service, view.domains)
         vips = f"{view.service.name.replace('/', '')}.{view.domains.vips}"
         names.domains.extend((domain, vips))
         if _is_address(view.settings.api_host):
-            names.addresses[f"{API}.{domain}"] = [view.settings.api_host]
+            names.addresses.setdefault(f"{API}.{domain}", [view.settings.api_host])
         for host, ip in _tasks(view):
             names.addresses.setdefault(host, []).append(ip)
         for endpoint in names_with_ports(view):
@@ -54,13 +55,17 @@ def names_of(views: Iterable[View], leaders: Leaders) -> Names:
             try:
                 found = serving(view, endpoint, leaders)
             except Undecided:
-                names.undecided.extend((host, service))
+                if host.lower() not in shared:
+                    names.undecided.extend((host, service))
                 continue
             names.addresses[host] = [each.ip for each in found if each.ip is not None]
-            names.ports[service] = [Port(e.port, e.host) for e in found if e.port is not None]
+            if host.lower() not in shared:
+                names.ports[service] = [Port(e.port, e.host) for e in found if e.port is not None]
             if endpoint_spec(view, endpoint) is None:
                 for name, ip in _virtual(found, vips):
                     names.addresses.setdefault(name, []).append(ip)
+    for name in [name for name in names.addresses if name.lower() in shared]:
+        del names.addresses[name]
     return names
 
 

@@ -1,10 +1,11 @@
-"""Warns of names in one service that become the same DNS name or variable.
+"""Finds names in one service that become the same DNS name or variable.
 
-These are no errors: such a service works as long as nothing uses that name.
+Such a service works as long as nothing uses that name, so only a new clash of an endpoint is an
+error.
 """
 
-from collections.abc import Iterator
-from itertools import islice
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
 
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.places import Locate, Path, nowhere
@@ -15,7 +16,7 @@ from holdfast_executor import contract
 MOST_CLASHES = 100
 
 Use = tuple[str, str, Path]
-"""The derived name in words, who has it, and where. Uses by the same owner do not clash."""
+"""A name, who has it, and where. Uses by the same owner do not clash."""
 
 
 def name_clashes(spec: ServiceSpec, locate: Locate = nowhere) -> tuple[Problem, ...]:
@@ -30,6 +31,35 @@ def name_clashes(spec: ServiceSpec, locate: Locate = nowhere) -> tuple[Problem, 
     )
 
 
+def new_endpoint_clashes(spec: ServiceSpec, known: Iterable[ServiceSpec]) -> tuple[Problem, ...]:
+    """Return an error for each endpoint that shares its DNS name, unless it does so in one of the
+    `known` definitions."""
+    found = list(_endpoint_clashes(spec))
+    old = {
+        (name, frozenset(both))
+        for each in known
+        if found
+        for name, both, _ in _endpoint_clashes(each)
+    }
+    problems = (
+        Problem(*nowhere(path), f"{both[0]} and {both[1]} would share {_host(name)}; rename one")
+        for name, both, path in found
+        if (name, frozenset(both)) not in old
+    )
+    return tuple(islice(problems, MOST_CLASHES))
+
+
+def _endpoint_clashes(spec: ServiceSpec) -> Iterator[tuple[str, tuple[str, str], Path]]:
+    owners: dict[str, list[str]] = {}
+    for name, owner, _ in task_uses(spec):
+        owners.setdefault(dns_label(name), [owner])
+    for name, owner, path in endpoint_uses(spec):
+        others = owners.setdefault(dns_label(name), [])
+        if owner not in others:
+            yield from ((dns_label(name), (owner, other), path) for other in others)
+            others.append(owner)
+
+
 def _clashes(uses: Iterator[Use]) -> Iterator[tuple[Path, str]]:
     owners: dict[str, str] = {}
     reported = set[tuple[str, str]]()
@@ -42,6 +72,12 @@ def _clashes(uses: Iterator[Use]) -> Iterator[tuple[Path, str]]:
 
 def _hosts(spec: ServiceSpec) -> Iterator[Use]:
     """The names below the service's domain. Certificates have those of tasks, too."""
+    for name, owner, path in chain(task_uses(spec), endpoint_uses(spec)):
+        yield _host(name), owner, path
+
+
+def task_uses(spec: ServiceSpec) -> Iterator[Use]:
+    """Yield the name under which each task of each instance is found."""
     for pod in spec.pods:
         for task in pod.tasks:
             at: Path = ("pods", pod.type, "tasks", task.name)
@@ -49,20 +85,29 @@ def _hosts(spec: ServiceSpec) -> Iterator[Use]:
             if task.discovery:  # tasks of a pod can take turns under one prefix
                 owner = f"discovery prefix {task.discovery.prefix!r}"
             for index in range(pod.count):
-                yield _host(discovered_name(pod, index, task)), owner, at
+                yield discovered_name(pod, index, task), owner, at
+
+
+def endpoint_uses(spec: ServiceSpec) -> Iterator[Use]:
+    """Yield the name of each advertised port, and of each endpoint with a port."""
     for pod in spec.pods:
         for task in pod.tasks:
             for port in pod.resources(task).ports:
                 if port.advertise:
-                    at = ("pods", pod.type, "tasks", task.name, "ports", port.name)
-                    yield _host(port.name), f"port {port.name!r}", at
+                    at: Path = ("pods", pod.type, "tasks", task.name, "ports", port.name)
+                    yield port.name, f"port {port.name!r}", at
     for endpoint in spec.endpoints:
         if endpoint.port is not None:
-            yield _host(endpoint.name), f"endpoint {endpoint.name!r}", ("endpoints", endpoint.name)
+            yield endpoint.name, f"endpoint {endpoint.name!r}", ("endpoints", endpoint.name)
+
+
+def dns_label(name: str) -> str:
+    """Return the name as DNS compares it, below the service's domain."""
+    return name.replace(".", "-").replace("/", "").lower()
 
 
 def _host(name: str) -> str:
-    return f"the DNS name {name.replace('.', '-').replace('/', '').lower()}"
+    return f"the DNS name {dns_label(name)}"
 
 
 def _pod_variables(spec: ServiceSpec) -> Iterator[Use]:

@@ -17,6 +17,7 @@ from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.load import last_records, open_services
 from holdfast.core.framework.offer_discipline import SELECTED_PATH, OfferDiscipline
 from holdfast.core.framework.service import HostedService
+from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.task_info import LaunchSettings
@@ -99,6 +100,7 @@ class FrameworkScheduler:
         self._shortage: ev.ShortageChanged | None = None
         self._failed_calls = FailedCalls()
         self._votes = InverseOfferVotes()
+        self._clashes = StoredClashes(settings.domains)
         self._made: list[tuple[ef.Call, str]] = []
         self._orders: list[ev.DefineService | ev.SchedulerStarted] = []
         self._kills = TaskKiller()
@@ -126,6 +128,7 @@ class FrameworkScheduler:
             begin_from(ledger, sources)
             self._services[ledger.service.name] = self._service(ledger, hosted, records)
         self._note_roles()
+        self._warnings = self._note_clashes()
 
     def _begin(self, stored: Stored, scheduler: str) -> None:
         """Have it stored who leads, and of what kind the framework is."""
@@ -157,7 +160,7 @@ class FrameworkScheduler:
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         """As `Core.step`: each core concerned decides once, and so does each after a second."""
-        self._out = []
+        self._out, self._warnings = [*self._warnings], []
         inboxes: dict[str, list[ev.Event]] = {name: [] for name in self._services}
         for event in events:
             self._take(event, inboxes, now)
@@ -172,6 +175,7 @@ class FrameworkScheduler:
         if self._subscription is not None:
             self._out.extend(self._failed_calls.step(now)[0])
         self._note_roles()
+        self._out += self._note_clashes()
         calls = [*self._update_framework(now), *_once(self._out)]
         if self._start is not None:  # what is told of the framework is told of its only service
             name = self._start.definition.name
@@ -184,6 +188,8 @@ class FrameworkScheduler:
     def view(self, now: float) -> FrameworkView:
         """A picture of all services; of each as it was after its last step."""
         views = {name: service.view(now) for name, service in self._services.items()}
+        for name, clashes in self._clashes.by_service.items():
+            views[name] = replace(views[name], clashes=clashes)
         return FrameworkView(
             framework_id=self.framework_id,
             connected=self._subscription is not None,
@@ -502,6 +508,9 @@ class FrameworkScheduler:
 
     def _holds(self, name: str) -> bool:
         return self._discipline.holds(name, self._services[name].grows)
+
+    def _note_clashes(self) -> list[ef.Log]:
+        return self._clashes.take([each.ledger.service for each in self._services.values()])
 
     def _note_roles(self) -> None:
         services = self._services.values()

@@ -14,6 +14,7 @@ from holdfast.service.admission.rules import broken_rules
 from holdfast.service.changes import KEEP, refusals
 from holdfast.service.expansion import beyond_limits
 from holdfast.service.model import ServiceSpec
+from holdfast.service.name_clashes import new_endpoint_clashes
 from holdfast.service.places import Locate
 from holdfast.service.problems import Problem, ServiceError
 
@@ -61,6 +62,10 @@ def admit(
     if source is not Source.FILE:
         problems += _commands(definition, target, source, policy)
         problems += beyond_limits(definition, target)
+    if former is not None:
+        problems += new_endpoint_clashes(definition, (former.target, *former.earlier))
+    elif source is not Source.FILE:  # a file may be that of a service that runs already
+        problems += new_endpoint_clashes(definition, ())
     if source is Source.MULTI:
         problems += _foreign_secrets(definition, target)
     if former is not None and former.existing is not None:
