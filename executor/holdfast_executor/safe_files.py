@@ -20,6 +20,17 @@ _PART = os.O_PATH | os.O_NOFOLLOW
 _PLAIN = os.O_NOFOLLOW | os.O_NONBLOCK
 
 
+class LinkRefused(OSError):
+    """A folder on the way is a link that is not followed; the text names it and the remedy."""
+
+
+def write_problem(destination: str, error: Exception) -> str:
+    """Return why a file cannot be written, with its path only once."""
+    if isinstance(error, LinkRefused):
+        return str(error)
+    return f"cannot write {destination}: {getattr(error, 'strerror', None) or error}"
+
+
 @contextlib.contextmanager
 def located(path: str, volumes: Volumes, *, create: bool = True) -> Iterator[tuple[int, str]]:
     """Yield the open folder of an absolute path, and the name in it. Raises OSError.
@@ -50,9 +61,9 @@ def located(path: str, volumes: Volumes, *, create: bool = True) -> Iterator[tup
             former, folder, here = folder, os.open(name, _PART, dir_fd=folder), there
             os.close(former)
             if stat.S_ISLNK(os.fstat(folder).st_mode):
-                raise OSError(
-                    f"{there} is a link that a task could have made, so it is not followed. Replace"
-                    " it by a folder, or name its target instead"
+                raise LinkRefused(
+                    f"{volumes.shortened(there)} is a link that a task could have made, so it is"
+                    " not followed. Replace it by a folder, or name its target instead"
                 )
         yield folder, name
     finally:
@@ -105,6 +116,6 @@ def read(path: str, volumes: Volumes, most: int) -> bytes:
     """Return the first bytes of a regular file. Raises OSError."""
     with located(path, volumes, create=False) as (folder, name):
         if not stat.S_ISREG(os.lstat(name, dir_fd=folder).st_mode):
-            raise OSError(f"{path} is not a regular file")
+            raise OSError(f"{volumes.shortened(path)} is not a regular file")
         with open(os.open(name, os.O_RDONLY | _PLAIN, dir_fd=folder), "rb") as stream:
             return stream.read(most) or b""

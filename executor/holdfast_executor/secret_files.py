@@ -99,9 +99,8 @@ def write(sandbox: str, secrets: Iterable[Secret], volumes: Volumes) -> None:
             with safe_files.located(f"{above}/", volumes) as (folder, _):
                 _write(folder, name, secret.content)
         except (ConfigError, OSError) as error:
-            raise SecretFileError(
-                f"secret {secret.path}: cannot write {secret.file}: {error}"
-            ) from None
+            problem = safe_files.write_problem(secret.file, error)
+            raise SecretFileError(f"secret {secret.path}: {problem}") from None
 
 
 def _write(folder: int, name: str, content: bytes) -> None:

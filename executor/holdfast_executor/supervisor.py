@@ -385,13 +385,14 @@ class Supervisor:
     def _send(
         self, task_id: str, state: str, message: str | None = None, reason: str | None = None
     ) -> None:
+        volumes = self._volumes or Volumes(self._settings.sandbox, ())
         self._link.send_update(
             status.task_status(
                 self._tasks[task_id].reported,
                 state,
                 status.new_uuid(),
                 time.time(),
-                message and masking.known.message(message),
+                message and volumes.shortened(masking.known.message(message)),
                 reason,
             )
         )

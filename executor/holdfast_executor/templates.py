@@ -66,7 +66,8 @@ def write(
                 # Values of variables can be invalid UTF-8, and are written unchanged.
                 write_file(path, content.encode(errors=AS_IT_IS), environment, volumes)
             except OSError as error:
-                raise ConfigError(f"config {template.name}: cannot write {path}: {error}") from None
+                problem = safe_files.write_problem(destination, error)
+                raise ConfigError(f"config {template.name}: {problem}") from None
         if missing:
             lacking.append((template.name, missing))
     return lacking

@@ -6,6 +6,7 @@ Volumes are folders in the sandbox; agents mount them there or create links.
 from __future__ import annotations
 
 import os
+import re
 from typing import Any, Iterable, Mapping
 
 
@@ -26,6 +27,18 @@ class Volumes:
         """Return an absolute path without the links that lead to the sandbox."""
         prefix = os.path.join(os.path.abspath(self._sandbox), "")
         return os.path.join(self._real, path[len(prefix) :]) if path.startswith(prefix) else path
+
+    def shortened(self, text: str) -> str:
+        """Return a text with its paths relative to the sandbox, also those on volumes.
+
+        The sandbox's own path is longer than what is shown of a reason.
+        """
+        if not self._sandbox:
+            return text
+        names = {root: f"{os.path.relpath(link, self._real)}/" for link, root in self.links.items()}
+        names.update({self._real: "", os.path.abspath(self._sandbox): ""})
+        roots = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
+        return re.sub(rf"(?<![\w./-])({roots})/(?=[\w.-])", lambda found: names[found[1]], text)
 
     def is_of_tasks(self, real: str) -> bool:
         """Return whether a path without links is in the sandbox or on a volume."""
