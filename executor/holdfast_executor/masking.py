@@ -14,11 +14,9 @@ from itertools import takewhile
 from operator import eq
 from typing import Iterable, Iterator, Mapping
 
-NOT_SHOWN = "(not shown)"
+from holdfast_executor import credentials
+from holdfast_executor.credentials import NOT_SHOWN, SECRET_NAME
 
-SECRET_NAME = re.compile(
-    r"passw|passphrase|secret|token|credential|(private|api|access|encryption)_?key", re.IGNORECASE
-)
 ENV_REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
 """The variable with a backup repository as JSON; its `environment` has the credentials."""
 
@@ -29,7 +27,6 @@ PART_AT_CUT = 6
 PART = 12
 """The shortest beginning or end of a value that is masked anywhere."""
 
-_LOGIN = re.compile(r"(?<=://)[^\s/\"']+@")
 _PASSWORD_IN_URL = re.compile(r"://[^\s/:@]*:([^\s/]+)@")
 _SETTING = re.compile(r"([\w.-]{1,100})\"?\s{0,9}[=:]\s{0,9}(\"[^\"]*\"|'[^']*'|[^\s,;]+)")
 _PLACE = re.compile(r"^HOLDFAST_|_(FILE|PATH|DIR)$")
@@ -65,10 +62,9 @@ class Mask:
                 self._by_end.setdefault(form[-SHORTEST:], set()).add(form)
 
     def add_variables(self, variables: Mapping[str, str]) -> None:
-        """Add the values of variables whose names look like secrets, but no flags and counts."""
-        for name, value in variables.items():
-            if len(value) >= PART_AT_CUT and SECRET_NAME.search(name) and not _PLACE.search(name):
-                self.add(os.fsencode(value))
+        """Add the values of variables whose names look like secrets."""
+        for value in secret_values(variables):
+            self.add(os.fsencode(value))
 
     def add_repository(self, environment: Mapping[str, str]) -> None:
         """Add the credentials among the variables with which restic reaches a repository."""
@@ -84,14 +80,8 @@ class Mask:
         return self.message(text)
 
     def message(self, text: str) -> str:
-        """Return the text without the values, and without logins in URLs."""
-        parts: list[str] = []
-        position = 0
-        for start, end in sorted(self._found(text)):
-            if start > position or not parts:
-                parts += [text[position:start], NOT_SHOWN]
-            position = max(position, end)
-        return _LOGIN.sub(f"{NOT_SHOWN}@", "".join([*parts, text[position:]]))
+        """Return the text without the values, and without what has the form of a credential."""
+        return credentials.hidden(credentials.replaced(text, self._found(text)))
 
     def _found(self, text: str) -> Iterator[tuple[int, int]]:
         """Yield the start and end of each value, and of what a cut has left of one."""
@@ -108,6 +98,13 @@ class Mask:
                 cut = size == end or text.endswith(_CUTS, 0, end - size)
                 if size >= min(len(form), PART_AT_CUT if cut else PART):
                     yield end - size, end
+
+
+def secret_values(variables: Mapping[str, str]) -> Iterator[str]:
+    """Yield the values of variables whose names look like secrets, but no flags and counts."""
+    for name, value in variables.items():
+        if len(value) >= PART_AT_CUT and SECRET_NAME.search(name) and not _PLACE.search(name):
+            yield value
 
 
 def _common(one: Iterable[str], other: Iterable[str]) -> int:

@@ -25,6 +25,7 @@ class Insists:
     def view(self, now: float) -> Any:
         class Empty:
             configs: Mapping[str, Any] = {}
+            hosted: Mapping[str, Any] = {}
             services: Mapping[str, Any] = {}
 
         return Empty()

@@ -60,7 +60,7 @@ from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
-from holdfast.service.redact import looks_secret, shown_pairs, without_logins
+from holdfast.service.redact import looks_secret, shown_pairs, without_url_logins
 from holdfast.service.shown_definition import ShownDefinition, shown_definition
 
 FromBackup = Annotated[
@@ -181,7 +181,7 @@ def _definitions_of(
 def _shown(hosted: Hosted) -> ShownDefinition:
     """Return what the caller may see. Operators get a svc.yml that they can send again."""
     if caller_role.get() is Role.OPERATOR:
-        return ShownDefinition(without_logins(hosted.yaml), shown_pairs(hosted.environment))
+        return ShownDefinition(without_url_logins(hosted.yaml), shown_pairs(hosted.environment))
     return shown_definition(hosted.yaml, hosted.environment)
 
 

@@ -51,6 +51,7 @@ from holdfast.service.load import load
 from holdfast.service.model import ServiceSpec
 from holdfast.service.name_clashes import name_clashes
 from holdfast.service.problems import Problem, ServiceError
+from holdfast.service.redact import rendered
 from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
 from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
 from holdfast.state.zookeeper import ZooKeeperStore
@@ -183,6 +184,7 @@ def main(**given: Any) -> None:
 
 def _run(options: Options) -> None:
     environment, zk_login = without_login(_environment(options.env_file))
+    rendered.add(environment)
     settings = _settings(environment)
     service = None
     if options.svc_yml is not None and options.multi is None:

@@ -16,7 +16,7 @@ from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.reconciler import PERIOD
 from holdfast.core.tasks.status import DEFAULT_BACKOFF, CrashBackoff
 from holdfast.service.model import ServiceSpec
-from holdfast.service.redact import without_logins
+from holdfast.service.redact import has_login
 from holdfast.service.service_section import SHOWN
 from holdfast.service.task_env import USUAL_DOMAINS, Domains
 
@@ -232,7 +232,7 @@ class _Reader:
 
     def public_url(self, name: str) -> str:
         found = self.text(name)
-        if without_logins(found) != found:
+        if has_login(found):
             self.wrong(f"{name} {SHOWN}")
         return found
 

@@ -10,6 +10,7 @@ from holdfast.core.events import DisruptionAnswered
 from holdfast.engine import command
 from holdfast.service.admission.commands import Key, SchedulerCommand
 from holdfast.service.admission.policy import Policy
+from holdfast.service.redact import without_logins
 
 ANSWER_SECONDS = 8.0
 """Time limit of a command in seconds. The operator's request must be answered within 10 s."""
@@ -61,4 +62,5 @@ def _signal(number: int) -> str:
 
 
 def _no(question: AskDisruption, reason: str) -> DisruptionAnswered:
-    return DisruptionAnswered(question.id, question.service, False, reason[:MOST_OF_A_REASON])
+    shown = without_logins(reason, anywhere=True)[:MOST_OF_A_REASON]
+    return DisruptionAnswered(question.id, question.service, False, shown)

@@ -53,4 +53,4 @@ def fetch_error(output: str) -> str:
     if not found:
         return ""
     uri, reason = found[-1]
-    return f"cannot fetch {without_logins(uri)}: {reason}"
+    return f"cannot fetch {without_logins(uri)}: {without_logins(reason, anywhere=True)}"

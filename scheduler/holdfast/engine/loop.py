@@ -20,7 +20,7 @@ from holdfast.core import events as ev
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, Shortage, needs
 from holdfast.engine.event_log import EventLog, Kind
-from holdfast.engine.masked import without_secrets
+from holdfast.engine.masked import HostedSecrets, without_secrets
 from holdfast.engine.timer import Timer
 from holdfast.mesos import calls
 from holdfast.mesos.backoff import Backoff
@@ -133,7 +133,8 @@ class Engine:
         self._events_of: dict[str, EventLog] = {}
         for entry in core.journalled():
             self._publish(entry)
-        self.view = core.view(self._now)
+        self._hosted_secrets = HostedSecrets()
+        self.view = self._viewed()
 
     # -- from other threads -------------------------------------------------------------------
 
@@ -219,6 +220,11 @@ class Engine:
         except queue.Empty:
             return batch or [ev.Tick()]
 
+    def _viewed(self) -> FrameworkView:
+        view = self._core.view(self._now)
+        self._hosted_secrets.note(view.hosted)
+        return view
+
     def cycle(self, events: Iterable[ev.Event]) -> None:
         """Run one step of the core, store its records, then send its calls and acknowledgements."""
         taken = [*self._failed, *self._look_for_secrets(), *self._take_measured()]
@@ -238,7 +244,7 @@ class Engine:
             self._patiently(self._store.wipe)
         if self._follower:
             self._follower.stored()
-        self.view = self._core.view(self._now)
+        self.view = self._viewed()
         for effect in effects:
             self._publish(effect)
         sent = self._send(effects)

@@ -3,19 +3,39 @@
 Executors mask their own reports, but those of an earlier release keep running after an upgrade.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
+from holdfast.service.hosted import Hosted
+from holdfast.service.redact import rendered, without_logins
 
 
 def without_secrets(event: ev.Event, mask: Callable[[str], str]) -> ev.Event:
-    """Return the event with its output masked. Messages of Mesos itself stay as they are."""
+    """Return the event with its output masked.
+
+    Messages of Mesos itself lose only credentials: the core knows some by their other words.
+    """
     match event:
         case ev.StatusReceived(status) if status.source == "SOURCE_EXECUTOR" and status.message:
             return ev.StatusReceived(replace(status, message=mask(status.message)))
+        case ev.StatusReceived(status) if status.message:
+            return ev.StatusReceived(replace(status, message=without_logins(status.message)))
         case ev.DisruptionAnswered():
             return replace(event, reason=mask(event.reason))
         case ev.FetchErrorRead():
             return replace(event, text=mask(event.text))
     return event
+
+
+class HostedSecrets:
+    """Tells `rendered` the variables of the services that the framework has accepted."""
+
+    def __init__(self) -> None:
+        self._told: dict[str, Hosted] = {}
+
+    def note(self, hosted: Mapping[str, Hosted]) -> None:
+        for name, definition in hosted.items():
+            if self._told.get(name) is not definition:
+                rendered.add(definition.environment)
+        self._told = dict(hosted)

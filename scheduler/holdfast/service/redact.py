@@ -1,14 +1,19 @@
 """Hides values that look like secrets, so that a configuration can be shown."""
 
 import re
-from collections.abc import Mapping
+from bisect import bisect
+from collections.abc import Iterator, Mapping
 from typing import Any, TypeGuard
+from urllib.parse import quote, quote_plus
 
-from holdfast_executor import masking
+from holdfast_executor import credentials, masking
 
-NOT_SHOWN = masking.NOT_SHOWN
+NOT_SHOWN = credentials.NOT_SHOWN
 
 _LOGIN = re.compile(r"(?<=://)[^\s/@\"']+@")
+_AFTER_HOST = re.compile(r"://[^\s/?]*([/?]\S*)")
+_KEPT_BY_CLIENTS = "!#$%&'()*+,/:;=?@[]~"
+"""The characters that HTTP clients do not encode in a URL."""
 _PAIRS = frozenset(
     {"env", "driver_options", "environment", "driver-options", "labels", "task-labels"}
 )
@@ -17,12 +22,64 @@ _PAIRS = frozenset(
 
 def looks_secret(name: str) -> bool:
     """Return True if a variable of that name may contain a secret."""
-    return masking.SECRET_NAME.search(name) is not None
+    return credentials.SECRET_NAME.search(name) is not None
 
 
-def without_logins(text: str) -> str:
-    """Return the text without `user:password@` in URLs."""
+class SecretVariables:
+    """The values of the variables with names of secrets that definitions were rendered with.
+
+    A rendered definition does not say which of its parts they are. One thread adds, any may search.
+    """
+
+    def __init__(self) -> None:
+        self._forms: frozenset[str] = frozenset()
+
+    def add(self, variables: Mapping[str, str]) -> None:
+        for value in masking.secret_values(variables):
+            raw = value.encode(errors="replace")
+            encoded = (quote(raw, safe=""), quote(raw, safe=_KEPT_BY_CLIENTS), quote_plus(raw))
+            self._forms |= {value, *encoded}
+
+    def spans(self, text: str) -> Iterator[tuple[int, int]]:
+        """Yield the start and end of each value in the text."""
+        for form in self._forms:
+            start = text.find(form)
+            while start >= 0:
+                yield start, start + len(form)
+                start = text.find(form, start + len(form))
+
+
+rendered = SecretVariables()
+"""Those of this scheduler. They only ever change texts for people, never a decision."""
+
+
+def has_login(text: str) -> bool:
+    """Return True if the text has a URL with `user:password@`."""
+    return _LOGIN.search(text) is not None
+
+
+def without_url_logins(text: str) -> str:
+    """Return the text without `user:password@` in URLs, but with other credentials."""
     return _LOGIN.sub(f"{NOT_SHOWN}@", text)
+
+
+def without_logins(text: str, *, anywhere: bool = False) -> str:
+    """Return the text without credentials: logins in URLs, `password=...` and the like, signatures
+    of URLs, and the values of `rendered`.
+
+    Those values are hidden only in the path and query of URLs, because a password can also be the
+    name of a service. `anywhere` is for commands and their output.
+    """
+    known = list(rendered.spans(text))
+    if known and not anywhere:
+        edges = [edge for url in _AFTER_HOST.finditer(text) for edge in url.span(1)]
+        known = [span for span in known if bisect(edges, span[0]) % 2]
+    return credentials.hidden(credentials.replaced(text, known))
+
+
+def _shown_value(value: str) -> str:
+    """Names and ids, which programs read, have neither spaces nor `=`; commands and options do."""
+    return without_logins(value, anywhere=" " in value or "=" in value)
 
 
 def redacted(document: Any) -> Any:
@@ -30,7 +87,7 @@ def redacted(document: Any) -> Any:
     secret.
     """
     if isinstance(document, str):
-        return without_logins(document)
+        return _shown_value(document)
     if isinstance(document, list):
         return [redacted(each) for each in document]
     if not isinstance(document, dict):
@@ -49,8 +106,8 @@ def _is_pairs(value: object) -> TypeGuard[dict[str, str]]:
 
 
 def shown_pairs(pairs: Mapping[str, str]) -> dict[str, str]:
-    """Return variables as they can be shown: secret values hidden by name, no logins in URLs."""
+    """Return variables as they can be shown: secret values hidden by name, others by form."""
     return {
-        name: NOT_SHOWN if looks_secret(name) else without_logins(value)
+        name: NOT_SHOWN if looks_secret(name) else _shown_value(value)
         for name, value in pairs.items()
     }

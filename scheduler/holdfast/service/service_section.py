@@ -12,7 +12,7 @@ from holdfast.service.model import PodSpec, PortSpec, ServiceSpec
 from holdfast.service.places import Path, places_in
 from holdfast.service.plan_section import read_plans
 from holdfast.service.pod_section import read_pod
-from holdfast.service.redact import without_logins
+from holdfast.service.redact import has_login
 from holdfast.service.section import Section, open_section
 from holdfast.service.size import MOST_INSTANCES, MOST_LAUNCHES
 
@@ -57,7 +57,7 @@ def read_service(
         zookeeper = scheduler.words("zookeeper", zookeeper)
         _check_zookeeper(scheduler, zookeeper)
     web_url = section.text("web-url", "")
-    if without_logins(web_url) != web_url:
+    if has_login(web_url):
         section.error("web-url", SHOWN)
     _check_restarts(section, pods)
     check_variables(section, pods)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import yaml
 
 from holdfast.service.redact import NOT_SHOWN, looks_secret, shown_pairs, without_logins
-from holdfast_executor import mustache
+from holdfast_executor import credentials, mustache
 
 _PAIRS_IN_TEXT = ("labels", "driver-options")
 """Keys whose value can be a text with names and values."""
@@ -42,7 +42,12 @@ def _hidden(text: str, environment: Mapping[str, str]) -> ShownDefinition:
     tags = list(mustache.tags(text))
     variables = shown_pairs(environment)
     parts, position = [], 0
-    values = _secret_values(_without_tags(text, tags))
+    plain = _without_tags(text, tags)
+    secret = {at for start, end in credentials.spans(plain) for at in range(start, end)}
+    for tag in tags:
+        if tag.name in variables and tag.start in secret:  # as in ?password={{NAME}}
+            variables[tag.name] = NOT_SHOWN
+    values = _secret_values(plain)
     for node in sorted(values, key=lambda node: node.start_mark.index):
         start = node.start_mark.index
         written = text[start : node.end_mark.index].rstrip()

@@ -117,3 +117,11 @@ def test_silence_and_a_closed_port_are_a_no() -> None:
     answer = ask(url)
     assert not answer.allowed
     assert "nothing listens" in answer.reason
+
+
+def test_a_reason_has_no_password_of_the_url():
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        url = f"http://127.0.0.1:{closed.getsockname()[1]}/x?password="
+        asked = AskDisruption("q", "db", DisruptionCheck(url=f"{url}s3cr3t"), QUESTION, {})
+        assert said_by_url(asked).reason.startswith(f"{url}(not shown) does not answer")

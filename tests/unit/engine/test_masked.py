@@ -4,11 +4,14 @@ from types import SimpleNamespace
 
 from holdfast.core import events as ev
 from holdfast.core.tasks.cause import cause
+from holdfast.engine import masked
 from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import SecretStore
+from holdfast.service.hosted import Hosted
 from holdfast.service.load import loads
+from holdfast.service.redact import SecretVariables
 from holdfast.state.memory import MemoryStore
 from tests.unit.test_engine_orders import Link, Noting
 
@@ -34,7 +37,7 @@ def failed(message):
 def test_the_core_gets_no_secret_of_a_task_that_a_former_scheduler_launched(tmp_path):
     (tmp_path / "password").write_text("MARK-value\n")
     core = Noting()
-    delivery = Delivery(SecretStore(tmp_path, None), None)
+    delivery = Delivery(SecretStore(tmp_path, {}), None)
     engine = Engine(core, MemoryStore(), Link(), lambda: "order", lambda _: None, delivery=delivery)
     engine.view = SimpleNamespace(configs={"1": SERVICE})
     said = "wrong: MARK-value"
@@ -46,3 +49,17 @@ def test_the_core_gets_no_secret_of_a_task_that_a_former_scheduler_launched(tmp_
 def test_a_cause_has_no_login_and_no_variable_that_looks_like_a_secret():
     told = cause(failed("MARK-plain for pg://app:other@db"), SERVICE.pods[0])
     assert told == "(not shown) for pg://(not shown)@db"
+
+
+def test_a_message_of_mesos_has_no_signature_of_a_url():
+    status = TaskStatus("task", TaskState.FAILED, message="no 'http://h/x?sig=abc'")
+    told = masked.without_secrets(ev.StatusReceived(status), str)
+    assert told.status.message == "no 'http://h/x?sig=(not shown)'"
+
+
+def test_the_variables_of_each_version_of_a_service_are_known(monkeypatch):
+    monkeypatch.setattr(masked, "rendered", SecretVariables())
+    secrets = masked.HostedSecrets()
+    for value in ("former", "latest"):
+        secrets.note({"db": Hosted("db", "", {"TOKEN": value}, {})})
+    assert sorted(masked.rendered.spans("former latest")) == [(0, 6), (7, 13)]

@@ -9,7 +9,8 @@ import pytest
 
 from holdfast_executor.confidential import Secret
 from holdfast_executor.contract import Hook, TaskLaunch
-from holdfast_executor.masking import ENV_REPOSITORY, NOT_SHOWN, Mask
+from holdfast_executor.credentials import NOT_SHOWN
+from holdfast_executor.masking import ENV_REPOSITORY, Mask
 from tests.unit.executor.test_executor_tasks import check, readiness
 
 VALUE = 'Zq7 "k/&ü+0123456789xyz'

@@ -204,7 +204,7 @@ class SameLaunch:
         return ()
 
     def view(self, now: float) -> Any:
-        return type("View", (), {"configs": {}, "services": {}})()
+        return type("View", (), {"configs": {}, "services": {}, "hosted": {}})()
 
 
 class Link:
