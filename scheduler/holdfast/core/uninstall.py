@@ -22,6 +22,7 @@ from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DestroyIntent, Retired
 from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
+from holdfast.core.recovery.writers import may_write, unfenced_volumes
 from holdfast.core.view import Quarantined
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 from holdfast.service.model import Strategy
@@ -44,6 +45,11 @@ the agent is dead (75 s)."""
 
 ASK_SECONDS = 30.0
 """How often Mesos is asked whether an operator has marked a silent agent gone."""
+
+
+def forget_command(host: str) -> str:
+    """Return the command that forgets what a service that is being uninstalled has on a host."""
+    return f"`holdfast plan force-complete {DEPLOY} {UNRESERVE}{host}`"
 
 
 class Uninstall:
@@ -250,8 +256,13 @@ class Uninstall:
         return self._forget_host(hostname, now)
 
     def give_up(self, now: float) -> list[str]:
-        """Forget what all hosts still have; says what that is, of each of them."""
-        hosts = {left.reservation.hostname for left in self._ledger.retired.values()}
+        """Forget what all hosts still have; says what that is, of each of them.
+
+        Not hosts that may still write to an external volume: only an operator can rule that out.
+        """
+        retired = self._ledger.retired.values()
+        hosts = {left.reservation.hostname for left in retired}
+        hosts -= {r.reservation.hostname for r in retired if may_write(self._ledger, r.former)}
         return [self._forget_host(host, now) for host in sorted(hosts)]
 
     def _forget(self, lost: Sequence[Retired], now: float) -> None:
@@ -272,13 +283,31 @@ class Uninstall:
 
     def _forget_host(self, hostname: str, now: float) -> str:
         lost = [r for r in self._ledger.retired.values() if r.reservation.hostname == hostname]
+        writers = self._writers_on(hostname)
         self._forget(lost, now)
         pods = ", ".join(sorted({left.pod for left in lost}))
-        return (
+        text = (
             f"{hostname} was forgotten, with what {pods} had reserved there. If the machine comes"
             " back, its reservations and volumes are still on it, with the data; nothing uses or"
             " destroys them"
         )
+        if writers:
+            text += (
+                f". Warning: {writers}, and nothing keeps another service from that volume any"
+                f" more. Make sure that {hostname} is off, or cut off from the storage"
+            )
+        return text
+
+    def _writers_on(self, host: str) -> str:
+        """Return who may write to unfenced external volumes from the host; empty if nobody."""
+        found = {
+            f"{left.pod} may still write to the external volume {volume}"
+            for left in self._ledger.retired.values()
+            if left.reservation.hostname == host
+            for task in left.tasks
+            for volume in unfenced_volumes(self._ledger, left.former, task)
+        }
+        return ", ".join(sorted(found))
 
     # -- what is shown ------------------------------------------------------------------------
 
@@ -338,10 +367,14 @@ class Uninstall:
             return f"it waits until {host} offers it, which happens when nothing uses it any more"
         since = datetime.fromtimestamp(heard, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
         at_least = "" if host in self._heard else "at least "
-        return (
-            f"{host} has been silent since {at_least}{since}. Bring it back, mark its agent gone in"
-            f" Mesos, or forget it with `holdfast plan force-complete {DEPLOY} {UNRESERVE}{host}`"
-        )
+        silent = f"{host} has been silent since {at_least}{since}"
+        give_up = f"mark its agent gone in Mesos, or forget it with {forget_command(host)}"
+        if writers := self._writers_on(host):
+            return (
+                f"{silent}, and there {writers}. Bring it back, or make sure that the task has"
+                f" stopped (turn {host} off, or cut it off from the storage). Only then {give_up}"
+            )
+        return f"{silent}. Bring it back, {give_up}"
 
     def _unreachable(self) -> set[str]:
         """Return the hosts of which the master does not see what runs there."""

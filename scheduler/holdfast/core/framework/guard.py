@@ -9,20 +9,20 @@ from collections.abc import Mapping
 
 from holdfast.core.certificate_renewal import outdated
 from holdfast.core.events import Command, Verb
+from holdfast.core.framework.external_volumes import ServiceRecords, still_written
 from holdfast.core.framework.shared_names import derived_names
 from holdfast.core.launch.secrets import Signer
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.operator.volumes import FORCE
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.updates.existing import StoredService
 from holdfast.service.expansion import beyond_limits
 from holdfast.service.instance_names import task_prefix
 from holdfast.service.model import ServiceSpec
 
 
 def cannot_be_hosted(
-    name: str, spec: ServiceSpec, services: Mapping[str, StoredService], ending: bool
+    name: str, spec: ServiceSpec, services: Mapping[str, ServiceRecords], ending: bool
 ) -> str | None:
     """Return why the framework, which may be `ending`, does not take the service; None when it
     does."""
@@ -46,7 +46,7 @@ def cannot_be_hosted(
         if shared:
             text = f"{name} and the existing service {other} would share {shared}"
             return f"{text}; choose another name. Nothing was changed"
-    return None
+    return still_written(spec, services)
 
 
 def kept_for_others(
