@@ -225,6 +225,9 @@ def lost_by_replacing() -> str:
         except OSError as error:
             told = f"{host} does not answer: {error}"
             continue
+        if not cluster.brokers:  # until the controller tells it, it knows no partition either
+            told = f"{host} is still starting"
+            continue
         if BROKER in cluster.brokers:
             return f"The former broker {BROKER} is still registered: its machine may run."
         offline = [each for each in cluster.partitions if each.leader < 0]
@@ -261,10 +264,8 @@ def leave() -> None:
 
 def may_stop(cluster: Cluster, broker: int, action: str) -> str:
     """Return why the broker must not be stopped for that now; "" if it may."""
-    if action == "decommission" and not cluster.brokers:
-        return (
-            "it is unknown whether it has partitions: the broker that was asked is still starting"
-        )
+    if not cluster.brokers:
+        return "its partitions are unknown: the broker that was asked is still starting"
     held = [each for each in cluster.partitions if broker in each.replicas]
     if action == "decommission" and held:
         return (

@@ -78,6 +78,15 @@ def test_a_lost_broker_starts_empty_only_if_others_have_all(
     assert broker.lost_by_replacing() == ""
 
 
+def test_a_broker_that_is_still_starting_proves_nothing(broker, monkeypatch):
+    """Until the controller has told it, it answers with no brokers and no partitions."""
+    starting = broker.Cluster([], [])
+    monkeypatch.setattr(broker, "ask", lambda _host: starting)
+    assert "is still starting" in broker.lost_by_replacing()
+    for action in ("restart", "replace", "decommission"):
+        assert "still starting" in broker.may_stop(starting, TWO, action)
+
+
 def test_without_an_answer_nothing_starts_empty(
     broker: ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:
