@@ -18,7 +18,7 @@ from holdfast.core.recovery.writers import (
 from holdfast.core.uninstall import forget_command
 from holdfast.core.updates.existing import StoredService
 from holdfast.mesos.messages import TaskState
-from holdfast.service.external_volumes import writable_volumes
+from holdfast.service.external_volumes import shared_with_others, writable_volumes
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import Goal, ServiceSpec
 
@@ -35,6 +35,12 @@ class _WithTarget:
     configs: Mapping[str, ServiceSpec]
     pods: Mapping[str, Pod]
     retired: Mapping[str, Retired]
+
+
+def sharing_warning(spec: ServiceSpec, services: Mapping[str, ServiceRecords]) -> str | None:
+    """Return a warning if the definition of another service names a volume of this one."""
+    staying = (its.service for its in services.values() if its.uninstalling is None)
+    return shared_with_others(spec, (other for other in staying if other.name != spec.name))
 
 
 def still_written(spec: ServiceSpec, services: Mapping[str, ServiceRecords]) -> str | None:

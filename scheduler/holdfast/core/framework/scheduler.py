@@ -12,8 +12,10 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.core import Core
 from holdfast.core.framework.config import Framework, framework_of
+from holdfast.core.framework.external_volumes import sharing_warning
 from holdfast.core.framework.guard import cannot_be_hosted, kept_for_others
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
+from holdfast.core.framework.journal import FrameworkJournal
 from holdfast.core.framework.load import last_records, open_services
 from holdfast.core.framework.offer_discipline import SELECTED_PATH, OfferDiscipline
 from holdfast.core.framework.service import HostedService
@@ -37,9 +39,7 @@ from holdfast.core.tasks.tracker import TaskKiller
 from holdfast.core.tasks.unrecorded import Unrecorded, newest
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import Offer, TaskStatus
-from holdfast.service.external_volumes import shared_with_others
 from holdfast.service.hosted import Hosted
-from holdfast.service.model import ServiceSpec
 
 MULTI_PATH = "multi"
 """The record that says that these are the records of many services."""
@@ -113,6 +113,7 @@ class FrameworkScheduler:
         self._out: list[ef.Effect] = []
         self._ids = framework_ids_from_json(stored.get(FRAMEWORK_PATH))
         self._discipline = OfferDiscipline(limit, stored.get(SELECTED_PATH, {}).get("services", ()))
+        self._journal = FrameworkJournal(stored)
         self._uninstall = FrameworkUninstall(stored, many=start is None)
         if uninstall:
             self._uninstall.begin(now, nothing_stored=not stored)
@@ -234,12 +235,13 @@ class FrameworkScheduler:
         return any(service.core.unfinished for service in self._services.values())
 
     def journalled(self) -> Iterator[ef.Journalled | ef.Log]:
-        """As `Core.journalled`, of all services."""
+        """As `Core.journalled`, of all services, also of those that were removed."""
         entries = [
             replace(entry, service=name)
             for name, service in self._services.items()
             for entry in service.core.journalled()
         ]
+        entries += [each for each in self._journal.commands if each not in entries]
         yield from sorted(entries, key=lambda entry: entry.at)
 
     # -- events -------------------------------------------------------------------------------
@@ -394,6 +396,10 @@ class FrameworkScheduler:
             match effect:
                 case ef.Write():
                     self._writes[service.store(effect)] = effect.data
+                case ef.Journalled() if self._start is None:
+                    command = replace(effect, service=name)
+                    self._writes |= self._journal.answered(command)
+                    self._out.append(command)
                 case ef.Log() | ef.Journalled():
                     self._out.append(replace(effect, service=name))
                 case ef.Suppress() | ef.Revive():
@@ -433,22 +439,15 @@ class FrameworkScheduler:
                     ef.Reply(order.id, 409, {"message": f"{text}. Nothing was changed"})
                 )
             elif service is not None:
-                self._carry_out(service, service.define(order, now))
+                warning = sharing_warning(definition, self._ledgers())
+                self._carry_out(service, service.define(order, now, warning))
             else:
                 ledger = open_ledger({}, order.spec, self._ids)
                 begin_from(ledger, order.sources)
                 service = self._service(ledger, order.hosted, {})
                 self._services[definition.name] = service
-                self._carry_out(service, service.added(order, now))
-            self._warn_of_shared_volumes(definition)
-
-    def _warn_of_shared_volumes(self, definition: ServiceSpec) -> None:
-        """Warn if the service has taken this definition, and another writes to the same volume."""
-        targets = {name: ledger.service for name, ledger in self._ledgers().items()}
-        if targets.pop(definition.name, None) != definition:
-            return
-        if (text := shared_with_others(definition, targets.values())) is not None:
-            self._out.append(ef.Log(text, definition.name, warning=True))
+                warning = sharing_warning(definition, self._ledgers())
+                self._carry_out(service, service.added(order, now, warning))
 
     def _ledgers(self) -> dict[str, Ledger]:
         return {name: service.ledger for name, service in self._services.items()}
@@ -479,6 +478,7 @@ class FrameworkScheduler:
         if self._removal_timeout is not None and now - record.at > self._removal_timeout:
             self._out += [ef.Log(f"abandoned: {t}", name) for t in service.core.give_up(now)]
         if record.deregistering:
+            self._writes |= self._journal.removed(name, service.ledger.journal.entries)
             self._carry_out(service, service.core.end())
             text = "uninstalled: no reservations are left, and the records are deleted"
             self._out.append(ef.Log(text, name))

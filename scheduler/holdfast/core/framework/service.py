@@ -169,19 +169,23 @@ class HostedService:
 
     # -- another definition -------------------------------------------------------------------
 
-    def added(self, order: ev.DefineService, now: float) -> Iterator[ef.Effect]:
-        """Answer the order that added the service, and begin."""
+    def added(
+        self, order: ev.DefineService, now: float, warning: str | None
+    ) -> Iterator[ef.Effect]:
+        """Answer the order that added the service, with the `warning` if any, and begin."""
         name = self.ledger.service.name
         yield ef.Write(HOSTED_PATH, hosted_to_json(order.hosted))
         text = (
             f"{name} was added. Its URL ends with /v1/service/{service_key(name)}: there `holdfast"
             " plan show deploy` shows the progress"
         )
-        yield from self._journal(ev.Verb.SERVICE_ADD, order.id, order.by, OK, text, now)
+        yield from self._journal(ev.Verb.SERVICE_ADD, order.id, order.by, OK, text, now, warning)
         yield from self._step(self._known(), now)
 
-    def define(self, order: ev.DefineService, now: float) -> Iterator[ef.Effect]:
-        """Carry out an operator's order for another definition, and answer it."""
+    def define(
+        self, order: ev.DefineService, now: float, warning: str | None
+    ) -> Iterator[ef.Effect]:
+        """Carry out an operator's order for another definition, and answer it as `added` does."""
         answer = ordered_update(self.ledger, order.spec, order.former, self.policy)
         self._ordered |= answer.changed
         if answer.changed and self._start is not None:
@@ -191,7 +195,7 @@ class HostedService:
             self.hosted = order.hosted
             yield ef.Write(HOSTED_PATH, hosted_to_json(order.hosted))
         told = answer.status, answer.text
-        yield from self._journal(ev.Verb.UPDATE_START, order.id, order.by, *told, now)
+        yield from self._journal(ev.Verb.UPDATE_START, order.id, order.by, *told, now, warning)
         yield from self._go_on(now)
 
     def started(self, start: SchedulerStart, now: float) -> Iterator[ef.Effect]:
@@ -222,11 +226,21 @@ class HostedService:
                 yield from self._journal(verb, "", each.by, each.status, each.text, now)
 
     def _journal(
-        self, verb: ev.Verb, id_: str, by: str, status: int, text: str, now: float
+        self,
+        verb: ev.Verb,
+        id_: str,
+        by: str,
+        status: int,
+        text: str,
+        now: float,
+        warning: str | None = None,
     ) -> Iterator[ef.Effect]:
         """Take an order into the journal, and answer it if it has an id."""
         if status == OK:
             text = ". ".join((text, *self.core.impossible_backups()))
+            if warning is not None:
+                text += f". Warning: {warning}"
+                yield ef.Log(warning, warning=True)
         reply = ef.Reply(id_, status, {"message": text})
         command = ev.Command(id_, verb, self.ledger.service.name, by=by)
         entry = self.ledger.journal_command(command, reply, now)

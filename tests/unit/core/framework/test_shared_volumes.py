@@ -80,12 +80,13 @@ LEAVES = {
 }
 
 
-def test_a_volume_that_both_name_is_accepted_with_a_warning():
+def test_a_volume_that_both_name_is_accepted_with_a_warning_in_the_answer():
     world = running()
-    assert not world.warnings
+    assert "Warning" not in world.answer
     shared = "node-0 of new and node-0 of old both write to the external volume d/v_0"
     for count in (1, 2):
         assert define(world, "new", count=count) == 200
+        assert shared in world.answer
         assert [shared in each for each in world.warnings] == [True] * count
 
 
@@ -105,6 +106,7 @@ def test_a_volume_is_refused_until_its_unreachable_writer_is_confirmed_stopped(h
     assert cannot_be_hosted("new", definition("new").spec("ours"), views, False) == world.answer
     assert type_what_it_says(world) == 200, world.answer
     assert define(world, "new") == 200, world.answer
+    assert not [each for each in world.warnings if "both write" in each]
 
 
 @pytest.mark.parametrize("how", LEAVES)
