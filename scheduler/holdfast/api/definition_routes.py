@@ -37,7 +37,7 @@ Former = Annotated[
 ]
 
 
-Compared = tuple[View | None, str, str | None]
+Compared = tuple[View | None, str, Problem | None]
 """The service to compare a definition with (None if it is new), the path of its API, and why it
 cannot be added (None if it can).
 """
@@ -63,7 +63,7 @@ def add_check(
             return as_json(_check_body(error.problems))
         view, at, cannot = compare(spec)
         if cannot is not None:
-            return as_json(_check_body([Problem(0, "name", cannot)]))
+            return as_json(_check_body([cannot]))
         if view is None:
             return as_json(_check_body((), pods=preview_update({}, spec)))
         spec = as_ordered(view, spec)

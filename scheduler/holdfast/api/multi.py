@@ -50,6 +50,7 @@ from holdfast.backup.restic import no_backups
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.framework.config import Framework
+from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.guard import cannot_be_hosted
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.pods import NO_SOURCES
@@ -60,6 +61,7 @@ from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
+from holdfast.service.problems import Problem
 from holdfast.service.redact import looks_secret, shown_pairs, without_url_logins
 from holdfast.service.shown_definition import ShownDefinition, shown_definition
 
@@ -188,7 +190,9 @@ def _shown(hosted: Hosted) -> ShownDefinition:
 def _compared(view: FrameworkView, spec: ServiceSpec) -> Compared:
     """Return what a definition that was given to the framework is compared with."""
     cannot = cannot_be_hosted(spec.name, spec, view.services, view.uninstall is not None)
-    return view.services.get(spec.name), f"service/{service_key(spec.name)}", cannot
+    path = "pods" if cannot and cannot == still_written(spec, view.services) else "name"
+    problem = Problem(0, path, cannot) if cannot else None
+    return view.services.get(spec.name), f"service/{service_key(spec.name)}", problem
 
 
 def framework_app(

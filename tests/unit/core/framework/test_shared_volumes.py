@@ -5,10 +5,10 @@ import re
 
 import pytest
 
+from holdfast.api.multi import _compared
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.framework.guard import cannot_be_hosted
 from holdfast.mesos.messages import AgentFeatures, TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
 from tests.unit.core.framework.test_scheduler import MultiWorld
@@ -101,9 +101,9 @@ def test_a_volume_is_refused_until_its_unreachable_writer_is_confirmed_stopped(h
         assert "node-0 of old may still write to the external volume d/v_0" in world.answer
         world.round(after=60)
         world.start()
-    views = world.multi.view(world.now).services
+    *_, previewed = _compared(world.multi.view(world.now), definition("new").spec("ours"))
     assert define(world, "new") == 409
-    assert cannot_be_hosted("new", definition("new").spec("ours"), views, False) == world.answer
+    assert (previewed.path, previewed.message) == ("pods", world.answer)
     assert type_what_it_says(world) == 200, world.answer
     assert define(world, "new") == 200, world.answer
     assert not [each for each in world.warnings if "both write" in each]
