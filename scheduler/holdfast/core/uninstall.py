@@ -20,9 +20,15 @@ from holdfast.core.placement.pool import PoolKey, pools
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import DestroyIntent, Retired
+from holdfast.core.records.pods import DestroyIntent, Mount, Pod, Retired
 from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
-from holdfast.core.recovery.writers import may_write, unfenced_volumes
+from holdfast.core.recovery.writers import (
+    Records,
+    Writer,
+    awaits_unmount,
+    may_write,
+    unfenced_volumes,
+)
 from holdfast.core.view import Quarantined
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 from holdfast.service.model import Strategy
@@ -50,6 +56,34 @@ ASK_SECONDS = 30.0
 def forget_command(host: str) -> str:
     """Return the command that forgets what a service that is being uninstalled has on a host."""
     return f"`holdfast plan force-complete {DEPLOY} {UNRESERVE}{host}`"
+
+
+def left_mounted(records: Records, pod: Pod) -> str | None:
+    """Return why an unfenced volume may still be mounted, if the unmount failed or is overdue."""
+    tasks = [task for task in pod.tasks if unfenced_volumes(records, pod, task)]
+    mounts = {task.mount for task in tasks}
+    mount = next((each for each in (Mount.FAILED, Mount.OVERDUE) if each in mounts), None)
+    if mount is None or pod.reservation is None or not all(task.dead for task in pod.tasks):
+        return None
+    volumes = sorted({name for task in tasks for name in unfenced_volumes(records, pod, task)})
+    writer = Writer(
+        pod.name,
+        pod.reservation.hostname,
+        tuple(volumes),
+        tuple(task.id for task in tasks),
+        unreachable=True,
+        since=max(task.since for task in tasks),
+        mount=mount,
+    )
+    return writer.words("")
+
+
+def after_unmount(host: str, command: str) -> str:
+    """Return what an operator does about volumes that may still be mounted on a host."""
+    return (
+        f"Make sure that no such volume is mounted on {host} (unmount it, or turn the machine off)."
+        f" Only then type {command}"
+    )
 
 
 class Uninstall:
@@ -127,7 +161,8 @@ class Uninstall:
             pool_of_it = by_key.get(PoolKey(held.agent_id, role))
             if pool_of_it is not None and held.resource_ids & pool_of_it.reserved.keys():
                 self._freed.pop(left.id, None)
-                if not missing_parts(held, pool_of_it.seen(held)):
+                kept = awaits_unmount(self._ledger, left.former)
+                if not kept and not missing_parts(held, pool_of_it.seen(held)):
                     self._freed[left.id] = now
 
     def closing_agents(self) -> set[str]:
@@ -154,7 +189,7 @@ class Uninstall:
         self._take_all(now)
         for left in list(self._ledger.retired.values()):
             freed = self._freed.get(left.id)
-            if freed is not None and now - freed > FREED_SECONDS and _all_dead(left):
+            if freed is not None and now - freed > FREED_SECONDS and self._has_ended(left):
                 self._drop(left)
                 yield Log(f"released what {left.pod} had reserved on {left.reservation.hostname}")
         yield from self._forget_gone(now)
@@ -172,6 +207,10 @@ class Uninstall:
         record = replace(record, deregistering=True, left=found)
         self._ledger.put_uninstalling(record)
         yield Log(_report(record))
+
+    def _has_ended(self, left: Retired) -> bool:
+        """Return whether its tasks are dead, and their container has no unfenced volume mounted."""
+        return all(task.dead for task in left.tasks) and not may_write(self._ledger, left.former)
 
     def _forget_gone(self, now: float) -> Iterator[Effect]:
         """Forget what is on agents that an operator has marked gone: they never come back.
@@ -364,6 +403,8 @@ class Uninstall:
         began = now if self._began is None else self._began
         heard = self._heard.get(host, began)
         if now - heard < SILENT_SECONDS and not unseen:
+            if mounted := self._mounted_on(host):
+                return f"{mounted}. {after_unmount(host, forget_command(host))}"
             return f"it waits until {host} offers it, which happens when nothing uses it any more"
         since = datetime.fromtimestamp(heard, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
         at_least = "" if host in self._heard else "at least "
@@ -375,6 +416,15 @@ class Uninstall:
                 f" stopped (turn {host} off, or cut it off from the storage). Only then {give_up}"
             )
         return f"{silent}. Bring it back, {give_up}"
+
+    def _mounted_on(self, host: str) -> str:
+        """Return the unmounts on the host that failed or are overdue; empty while others go on."""
+        found = [
+            left_mounted(self._ledger, left.former)
+            for left in self._ledger.retired.values()
+            if left.reservation.hostname == host and may_write(self._ledger, left.former)
+        ]
+        return "; ".join(sorted(filter(None, found))) if all(found) else ""
 
     def _unreachable(self) -> set[str]:
         """Return the hosts of which the master does not see what runs there."""
@@ -395,10 +445,6 @@ class Uninstall:
         elif not self._ledger.retired:
             text = "all reservations are released; checking offers for orphaned resources"
         return Step("deregister", self._ledger.service.name, (), status, text)
-
-
-def _all_dead(left: Retired) -> bool:
-    return all(task.dead for task in left.tasks)
 
 
 def _report(record: Uninstalling) -> str:

@@ -15,7 +15,7 @@ from holdfast.core.recovery.writers import (
     unfenced_volumes,
     unreachable_writers,
 )
-from holdfast.core.uninstall import forget_command
+from holdfast.core.uninstall import after_unmount, forget_command, left_mounted
 from holdfast.core.updates.existing import StoredService
 from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import shared_with_others, writable_volumes
@@ -95,7 +95,11 @@ def _writers(its: ServiceRecords, spec: ServiceSpec, wanted: set[str]) -> Iterat
         who = f"{'the former ' if left else ''}{pod.name} of {its.service.name}"
         allowed = shared if left is None else set()
         at = f"at the URL that ends with /v1/service/{service_key(its.service.name)}"
-        if volumes := {name for task in pod.tasks for name in written(pod, task)} - allowed:
+        volumes = {name for task in pod.tasks for name in written(pod, task)} - allowed
+        if volumes and (mounted := left_mounted(its, pod)):
+            advice = after_unmount(host, f"{_confirmation(its, pod, host, left)}, {at}")
+            yield f"in {its.service.name}, {mounted}. {advice}"
+        elif volumes:
             yield (
                 f"{who} may still write to the external volume {min(volumes)} from {host}, and the"
                 f" volume is not known to be fenced. Wait until it has stopped. If {host} is"

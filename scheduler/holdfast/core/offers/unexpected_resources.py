@@ -123,7 +123,7 @@ class UnexpectedResources:
     def _is_evidence(self, left: Retired, pool: AgentPool) -> bool:
         """Return whether it stays reserved, since only an offer of all of it shows an unmount."""
         here = left.reservation.agent_id == pool.agent_id
-        return here and not self._ledger.uninstalling and awaits_unmount(self._ledger, left.former)
+        return here and awaits_unmount(self._ledger, left.former)
 
     def _foreign_owner(self, resource: Resource) -> str | None:
         service = self._ledger.service.name
@@ -232,7 +232,7 @@ class UnexpectedResources:
                 role == pool.role
                 and all(volume.id in self._ledger.intents for volume in volumes)
                 and all(task.dead for task in left.tasks)
-                and (self._ledger.uninstalling or not may_write(self._ledger, left.former))
+                and not may_write(self._ledger, left.former)
                 and self._missing(left.id, offered, now, self._patience(left))
             ):
                 self._destroyed -= {volume.id for volume in volumes}
