@@ -13,6 +13,7 @@ from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.view import View
 from holdfast.engine.loop import Answer
 from holdfast.service.encode import config_id
+from holdfast.service.hosted import Hosted
 from tests.simulation import resources
 from tests.simulation.agent import Agent
 from tests.simulation.clock import Clock
@@ -49,6 +50,10 @@ class Judges:
         return next(
             part.judge for part in self.world.parts if prefix(part.name) == id_.partition("__")[0]
         )
+
+    def decided(self, executor: Executor) -> float:
+        """When its launch was stored, whichever service it is of."""
+        return self._of(executor.id)._decided(executor)
 
     def after_step(self) -> None:
         if self.world.records.stale_writes:
@@ -148,7 +153,7 @@ class Part(World):
         self.judge = Judge(self.clock, self.records, self.log, self.coordinator)
         self.judge.violations = world.judge.violations
         self.judge.plans.gone = world.judge.plans.gone
-        self._hosted = hosted(name)
+        self._hosted = self._version(0, 0)
         self._answered: list[Future[Answer]] = []
         self._was_quarantined: set[str] = set()
         self._forgotten: set[str] = set()
@@ -161,6 +166,9 @@ class Part(World):
     @property
     def _scheduler(self) -> Scheduler:
         return self.schedulers[-1]
+
+    def _version(self, version: int, pick: int) -> Hosted:
+        return hosted(self.name, version, pick)
 
     def _is_ours(self, id_: str) -> bool:
         return id_.startswith(f"{prefix(self.name)}__")
@@ -175,7 +183,7 @@ class Part(World):
 
     def update(self, pick: int) -> None:
         self._updates += 1
-        self._hosted = hosted(self.name, self._updates, pick)
+        self._hosted = self._version(self._updates, pick)
         self.target = self._hosted.spec(PRINCIPAL)
         self.judge.target(self.target)
         self.host()
@@ -282,7 +290,7 @@ class ManyWorld(World):
         self._starting = False
         self.uninstalling = False
         self.spec = self.file = hosted("one").spec(PRINCIPAL)
-        self.parts = [Part(self, name) for name in DEFINITIONS]
+        self.parts = self._new_parts()
         self.clock.after_step = self.judge.after_step
         for agent in self.agents:
             agent.master = self.master
@@ -290,6 +298,9 @@ class ManyWorld(World):
         self.start_scheduler()
         for part in self.parts:
             self.clock.after(self.clock.between(0.5, 30.0), part.host)
+
+    def _new_parts(self) -> list[Part]:
+        return [Part(self, name) for name in DEFINITIONS]
 
     def _go_back(self) -> None:
         """No version of what is hosted crashes."""

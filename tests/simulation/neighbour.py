@@ -24,7 +24,8 @@ def neighbour(world: World, pick: int) -> None:
     if total is None:
         return
     id_ = f"foreign-{len(world.judge.foreign) + 1}"
-    made = resources.bag([_volume(id_, world.target, world.pod_names()[0])])
+    pod = next(iter(world.pod_names()), f"{world.target.pods[0].type}-0")
+    made = resources.bag([_volume(id_, world.target, pod)])
     world.log(f"another framework makes volume {id_} on {known.agent.hostname}")
     world.judge.foreign.add(id_)
     known.total = resources.plus(total, made)

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 from holdfast.service.model import ServiceSpec
 from tests.simulation.faults import KINDS, OF_DATA, Fault, plan, with_restores
+from tests.simulation.handover import HANDOVER, OF_HANDOVER, HandoverWorld, with_handover
 from tests.simulation.many import ManyWorld
 from tests.simulation.operator_orders import ORDERS
 from tests.simulation.services import (
@@ -62,9 +63,13 @@ def run(
     chosen = tuple(plan(seed) if faults is None else faults)
     if faults is None and service == BACKED_UP:
         chosen = tuple(with_restores(seed, chosen))
+    if faults is None and service == HANDOVER:
+        chosen = tuple(with_handover(seed, chosen))
     with quiet():
         if service == MANY:
             world: World = ManyWorld(seed)
+        elif service == HANDOVER:
+            world = HandoverWorld(seed)
         else:  # each fifth has a machine in another region, which no service may use
             world = World(seed, _spec(service, seed), abroad=seed % 5 == 1)
         for fault in chosen:
@@ -115,6 +120,9 @@ def name_of(service: str) -> str:
 
 def _do(world: World, fault: Fault) -> None:
     world.log(f"fault {fault}")
+    if isinstance(world, HandoverWorld) and fault.kind in OF_HANDOVER:
+        OF_HANDOVER[fault.kind](world, fault.pick)
+        return
     target: World | None = world
     if isinstance(world, ManyWorld) and fault.kind in ORDERS:
         target = world.part(fault.pick // 31)

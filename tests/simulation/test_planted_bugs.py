@@ -14,6 +14,7 @@ import pytest
 from holdfast.core import core
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.framework import guard
 from holdfast.core.maintenance import disruption_check
 from holdfast.core.offers import evaluator, headroom, offered_agents, unexpected_resources
 from holdfast.core.offers.failed_calls import FailedCalls
@@ -399,6 +400,11 @@ def takes_the_end_of_a_task_for_an_unmount(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(writers, "_may_be_mounted", lambda *others: False)
 
 
+def hands_over_at_once(patch: pytest.MonkeyPatch) -> None:
+    """A service takes an external volume to which a task of another service may still write."""
+    patch.setattr(guard, "still_written", lambda spec, services: None)
+
+
 PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
     (sends_before_it_stores, {"I9"}, 0, None),
     (lets_a_stale_scheduler_write, {"I1"}, 10, None),
@@ -444,6 +450,7 @@ PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
     (starts_what_fails_as_it_was, {"LIVENESS"}, 39, None),
     (takes_every_driver_to_fence, {"I2"}, 1, "external"),
     (takes_the_end_of_a_task_for_an_unmount, {"I2"}, 35, "external"),
+    (hands_over_at_once, {"I2"}, 0, "handover"),
 ]
 """Each bug with what sees it, the first seed where it is seen, and the service if it needs one."""
 
