@@ -7,14 +7,13 @@ role `read-only`. The scheduler uses this module, too.
 from __future__ import annotations
 
 import base64
-import json
 import os
 import re
 from itertools import takewhile
 from operator import eq
 from typing import Iterable, Iterator, Mapping
 
-from holdfast_executor import credentials
+from holdfast_executor import credentials, escapes
 from holdfast_executor.credentials import NOT_SHOWN, SECRET_NAME
 
 ENV_REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
@@ -81,7 +80,10 @@ class Mask:
 
     def message(self, text: str) -> str:
         """Return the text without the values, and without what has the form of a credential."""
-        return credentials.hidden(credentials.replaced(text, self._found(text)))
+        found = list(self._found(text))
+        for plain, origins in escapes.unescaped(text) if self._by_start else ():
+            found += [(origins[start][0], origins[end - 1][1]) for start, end in self._found(plain)]
+        return credentials.hidden(credentials.replaced(text, found))
 
     def _found(self, text: str) -> Iterator[tuple[int, int]]:
         """Yield the start and end of each value, and of what a cut has left of one."""
@@ -123,15 +125,11 @@ def _passwords(text: str) -> list[str]:
 
 
 def _forms(value: bytes) -> Iterator[str]:
-    """Yield the value as it is, and as it is in URLs, JSON, Python, HTML and base64."""
-    import html  # only tasks with secrets wait for these imports
-    from urllib.parse import quote, quote_plus, unquote
+    """Yield the value as it is, and in the forms that `escapes` cannot undo."""
+    from urllib.parse import unquote  # only tasks with secrets wait for this import
 
     text = value.decode("utf-8", "replace").strip()
-    yield from (text, unquote(text), html.escape(text), repr(text)[1:-1])
-    yield from (json.dumps(text)[1:-1], json.dumps(text, ensure_ascii=False)[1:-1])
-    for quoted in (quote(value), quote(value, safe=""), quote_plus(value)):
-        yield from (quoted, re.sub("%..", lambda found: found[0].lower(), quoted))
+    yield from (text, unquote(text), text.replace(" ", "+"))
     for encode in (base64.b64encode, base64.urlsafe_b64encode):
         yield encode(value).decode()
         for offset, mixed in enumerate((0, 2, 3)):  # inside a longer text, such as user:password

@@ -6,6 +6,8 @@ import json
 from urllib.parse import quote, quote_plus
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from holdfast_executor.confidential import Secret
 from holdfast_executor.contract import Hook, TaskLaunch
@@ -35,6 +37,29 @@ def mask_of(content):
 )
 def test_a_value_is_masked_in_the_forms_that_programs_print(form):
     assert mask_of(f"{VALUE}\n").message(f"bad <{form}> given") == f"bad <{NOT_SHOWN}> given"
+
+
+@pytest.mark.parametrize(
+    ("value", "printed"),
+    [
+        ("ab9/x7/kQ2z", r"ab9\/x7\/kQ2z"),  # PHP
+        ("ab9+x7+kQ2z=", r"ab9\u002Bx7\u002BkQ2z="),  # .NET
+        ("a<ü>&\U0001f511z", r"a\u003cü\u003e\u0026\ud83d\udd11z"),  # Go, and ASCII only
+        ('ab"9\\x7kQ', json.dumps(json.dumps('ab"9\\x7kQ')[1:-1])[1:-1]),  # JSON in JSON
+        ("abü9x7kQ", r"ab\xc3\xbc9x7kQ"),  # bytes of Python
+        ("it's-x7kQ", r"it'\''s-x7kQ"),  # set -x
+        ("it's-x7kQ", "it''s-x7kQ"),  # SQL
+        ("it's-x7kQ", "it&#39;s-x7kQ"),
+        ("ab~9*x7kQ", "ab%7e9*x7kQ"),
+    ],
+)
+def test_a_value_is_masked_whichever_characters_are_escaped(value, printed):
+    assert mask_of(value).message(f"bad: [{printed}] given") == f"bad: [{NOT_SHOWN}] given"
+
+
+@given(st.text(alphabet="\\ux%&#;'\"d8c3ab"))
+def test_broken_escapes_leave_a_text_as_it_is(text):
+    assert mask_of("MARK-value").message(text) == text
 
 
 @pytest.mark.parametrize("user", ["a:", "ab:", "abc:"])
