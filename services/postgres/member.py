@@ -326,14 +326,29 @@ def metrics() -> str:
 def may_stop(asked: instance.Question) -> str:
     """Return why the member must not be stopped; "" if it may. Raises OSError."""
     told = ask_patroni("cluster")
-    return obstacle(told, asked.pod, len(asked.others), streamed_to(told))
+    streaming = streamed_to(told) - {asked.pod}
+    standbys = (each for each in told["members"] if each["name"] in streaming)
+    current = {each["name"] for each in standbys if has_replayed(each["host"])}
+    return obstacle(told, asked.pod, len(asked.others), current)
+
+
+def has_replayed(host: str) -> bool:
+    """Return whether a standby has applied almost all that the leader wrote. Raises OSError.
+
+    The `lag` in Patroni's list of members counts what it has received.
+    """
+    try:
+        ask_patroni(f"replica?lag={MOST_BEHIND}", host)
+    except HTTPError:
+        return False
+    return True
 
 
 def obstacle(cluster: Mapping[str, Any], name: str, others: int, streaming: Collection[str]) -> str:
     """Return why the cluster cannot do without a member now; "" if it can.
 
     `cluster` is what Patroni tells. It should have so many `others` besides that member.
-    `streaming` has the names of those that the leader streams to.
+    `streaming` has the names of those that the leader streams to, and that apply it.
     """
     known = [member for member in cluster["members"] if member["name"] != name]
     timeline = max((member.get("timeline", 0) for member in cluster["members"]), default=0)

@@ -1,7 +1,8 @@
 """When services/postgres/member.py calls a member ready, and lets one be stopped on purpose."""
 
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 from typing import Any
+from urllib.error import HTTPError
 
 import pytest
 
@@ -92,3 +93,21 @@ def test_a_standby_is_ready_only_while_the_leader_streams_to_it(
     else:
         with pytest.raises(SystemExit):
             member.require_ready()
+
+
+@pytest.mark.parametrize(("stopped", "allowed"), [(0, False), (1, True), (2, False)])
+def test_none_stops_while_another_one_receives_but_does_not_replay(
+    member, monkeypatch, stopped, allowed
+):
+    hosts = {f"_{number}": {"host": f"10.0.0.{number}"} for number in range(3)}
+    streams = [{"application_name": name, "state": "streaming"} for name in STANDBYS]
+    pages = {"cluster": cluster(**hosts), "patroni": {"replication": streams}, "replica": {}}
+
+    def ask(page, host=None):
+        if page.startswith("replica?lag=") and host == "10.0.0.1":
+            raise HTTPError(page, 503, "Service Unavailable", None, None)
+        return pages[page.partition("?")[0]]
+
+    monkeypatch.setattr(member, "ask_patroni", ask)
+    why = member.may_stop(SimpleNamespace(pod=f"postgres-{stopped}", others=["a", "b"]))
+    assert why == ("" if allowed else "postgres-1 does not follow the leader closely")
