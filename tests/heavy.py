@@ -1,0 +1,136 @@
+"""Chooses the tests on real clusters for `./test --all`, and prints them as arguments for pytest.
+
+A heavy group of tests runs if its files changed, else one group in turn. If the changed groups take
+too long together, some run only their main test. All other tests always run.
+"""
+
+import os
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).parents[1]
+FOLDERS = ("tests/cluster", "tests/packaging", "tests/services")
+BUDGET_MINUTES = 20
+"""For the heavy tests, which run one after the other beside all others."""
+RECENT_HOURS = 4
+
+
+@dataclass(frozen=True)
+class Group:
+    """Test files, and the beginnings of the paths that they cover.
+
+    `main` is a short test in the first file. The minutes are those of all tests and of
+    that one, beside two other processes of tests on two cores.
+    """
+
+    name: str
+    files: tuple[str, ...]
+    covers: tuple[str, ...]
+    main: str
+    minutes: float
+    main_minutes: float
+
+    def is_touched_by(self, paths):
+        return any(path.startswith((*self.files, *self.covers)) for path in paths)
+
+
+def service(name, main, minutes, main_minutes, files=None):
+    """Return the group of a ready-made service."""
+    module = name.replace("-", "_")
+    own = (f"services/{name}/", f"tests/services/{module}_software.py")
+    shared = ("services/shared/", "tests/services/harness.py")
+    tests = tuple(f"tests/services/test_{each}.py" for each in files or [module])
+    return Group(name, tests, own + shared, main, minutes, main_minutes)
+
+
+GROUPS = (
+    service("cassandra", "test_ready_nodes_replicate", 9, 1.7),
+    service("etcd", "test_ready_members_vote_and_replicate", 4, 0.4, ["etcd_cluster", "etcd"]),
+    service("hdfs", "test_ready_nodes_replicate", 11, 1.7),
+    service("kafka", "test_ready_brokers_replicate_and_none_is_removed_with_partitions", 15, 3),
+    service(
+        "mariadb-galera",
+        "test_ready_servers_replicate_and_one_that_is_cut_off_is_not_ready",
+        6,
+        1.8,
+    ),
+    service("nats", "test_ready_servers_replicate", 3, 0.4),
+    service(
+        "postgres",
+        "test_ready_standbys_replicate_and_keep_their_settings",
+        7,
+        1,
+        ["postgres", "postgres_times"],
+    ),
+    service("rabbitmq", "test_ready_nodes_replicate_also_after_a_restart", 11, 2.3),
+    service("redis", "test_a_restart_ends_it_cleanly_and_keeps_everything", 1.5, 0.3),
+    service("redis-sentinel", "test_ready_servers_replicate_and_the_leader_hands_over", 5, 1.5),
+    service("seaweedfs", "test_ready_instances_replicate", 12, 1),
+    service("zookeeper", "test_ready_servers_vote_and_replicate", 4, 0.7),
+)
+ONLY_LONG = ("tests/services/test_dcos_commons.py",)
+
+
+def choose(groups, changed, turn, budget=BUDGET_MINUTES):
+    """Return the groups that run whole, and those that run only their main test."""
+    touched = [group for group in groups if group.is_touched_by(changed)]
+    if not touched:
+        return [groups[turn % len(groups)]], []
+    first = turn % len(touched)
+    whole, short = [], []
+    left = budget - sum(group.main_minutes for group in touched)
+    for group in touched[first:] + touched[:first]:
+        more = group.minutes - group.main_minutes
+        if more <= left:
+            whole.append(group)
+            left -= more
+        else:
+            short.append(group)
+    return whole, short
+
+
+def arguments(whole, short):
+    """Return the tests to run. The heavy ones come first, so that all processes end together."""
+    chosen = [file for group in whole for file in group.files]
+    chosen += [f"{group.files[0]}::{group.main}" for group in short]
+    heavy = {*ONLY_LONG, *(file for group in GROUPS for file in group.files)}
+    found = (path for folder in FOLDERS for path in (ROOT / folder).rglob("test_*.py"))
+    others = sorted({str(path.relative_to(ROOT)) for path in found} - heavy)
+    return chosen + others
+
+
+def changed_paths(repository, since=None):
+    """Return what differs from the commit `since`, without the pages of the documentation.
+
+    A new clone does not know what was tested before. So the default is the work of the hours before
+    the newest commit, and what is not committed.
+    """
+
+    def git(*words):
+        return subprocess.check_output(["git", *words], cwd=repository, text=True).splitlines()
+
+    if since:
+        committed = git("diff", "--name-only", since, "HEAD", "--")
+    else:
+        (newest,) = git("log", "-1", "--format=%ct")
+        after = int(newest) - RECENT_HOURS * 3600
+        committed = git("log", f"--since=@{after}", "--name-only", "--format=")
+    paths = committed + git("diff", "--name-only", "HEAD", "--")
+    paths += git("ls-files", "--others", "--exclude-standard")
+    return {path for path in paths if path and not path.endswith(".md")}
+
+
+def main():
+    turn = int(subprocess.check_output(["git", "rev-list", "--count", "HEAD"], cwd=ROOT))
+    changed = changed_paths(ROOT, os.environ.get("HOLDFAST_CHANGED_SINCE"))
+    whole, short = choose(GROUPS, changed, turn)
+    left_out = [group for group in GROUPS if group not in whole + short]
+    for what, groups in (("all tests", whole), ("main test", short), ("left out", left_out)):
+        print(f"{what}: {', '.join(group.name for group in groups) or '-'}", file=sys.stderr)
+    print("\n".join(arguments(whole, short)))
+
+
+if __name__ == "__main__":
+    main()
