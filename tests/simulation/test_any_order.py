@@ -99,7 +99,8 @@ class Operator(RuleBasedStateMachine):
             self.wait(20.0)
             if self.world.newest.alive and answer.done():
                 told = answer.result()
-                assert told.status == OK, told.body
+                # The update can become complete while the order is on its way.
+                assert told.status == OK or self._last_deployed() != spec, told.body
 
     def _last_deployed(self) -> ServiceSpec | None:
         ledger = self.world.newest.ledger
@@ -136,3 +137,13 @@ Operator.TestCase.settings = settings(
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.filter_too_much],
 )
 TestAnyOrder = Operator.TestCase
+
+
+def test_an_order_to_go_back_that_comes_as_the_update_ends_loses_no_volume():
+    operator = Operator()
+    operator.begin(service="elastic", seed=0)
+    operator.update(pick=238)  # adds a volume
+    operator.refused_update(why="another role")
+    operator.go_back()
+    assert [volume.path for volume in operator.world.target.pods[0].volumes] == ["data", "more-1"]
+    operator.teardown()
