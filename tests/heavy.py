@@ -1,7 +1,7 @@
-"""Chooses the tests on real clusters for `./test --all`, and prints them as arguments for pytest.
+"""Chooses the tests of ready-made services for `./test --all`, and prints them for pytest.
 
-A heavy group of tests runs if its files changed, else one group in turn. If the changed groups take
-too long together, some run only their main test. All other tests always run.
+A service is tested if its files changed, else one in turn. If the changed ones take too long
+together, some run only their main test.
 """
 
 import os
@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-FOLDERS = ("tests/cluster", "tests/packaging", "tests/services")
 BUDGET_MINUTES = 20
 """For the heavy tests, which run one after the other beside all others."""
 RECENT_HOURS = 4
@@ -70,7 +69,6 @@ GROUPS = (
     service("seaweedfs", "test_ready_instances_replicate", 12, 1),
     service("zookeeper", "test_ready_servers_vote_and_replicate", 4, 0.7),
 )
-ONLY_LONG = ("tests/services/test_dcos_commons.py",)
 
 
 def choose(groups, changed, turn, budget=BUDGET_MINUTES):
@@ -92,13 +90,9 @@ def choose(groups, changed, turn, budget=BUDGET_MINUTES):
 
 
 def arguments(whole, short):
-    """Return the tests to run. The heavy ones come first, so that all processes end together."""
-    chosen = [file for group in whole for file in group.files]
-    chosen += [f"{group.files[0]}::{group.main}" for group in short]
-    heavy = {*ONLY_LONG, *(file for group in GROUPS for file in group.files)}
-    found = (path for folder in FOLDERS for path in (ROOT / folder).rglob("test_*.py"))
-    others = sorted({str(path.relative_to(ROOT)) for path in found} - heavy)
-    return chosen + others
+    """Return the files and single tests to run."""
+    files = [file for group in whole for file in group.files]
+    return files + [f"{group.files[0]}::{group.main}" for group in short]
 
 
 def changed_paths(repository, since=None):

@@ -144,6 +144,7 @@ backups:
 
 
 @pytest.mark.parametrize(("mode", "starts"), [("stop", 2), ("clone", 1)])
+@pytest.mark.slow
 def test_volumes_are_backed_up_and_restored_on_trial(
     cluster: Cluster, folder: Path, mode: str, starts: int
 ) -> None:
@@ -202,6 +203,7 @@ backups:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("weed") is None, reason="needs root and weed")
+@pytest.mark.slow
 def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
     cluster: Cluster, folder: Path
 ) -> None:

@@ -157,6 +157,7 @@ def values(service: Scheduler) -> dict[str, str]:
 
 
 @pytest.mark.skipif(shutil.which("etcd") is None, reason="needs etcd")
+@pytest.mark.slow
 def test_etcd_goes_back_and_a_copy_leaves_it_alone(cluster: Cluster, folder: Path) -> None:
     """All acknowledged writes are in a new service, and in the old one after a mistake."""
     with ready_made(cluster, folder, "etcd", 8080).start() as service:
@@ -215,6 +216,7 @@ def contents(client: Redis) -> dict[str, str]:
 
 
 @pytest.mark.skipif(shutil.which("redis-server") is None, reason="needs redis-server")
+@pytest.mark.slow
 def test_redis_begins_anew_in_another_cluster_while_the_first_serves(
     cluster: Cluster, folder: Path
 ) -> None:

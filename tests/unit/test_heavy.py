@@ -31,14 +31,13 @@ def test_if_all_changed_each_runs_its_main_test_at_least_within_the_budget(turn)
     assert minutes <= heavy.BUDGET_MINUTES
 
 
-def test_only_heavy_tests_are_left_out():
+def test_pytest_gets_files_and_main_tests():
     by_name = {group.name: group for group in GROUPS}
     chosen = arguments([by_name["redis"]], [by_name["nats"]])
-    assert [test for test in chosen if test.startswith("tests/services")] == [
+    assert chosen == [
         "tests/services/test_redis.py",
         "tests/services/test_nats.py::test_ready_servers_replicate",
     ]
-    assert {"tests/cluster/test_store.py", "tests/cluster/security/test_executor.py"} < set(chosen)
 
 
 @pytest.mark.parametrize("group", GROUPS, ids=lambda group: group.name)

@@ -232,6 +232,7 @@ def test_old_backups_go_only_once_there_is_a_new_one(archive: Archive) -> None:
     assert archive.backups() == kept
 
 
+@pytest.mark.slow
 def test_backups_of_a_former_member_go_once_there_are_enough_of_the_new_one(
     archive: Archive,
 ) -> None:
@@ -355,6 +356,7 @@ def test_a_damaged_backup_is_told_and_not_taken_for_data(archive: Archive) -> No
     assert "could not be read" in archive.run(snapshot=backup.id, restore="cat > back")
 
 
+@pytest.mark.slow
 def test_a_restore_that_was_cut_off_begins_anew(archive: Archive) -> None:
     """https://github.com/cloudnative-pg/cloudnative-pg/issues/4150"""
     data = archive.folder / "data"
@@ -402,6 +404,7 @@ def test_a_restore_on_trial_reaches_nothing_of_the_service(archive: Archive) -> 
     assert not list((archive.folder / ".holdfast-backup").glob("trial*"))
 
 
+@pytest.mark.slow
 def test_what_came_of_a_trial_is_in_the_repository(archive: Archive) -> None:
     assert "no backup yet" in archive.run(trial="", restore="cat >data/file")
     assert archive.run("echo one") == ""
@@ -421,12 +424,14 @@ def test_a_pod_without_volumes_is_restored_on_trial(archive: Archive) -> None:
     assert archive.run(trial="", restore="cmp expected -", volumes=[]) == ""
 
 
+@pytest.mark.slow
 def test_a_backup_made_after_an_accident_replaces_none_of_the_same_day(archive: Archive) -> None:
     for number in range(3):
         assert archive.run(f"echo {number}", keep=[["daily", 1]]) == ""
     assert len(archive.backups()) == 3
 
 
+@pytest.mark.slow
 def test_a_trial_that_fails_without_fault_of_the_backup_condemns_none(archive: Archive) -> None:
     assert archive.run("echo one") == ""
     why = archive.run(trial="", restore="cat >data/file", verify="sh -c 'kill -KILL $$'; true")
@@ -438,6 +443,7 @@ def test_a_trial_that_fails_without_fault_of_the_backup_condemns_none(archive: A
     assert [each.verified for each in archive.backups()] == [True], "it was restored"
 
 
+@pytest.mark.slow
 def test_the_last_good_backup_is_kept_whatever_keep_says(archive: Archive) -> None:
     check = {"trial": "", "restore": "cat >data/file", "verify": "grep good data/file >&2"}
     assert archive.run("echo good") == ""
