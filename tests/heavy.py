@@ -1,6 +1,6 @@
-"""Chooses the tests of ready-made services for `./test --all`, and prints them for pytest.
+"""Chooses the tests of ready-made services and of packages for `./test --all`, and prints them.
 
-A service is tested if its files changed, else one in turn. If the changed ones take too long
+Each group is tested if its files changed, else one in turn. If the changed ones take too long
 together, some run only their main test.
 """
 
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-BUDGET_MINUTES = 20
+BUDGET_MINUTES = 22
 """For the heavy tests, which run one after the other beside all others."""
 RECENT_HOURS = 4
 
@@ -68,6 +68,22 @@ GROUPS = (
     service("redis-sentinel", "test_ready_servers_replicate_and_the_leader_hands_over", 5, 1.5),
     service("seaweedfs", "test_ready_instances_replicate", 12, 1),
     service("zookeeper", "test_ready_servers_vote_and_replicate", 4, 0.7),
+    Group(
+        "package",
+        ("tests/packaging/test_on_mesos.py", "tests/packaging/test_build.py"),
+        ("universe-package/", "deploy/", "tests/packaging/", "setup.py", "constraints.txt"),
+        "test_etcd_is_installed_updated_and_outlives_its_scheduler",
+        9,
+        2,
+    ),
+    Group(
+        "install",
+        ("tests/packaging/test_install.py",),
+        ("setup.py", "MANIFEST.in", "pyproject.toml", "constraints.txt"),
+        "test_what_pip_installs_is_whole_and_runs_a_service",
+        2,
+        2,
+    ),
 )
 
 

@@ -52,6 +52,12 @@ def test_every_ready_made_service_has_a_group():
     assert folders - set(names(GROUPS)) == {"hello-world"}
 
 
+def test_every_file_with_heavy_tests_is_in_a_group():
+    found = collecting.files("test_*.py", ROOT / "tests/services", ROOT / "tests/packaging")
+    listed = {ROOT / file for group in GROUPS for file in group.files}
+    assert [path.name for path in found if path not in listed] == ["test_dcos_commons.py"]  # long
+
+
 def test_changed_are_recent_commits_and_what_is_not_committed(tmp_path):
     def git(*words, **env):
         author = ["-c", "user.name=test", "-c", "user.email=test@example.org"]
