@@ -146,8 +146,8 @@ class FakeAgent:
             raise AssertionError(f"call {call['type']}")
 
     def _on_subscribe(self, handler: BaseHTTPRequestHandler, call: Message) -> None:
-        self.subscribes.append(call)
         if self.subscribe_status != 200:
+            self.subscribes.append(call)
             text = b"Executor cannot be found"
             handler.send_response(self.subscribe_status)
             handler.send_header("Content-Length", str(len(text)))
@@ -166,6 +166,7 @@ class FakeAgent:
         }
         with self._lock:
             self._streams = [handler]
+            self.subscribes.append(call)  # only now: what a test sends next must go to this one
             self._write(handler, {"type": "SUBSCRIBED", "subscribed": subscribed})
         if self.acknowledge:
             for update in call["subscribe"]["unacknowledged_updates"]:
