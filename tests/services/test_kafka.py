@@ -112,7 +112,8 @@ def sending(options: Access, topic: str = TOPIC) -> Iterator[Write]:
     try:
         yield lambda number: producer.send(topic, b"%d" % number).get(60)
     finally:
-        producer.close()
+        # It may keep trying the former address of a replaced broker until its batch expires.
+        producer.close(timeout=1)
 
 
 def reader(options: Access, group: str | None = None) -> "closing[Any]":
