@@ -284,6 +284,7 @@ def test_redis_begins_anew_in_another_cluster_while_the_first_serves(
         assert state() == before
 
 
+@pytest.mark.slow
 def test_of_many_services_each_has_backups_and_all_lost_records_come_back(
     cluster: Cluster, folder: Path
 ) -> None:

@@ -136,6 +136,7 @@ def test_databases_that_cannot_run_as_they_are_full(cluster: Cluster, tmp_path: 
         assert int(redis(service, "ruled", "dbsize")) >= 30
 
 
+@pytest.mark.slow
 def test_the_longest_write_gap_while_volumes_grow_and_shrink(
     cluster: Cluster, tmp_path: Path
 ) -> None:

@@ -161,6 +161,7 @@ def test_half_a_backup_is_none(archive: Archive, command: str, why: str) -> None
     assert archive.backups() == ()
 
 
+@pytest.mark.slow
 def test_a_killed_backup_is_none_and_the_next_one_works(archive: Archive) -> None:
     process = archive.start("echo half; touch begun; exec sleep 100")
     wait_for(archive.folder / "begun")
@@ -192,6 +193,7 @@ ORDER = {
         ),
     ],
 )
+@pytest.mark.slow
 def test_what_before_has_changed_is_undone(
     archive: Archive, changed: dict[str, str], order: str, why: str
 ) -> None:
@@ -201,6 +203,7 @@ def test_what_before_has_changed_is_undone(
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.slow
 def test_also_when_the_backup_is_ended(archive: Archive, number: signal.Signals) -> None:
     process = archive.start(**ORDER | {"command": "echo half; touch begun; exec sleep 100"})
     wait_for(archive.folder / "begun")
@@ -255,6 +258,7 @@ def test_backups_of_a_former_member_go_once_there_are_enough_of_the_new_one(
         assert len(json.loads(made.stdout)) == left
 
 
+@pytest.mark.slow
 def test_a_clock_that_was_wrong_costs_no_backup(archive: Archive) -> None:
     """https://github.com/restic/restic/pull/3416"""
     words = ("--host", "db-0", "--tag", f"nightly,{archive.framework}", "--time")
@@ -273,6 +277,7 @@ def test_a_clock_that_was_wrong_costs_no_backup(archive: Archive) -> None:
     assert len(archive.backups()) == 3
 
 
+@pytest.mark.slow
 def test_another_cluster_with_such_a_service_loses_no_backup(archive: Archive) -> None:
     for framework in ("one", "other", "one"):
         archive.framework = framework
@@ -315,6 +320,7 @@ def test_a_wrong_password_is_told(archive: Archive) -> None:
     assert "wrong password" in find_backups(archive.repositories, SERVICE, "").unreadable["archive"]
 
 
+@pytest.mark.slow
 def test_a_backup_killed_while_it_removes_old_ones_does_not_keep_the_next(archive: Archive) -> None:
     for _ in range(2):
         assert archive.run("echo one") == ""
@@ -417,6 +423,7 @@ def test_what_came_of_a_trial_is_in_the_repository(archive: Archive) -> None:
     assert [each.verified for each in archive.backups()] == [True]
 
 
+@pytest.mark.slow
 def test_a_pod_without_volumes_is_restored_on_trial(archive: Archive) -> None:
     archive.sandbox = archive.folder / "data"
     (archive.sandbox / "expected").write_text("one\n")
