@@ -1,0 +1,26 @@
+"""The releases of Holdfast, the formats of their records, and the features that records can require.
+
+docs/upgrading.md describes the rules; tests/records/ has what each release stored.
+"""
+
+from collections.abc import Iterable, Mapping
+
+RELEASES: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0"}
+"""The first release that wrote each format."""
+
+FORMAT = max(RELEASES)
+"""The latest format that this release reads."""
+
+BASE_FORMAT = 3
+"""The oldest format that may read this release's records, unless they require a later feature."""
+
+REQUIRES = "requires"
+"""The key under which a record, a launch or a backup lists the features that a reader must know."""
+
+FEATURES: Mapping[str, int] = {}
+"""The first format that knows each feature. A name is never removed or reused."""
+
+
+def unknown_features(required: Iterable[str]) -> list[str]:
+    """Return the required features that this release does not know."""
+    return sorted(set(required) - FEATURES.keys())
