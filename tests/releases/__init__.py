@@ -1,0 +1,1 @@
+"""The earlier releases: their table, their installation, and upgrades from them."""
