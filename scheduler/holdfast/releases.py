@@ -4,6 +4,7 @@ docs/upgrading.md describes the rules; tests/records/ has what each release stor
 """
 
 from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 RELEASES: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0"}
 """The first release that wrote each format."""
@@ -17,7 +18,24 @@ BASE_FORMAT = 3
 REQUIRES = "requires"
 """The key under which a record, a launch or a backup lists the features that a reader must know."""
 
-FEATURES: Mapping[str, int] = {}
+
+class Feature(NamedTuple):
+    """Something that the readers of earlier formats do not know.
+
+    `keys` are the fields and enum members of `service/model.py` that a stored definition may use
+    only with this feature, as `Class.name`.
+    """
+
+    format: int
+    keys: tuple[str, ...] = ()
+
+
+DECLARED: Mapping[str, Feature] = {
+    "fenced": Feature(3, ("ExternalVolumeSpec.fenced",)),
+}
+"""Declare each new feature here."""
+
+FEATURES: Mapping[str, int] = {name: feature.format for name, feature in DECLARED.items()}
 """The first format that knows each feature. A name is never removed or reused."""
 
 

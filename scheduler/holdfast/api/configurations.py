@@ -27,7 +27,7 @@ from holdfast.api.parameters import (
 from holdfast.api.service_spec import service_spec
 from holdfast.api.source import ServiceSource
 from holdfast.core.view import View
-from holdfast.service.encode import to_json
+from holdfast.service.encode import with_all_keys
 from holdfast.service.model import ServiceSpec
 from holdfast.service.redact import redacted
 
@@ -85,14 +85,14 @@ def add_configurations(router: APIRouter, source: ServiceSource) -> None:
         """Show the target configuration with all keys, also those that dcos-commons does not
         have.
         """
-        return as_json(redacted(to_json(source.view.service)))
+        return as_json(redacted(with_all_keys(source.view.service)))
 
     one_in_full: Responses = {200: full, 404: NOT_FOUND}
 
     @router.get("/definitions/{id}", tags=["configurations"], responses=one_in_full)
     async def show_former_definition(id: ConfigurationId) -> Response:
         """Show one configuration with all keys, also those that dcos-commons does not have."""
-        return as_json(redacted(to_json(known_as(id))))
+        return as_json(redacted(with_all_keys(known_as(id))))
 
 
 def _is_uuid(text: str) -> bool:

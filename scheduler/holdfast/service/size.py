@@ -6,7 +6,7 @@ A short text can ask for a lot: `count: 3000000`, or one large template in a hun
 import json
 from collections.abc import Iterator, Sequence
 
-from holdfast.service.encode import to_json
+from holdfast.service.encode import with_all_keys
 from holdfast.service.model import PhaseSpec, PodSpec, ServiceSpec
 from holdfast.service.places import Path
 
@@ -37,7 +37,7 @@ def too_large(spec: ServiceSpec) -> tuple[Path, str] | None:
         size += sum(map(len, texts))
         if size > MOST_STORED:
             return path, _said(size)
-    text = json.dumps(to_json(spec), ensure_ascii=False, separators=(",", ":"))
+    text = json.dumps(with_all_keys(spec), ensure_ascii=False, separators=(",", ":"))
     size = len(text.encode(errors="surrogatepass"))  # shell variables can be invalid UTF-8
     return (("pods",), _said(size)) if size > MOST_STORED else None
 

@@ -20,7 +20,7 @@ from holdfast.core.records.pods import Pod, Predecessor, Retired
 from holdfast.core.view import View
 from holdfast.engine.loop import Answer
 from holdfast.mesos.messages import TaskState
-from holdfast.service.encode import to_json
+from holdfast.service.encode import with_all_keys
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.model import Goal, NetworkSpec, Strategy
 from tests.unit.api.pictures import (
@@ -544,7 +544,7 @@ def test_there_is_no_framework_id_before_the_first_subscription() -> None:
 
 def test_a_configuration_is_shown_by_its_id(client: TestClient) -> None:
     assert client.get("/v1/configurations").json() == ["config-1"]
-    assert client.get("/v1/definitions/config-1").json() == to_json(SERVICE)
+    assert client.get("/v1/definitions/config-1").json() == with_all_keys(SERVICE)
     assert client.get("/v1/configurations/config-1").json() == service_spec(SERVICE)
     assert client.get("/v1/configurations/config-2").status_code == 400  # it is no UUID
     response = client.get(f"/v1/configurations/{uuid.uuid4()}")
@@ -553,7 +553,7 @@ def test_a_configuration_is_shown_by_its_id(client: TestClient) -> None:
 
 
 def test_the_target_is_the_whole_service(client: TestClient) -> None:
-    assert client.get("/v1/definitions/target").json() == to_json(SERVICE)
+    assert client.get("/v1/definitions/target").json() == with_all_keys(SERVICE)
     assert client.get("/v1/configurations/target").json() == service_spec(SERVICE)
 
 

@@ -65,5 +65,5 @@ def test_fenced_restarts_nothing(read):
 
 def test_a_definition_stored_without_the_key_keeps_its_id(read):
     stored = to_json(read(db="driver-name: d"))
-    del stored["pods"][0]["external_volumes"][0]["fenced"]
+    assert "fenced" not in stored["pods"][0]["external_volumes"][0]
     assert config_id(from_json(stored)) == "7a3a3e1e-bb81-b7ad-43f9-6a35d35b683f"

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.service.admission.rules import NOWHERE, value_at
 from holdfast.service.changes import refusals
-from holdfast.service.encode import to_json
+from holdfast.service.encode import with_all_keys
 from holdfast.service.extra_model import EndpointSpec, RoleCheck, RuleSpec
 from tests.definitions import definition as full
 from tests.unit.service.definitions import definition, model, only, problems
@@ -52,7 +52,7 @@ def with_rule(rule: str, task: str = TASK) -> str:
     ],
 )
 def test_paths_are_those_of_the_file(path: str, value: object) -> None:
-    assert value_at(to_json(model(with_rule("{path: name, matches: '.*'}"))), path) == value
+    assert value_at(with_all_keys(model(with_rule("{path: name, matches: '.*'}"))), path) == value
 
 
 KEPT = [

@@ -7,7 +7,7 @@ scheduler come to the same result, and each error has its path and line.
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
-from holdfast.service.encode import to_json
+from holdfast.service.encode import with_all_keys
 from holdfast.service.extra_model import RuleSpec
 from holdfast.service.model import ServiceSpec
 from holdfast.service.patterns import matches
@@ -38,7 +38,7 @@ Value = str | None | _Nowhere
 def value_at(document: Mapping[str, Any], path: str) -> Value:
     """Return the value at a path such as `pods.node.tasks.server.env.NAME`, as text.
 
-    `document` is the service from `to_json`. Return None if the value is optional and not set,
+    `document` is the service from `with_all_keys`. Return None if the value is optional and not set,
     NOWHERE if the path does not exist.
     """
     node: Any = document
@@ -93,7 +93,7 @@ def _text(value: Any) -> str | None:
 def broken_rules(spec: ServiceSpec, locate: Locate = nowhere) -> tuple[Problem, ...]:
     """Return the broken rules, each with the line of the value."""
     problems = []
-    document = to_json(spec) if spec.validation else {}
+    document = with_all_keys(spec) if spec.validation else {}
     for number, rule in enumerate(spec.validation):
         value = value_at(document, rule.path)
         if isinstance(value, _Nowhere):
@@ -134,8 +134,8 @@ def forbidden_changes(
     are always allowed.
     """
     rules = dict.fromkeys((*old.validation, *new.validation))
-    before, after = (to_json(old), to_json(new)) if rules else ({}, {})
-    known = [to_json(former) for former in formers] if rules else []
+    before, after = (with_all_keys(old), with_all_keys(new)) if rules else ({}, {})
+    known = [with_all_keys(former) for former in formers] if rules else []
     for rule in rules:
         was, now = value_at(before, rule.path), value_at(after, rule.path)
         if isinstance(was, _Nowhere) or isinstance(now, _Nowhere) or was == now:
