@@ -152,6 +152,8 @@ class Election:
             raw, stat = self._client.get(f"{self._folder}/{name}")
         except NoNodeError:
             return None
+        if not raw.startswith(b"{"):  # release 0.1.0 writes only its address
+            return _seconds(stat), {"address": raw.decode(errors="replace"), "start": None}
         return _seconds(stat), orjson.loads(raw)
 
     def _wait_for_change(self, predecessor: str, stop: Event) -> None:
