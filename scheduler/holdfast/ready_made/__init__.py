@@ -3,6 +3,7 @@
 `services` is a link to the folder of the checkout; an installed package has a copy.
 """
 
+import hashlib
 from pathlib import Path
 
 import click
@@ -15,6 +16,22 @@ FILE = "svc.yml"
 def names() -> list[str]:
     """Return the names of all ready-made services."""
     return sorted(file.parent.name for file in SERVICES.glob(f"*/{FILE}"))
+
+
+def shipped_version(svc_yml: Path) -> str:
+    """Return the name and a digest of the ready-made service that `svc_yml` is, or is an unchanged
+    copy of; "" for any other file.
+
+    The digest covers the files of all services, because some use files of others.
+    """
+    name = svc_yml.resolve().parent.name
+    if name not in names() or svc_yml.read_bytes() != (SERVICES / name / FILE).read_bytes():
+        return ""
+    digest = hashlib.sha256()
+    for file in sorted(SERVICES.glob("*/*")):
+        if file.is_file() and file.suffix != ".md":
+            digest.update(file.read_bytes())
+    return f"{name}@{digest.hexdigest()[:16]}"
 
 
 class SvcYml(click.ParamType[Path]):

@@ -30,7 +30,9 @@ class SchedulerStart:
     that version of the app was made, 0 without Marathon, and `since` when the scheduler joined the
     queue of those that may lead, by ZooKeeper's clock; both in seconds since the epoch. `refused`
     says why the update that it ordered was refused. `ordered` has the ids of the definitions that
-    operators gave the service by order since then, the last ones.
+    operators gave the service by order since then, the last ones. `shipped` is NAME@DIGEST if the
+    file is a ready-made service as Holdfast ships it; `held` says that it changed with Holdfast,
+    and that the service was not updated to it.
     """
 
     scheduler: str
@@ -39,11 +41,13 @@ class SchedulerStart:
     since: float = 0.0
     refused: tuple[str, ...] = ()
     ordered: tuple[str, ...] = ()
+    shipped: str = ""
+    held: bool = False
 
     def after_order(self, config: str) -> "SchedulerStart":
         """Return the start with another definition that was given to the service by order."""
         known = dict.fromkeys((*self.ordered, config))
-        return replace(self, ordered=tuple(known)[-MOST_ORDERED:])
+        return replace(self, ordered=tuple(known)[-MOST_ORDERED:], held=False)
 
 
 class StartMeaning(Enum):
@@ -57,6 +61,10 @@ class StartMeaning(Enum):
     REPEATED = auto()
     """The scheduler or an operator's order had that definition before; the service has another one
     since."""
+
+    UPGRADED = auto()
+    """The definition is a ready-made one, and has changed with the release of Holdfast. To upgrade
+    a scheduler must not restart the tasks."""
 
     OUTDATED = auto()
     """The same scheduler was started again later, or a later version of the same Marathon app."""
@@ -82,6 +90,8 @@ def meaning(
     # The file was changed for an order, and the service has been given another one after that.
     if start.version == last.version and config_id(start.definition) in last.ordered:
         return StartMeaning.REPEATED
+    if start.shipped and start.shipped != last.shipped:
+        return StartMeaning.UPGRADED
     return StartMeaning.UPDATE
 
 
@@ -103,6 +113,8 @@ def start_to_json(start: SchedulerStart) -> dict[str, Any]:
         "since": start.since,
         "refused": list(start.refused),
         "ordered": list(start.ordered),
+        **({"shipped": start.shipped} if start.shipped else {}),
+        **({"held": True} if start.held else {}),
     }
 
 
@@ -115,4 +127,6 @@ def start_from_json(data: Mapping[str, Any]) -> SchedulerStart:
         data["since"],
         tuple(data["refused"]),
         tuple(data["ordered"]),
+        shipped=data.get("shipped", ""),
+        held=data.get("held", False),
     )

@@ -157,13 +157,17 @@ def take_start(ledger: Ledger, start: SchedulerStart, leads: bool) -> StartResul
     what = meaning(start, last, ledger.service)
     if what is StartMeaning.UPDATE:
         return _ordered(ledger, start)
-    if what is StartMeaning.REPEATED and last is not None:
-        _remember(ledger, replace(start, refused=last.refused, ordered=last.ordered), last)
+    if what is StartMeaning.UPGRADED:
+        last = replace(start, held=True)
+        ledger.put_start(last)
+    elif what is StartMeaning.REPEATED and last is not None:
+        known = replace(start, refused=last.refused, ordered=last.ordered, held=last.held)
+        _remember(ledger, known, last)
         if leads and last.refused:
             return StartResult(_refusal(ledger, start, last.refused), warning=True)
     elif what is StartMeaning.NOTHING and (leads or last is not None):
         _remember(ledger, replace(start, ordered=last.ordered if last else ()), last)
-    if leads or what is StartMeaning.UNKNOWN:
+    if leads or what in (StartMeaning.UNKNOWN, StartMeaning.UPGRADED):
         other = other_definition(ledger.service, last, start)
         return StartResult(other, warning=True) if other else StartResult()
     return StartResult()
@@ -210,6 +214,14 @@ def other_definition(
         f"The svc.yml of {start.scheduler} differs from what {name} runs"
         f" ({named(service, start.definition)})."
     )
+    if start.shipped and last is not None and (last.held or last.shipped != start.shipped):
+        ready_made = start.shipped.partition("@")[0]
+        return (
+            f"This release of Holdfast has another definition of {ready_made} than {name} runs"
+            f" ({named(service, start.definition)}). An upgrade restarts nothing, so it is not"
+            " used, nor are settings that were changed with the upgrade. To use both, type"
+            f" `holdfast update start {ready_made}`"
+        )
     command = "`holdfast update start svc.yml`"
     if last is not None:
         return (
