@@ -48,6 +48,7 @@ nav:
       - Frameworks for pymesos: pymesos.md
   - Run it:
       - Installing: installing.md
+      - Upgrading: upgrading.md
       - Running the scheduler: operations.md
       - Handbook: handbook.md
       - Backups: backups.md

@@ -14,7 +14,9 @@ from typing import Any
 import pytest
 from kazoo.client import KazooClient
 
+from holdfast import releases
 from holdfast.core.launch.secrets import AUTHORITY_PATH as AUTHORITY
+from holdfast.daemon.upgrading import UpgradingStore, roll_back
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import (
     LAST_RECORD,
@@ -29,6 +31,7 @@ from holdfast.state.store import (
     StoreUnavailable,
     Uninstalled,
     Writes,
+    encode,
 )
 from holdfast.state.zookeeper import ZooKeeperStore, service_root
 from holdfast_playground import zookeeper
@@ -354,6 +357,17 @@ class TestElection:
         standby.commit([("a", {})])
         assert lost == []
 
+    def test_a_connection_that_ends_just_after_an_answer_does_not_end_the_candidate(
+        self, schedulers, service, monkeypatch
+    ):
+        store = schedulers.open(service)
+        real = type(store._client).client_id
+        answers = [None]
+        gone_once = property(lambda client: answers.pop() if answers else real.fget(client))
+        monkeypatch.setattr(type(store._client), "client_id", gone_once)
+        assert store.elect(schedulers.stop, schedulers.told.append)
+        assert answers == []
+
     def test_who_leads_hears_of_those_that_stand_by(
         self, schedulers: Schedulers, operator: KazooClient, service: str
     ) -> None:
@@ -361,8 +375,9 @@ class TestElection:
         heard: list[tuple[float, Any]] = []
         stop = threading.Event()
 
-        def hear(since: float, start: Any) -> None:
-            heard.append((since, start))
+        def hear(since: float, node: Any) -> None:
+            if node["start"] is not None:
+                heard.append((since, node["start"]))
 
         following = threading.Thread(target=leader.follow, args=(stop, hear))
         following.start()
@@ -769,6 +784,59 @@ class TestRecords:
             store.elect(schedulers.stop, schedulers.told.append)
         with pytest.raises(SchemaMismatch):
             store.load()
+        assert nodes(operator, service, "") == ["schema"]  # it did not even join the queue
+
+    def test_schema_is_the_oldest_format_that_knows_what_the_records_require(
+        self, schedulers, operator, service, monkeypatch
+    ):
+        def schema():
+            return operator.get(f"{service_root(service)}/schema")[0]
+
+        with monkeypatch.context() as later_release:
+            later_release.setattr(releases, "FORMAT", releases.FORMAT + 1)
+            later_release.setattr(releases, "FEATURES", {"teleport": releases.FORMAT})
+            leader = schedulers.leader(service)
+            leader.commit([("configs/a", {})])
+            assert int(schema()) == releases.BASE_FORMAT
+            leader.commit([("configs/b", {"requires": ["teleport"]})])
+            assert int(schema()) == releases.FORMAT
+            leader.commit([("configs/b", None)])
+            assert int(schema()) == releases.BASE_FORMAT
+        operator.create(f"{service_root(service)}/configs/c", b'{"requires": ["teleport"]}')
+        with pytest.raises(SchemaMismatch, match=r"configs/c .* requires teleport"):
+            leader.load()
+
+    def test_a_migration_of_many_transactions_its_rollback_and_an_uninstall(
+        self, schedulers, operator, service
+    ):
+        root = service_root(service)
+        old = {f"db:files/{n}": {"content": "x" * 300_000} for n in range(5)}
+        old["framework"] = {"id": "f", "former": []}
+        operator.create(f"{root}/schema", b"1", makepath=True)
+        operator.create(f"{root}/db:files", b"-")
+        for path, record in old.items():
+            operator.create(f"{root}/{path}", encode(record))
+        leader = schedulers.leader(service)
+        with pytest.raises(StoreError, match="before the records were converted"):
+            leader.commit([("a", {})])
+        upgrading = UpgradingStore(leader)
+        assert upgrading.load() == old
+        assert operator.get(f"{root}/schema")[0] == b"1"
+        upgrading.commit([("leaders", {"schedulers": []})])
+        assert operator.get(f"{root}/schema")[0] == b"3"
+        assert len(nodes(operator, service, "backup")) == len(old) + 1
+        leader.close()
+
+        again = schedulers.open(service)
+        roll_back(again, schedulers.stop)
+        assert operator.get(f"{root}/schema")[0] == b"1"
+        assert again.load() == old
+        assert nodes(operator, service, "backup") == []
+
+        upgrading = UpgradingStore(again)
+        upgrading.load()
+        upgrading.wipe()
+        assert operator.exists(root) is None
 
     def test_more_than_one_transaction_takes(
         self, schedulers: Schedulers, operator: KazooClient, service: str

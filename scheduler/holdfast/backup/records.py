@@ -14,7 +14,10 @@ from holdfast.backup.agent.restic import Restic, repository_of
 from holdfast.backup.repositories import Repositories
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.service.instance_names import service_key
-from holdfast.state.store import SCHEMA, Record, StoreError
+from holdfast.state.format import OldestReader, check_features, read_schema
+from holdfast.state.store import Record, SchemaMismatch, StoreError
+from holdfast.upgrade.errors import CannotUpgrade
+from holdfast.upgrade.formats import converted, format_of
 
 FILE = "records.json"
 KEEP = ("--keep-last", "24", "--keep-hourly", "48", "--keep-daily", "30")
@@ -54,10 +57,11 @@ class RecordsArchive:
         """Store a copy, and remove old ones. Raises Failed."""
         restic = self._restic
         restic.open()
+        schema = str(OldestReader(list(records.items())).format)
         restic.run(
             *("backup", "--quiet", "--no-cache", "--stdin", "--stdin-filename", FILE),
             *("--host", self.framework),
-            input=orjson.dumps({"schema": SCHEMA, "records": dict(records)}),
+            input=orjson.dumps({"schema": schema, "records": dict(records)}),
         )
         restic.run("forget", "--no-cache", "--prune", "--group-by", "host", *KEEP)
 
@@ -72,7 +76,7 @@ class RecordsArchive:
         return {id_: f"{at:%Y-%m-%d %H:%M:%S %Z}" for id_, at in latest_first}
 
     def load(self, id_: str) -> dict[str, Record]:
-        """Return the records of a copy, or of the `latest`. Raises NoCopy."""
+        """Return the records of a copy or of the `latest`, in the present format. Raises NoCopy."""
         made = self.times()
         if not made:
             raise NoCopy(f"there is no copy of the records of {self.framework}")
@@ -81,16 +85,25 @@ class RecordsArchive:
             listed = ", ".join(f"{one} ({at})" for one, at in made.items())
             raise NoCopy(f"expected `{LATEST}` or one of {listed}, found {id_!r}")
         try:
-            copy = orjson.loads(self._restic.run("dump", "--no-lock", "--no-cache", chosen, FILE))
+            raw = self._restic.run("dump", "--no-lock", "--no-cache", chosen, FILE)
         except Failed as error:
             raise NoCopy(str(error)) from error
-        if copy["schema"] != SCHEMA:
-            raise NoCopy(f"{chosen} has records of format {copy['schema']}, expected {SCHEMA}")
-        log.info(
-            f"the records of {made[chosen]} were found", copy=chosen, records=len(copy["records"])
-        )
-        records: dict[str, Record] = copy["records"]
+        records = records_of_copy(chosen, raw)
+        log.info(f"the records of {made[chosen]} were found", copy=chosen, records=len(records))
         return records
+
+
+def records_of_copy(id_: str, raw: str | bytes) -> dict[str, Record]:
+    """Return the records in the file of a copy, in the present format. Raises NoCopy."""
+    try:
+        copy = orjson.loads(raw)
+        schema = read_schema(copy["schema"].encode(), f"of copy {id_}")
+        check_features(copy["records"], f"of copy {id_}")
+        return converted(copy["records"], format_of(schema.number, copy["records"]))
+    except (SchemaMismatch, CannotUpgrade) as error:
+        raise NoCopy(str(error).partition(" Nothing was changed")[0].rstrip(".")) from error
+    except (orjson.JSONDecodeError, KeyError, TypeError, AttributeError) as error:
+        raise NoCopy(f"copy {id_} is damaged ({error!r}); name an earlier one") from error
 
 
 def keep_copies(

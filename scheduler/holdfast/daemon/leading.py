@@ -36,6 +36,7 @@ from holdfast.daemon.settings import Settings
 from holdfast.daemon.standby import Prepared
 from holdfast.daemon.starting import check_uninstall, hear
 from holdfast.daemon.statsd import Reporter
+from holdfast.daemon.upgrading import UpgradingStore
 from holdfast.engine.agent_inspector import AgentInspector
 from holdfast.engine.disruption_checks import DisruptionAsker
 from holdfast.engine.exit import (
@@ -79,6 +80,7 @@ class Leader:
     scheduler: str
     start: SchedulerStart | None
     store: ZooKeeperStore
+    records: UpgradingStore
     detector: LeaderDetector
     access: Access
     agent_access: Access
@@ -106,13 +108,13 @@ class Leader:
         Raises Fatal when this scheduler must not continue with these records.
         """
         options, stop = self.options, self.ending.stop
-        stored: Mapping[str, Record] = self.store.load()
+        stored: Mapping[str, Record] = self.records.load()
         if options.restore_records is not None and not stored and not options.uninstall:
             copied = restored_records(
                 self._archive, options.restore_records, self.access, self.detector
             )
-            self.store.commit(sorted(copied.items()))
-            stored = self.store.load()
+            self.records.commit(sorted(copied.items()))
+            stored = self.records.load()
         first = None
         if not is_being_uninstalled(stored) and not stored.get(FRAMEWORK_PATH, {}).get("id"):
             first = FirstStart(
@@ -132,8 +134,8 @@ class Leader:
                 await_presence(replace(first, rebuilds=True), self.access, self.detector, stop)
                 if stop.is_set():
                     return stored, None
-                self.store.commit(lost.records(options.rebuild))
-                stored, first = self.store.load(), None
+                self.records.commit(lost.records(options.rebuild))
+                stored, first = self.records.load(), None
         if (
             first is not None and options.uninstall
         ):  # before anybody reads that the uninstall is complete
@@ -143,7 +145,7 @@ class Leader:
             first = None
         if options.uninstall and not stored:
             log.info("uninstalled: the service has no records", service=self.framework.name)
-            self.store.wipe()
+            self.records.wipe()
         else:
             check_uninstall(self.framework.name, self.scheduler, stored, options.uninstall)
         return stored, first
@@ -193,7 +195,7 @@ class Leader:
         except ServiceError as error:
             raise Fatal(str(error), EXIT_RECORDS) from error
         except BadRecord as error:
-            raise Fatal(f"{error}. {self.store.keep_copy(error.path)}", EXIT_RECORDS) from error
+            raise Fatal(f"{error}. {self.records.keep_copy(error.path)}", EXIT_RECORDS) from error
 
     def _sources(self) -> Mapping[str, BackupSource]:
         """Return the backups that a new service begins with. Raises Fatal if it cannot."""
@@ -253,7 +255,7 @@ class Leader:
         known = self.prepared.repositories
         try:
             return self.options.secrets.delivery(
-                *(self.framework.name, stored, self.store, os.environ),
+                *(self.framework.name, stored, self.records, os.environ),
                 many=self.start is None,
                 repositories=known.for_agents(self._artifacts, many=self.start is None)
                 if known is not None
@@ -332,13 +334,14 @@ class Leader:
                     fetch_errors.ask(question)
 
         engine = ending.engine = Engine(
-            *(core, self.store, connection, new_id, ask), delivery=delivery, follower=notifier
+            *(core, self.records, connection, new_id, ask), delivery=delivery, follower=notifier
         )
         self.prepared.awaited.came(engine, connection)
         try:
             self.server.start()
         except AddressError as error:
             raise Fatal(str(error), EXIT_API) from error
+        self.records.store_conversion()
         log.info("leading", service=self.framework.name, api=self._url, epoch=self.store.epoch)
         if self.settings.package.name:
             log.info("installed by a package", **asdict(self.settings.package))
@@ -351,12 +354,10 @@ class Leader:
             reporter.start()
         watched = (self.store, options.session_timeout, ending)
         threading.Thread(target=end_without_zookeeper, args=watched, daemon=True).start()
-        if self.start is not None:
-            follow = (ending.stop, lambda since, told: hear(engine.post, since, told))
-            thread = threading.Thread(
-                target=self.store.follow, args=follow, name="standbys", daemon=True
-            )
-            thread.start()
+        follow = (ending.stop, partial(hear, engine.post))
+        threading.Thread(
+            target=self.store.follow, args=follow, name="standbys", daemon=True
+        ).start()
         if known := self.prepared.repositories:
             threading.Thread(target=known.mark_folders, name="folders", daemon=True).start()
         if self._archive is not None and core.launches:

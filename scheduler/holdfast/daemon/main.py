@@ -26,6 +26,7 @@ from holdfast.daemon.options import Options, multi_options
 from holdfast.daemon.settings import BadSettings, Settings, ignored, read_settings
 from holdfast.daemon.standby import Prepared
 from holdfast.daemon.starting import StandbyLines, announced
+from holdfast.daemon.upgrading import UpgradingStore, roll_back
 from holdfast.engine.exit import (
     EXIT_BAD_INPUT,
     EXIT_LEADERSHIP_LOST,
@@ -42,7 +43,7 @@ from holdfast.netloc import netloc
 from holdfast.notify.routes import BadRoutes
 from holdfast.notify.sender import Sender
 from holdfast.notify.targets import open_routes
-from holdfast.ready_made import SvcYml
+from holdfast.ready_made import SvcYml, shipped_version
 from holdfast.secrets.settings import SecretSettings, SettingsError
 from holdfast.service.env_file import EnvFileError, read_env_file, without_login
 from holdfast.service.expansion import beyond_limits
@@ -146,6 +147,11 @@ class _Command(click.Command):
     metavar="TIME",
     help="With --from-backup: return to this time after the backup, in ISO 8601.",
 )
+@click.option(
+    "--roll-back",
+    is_flag=True,
+    help="Convert the records back for the release before the last upgrade, and exit.",
+)
 def main(**given: Any) -> None:
     """Run the scheduler of the service in SVC_YML, rendered with this environment.
 
@@ -236,13 +242,16 @@ def _run(options: Options) -> None:
         )
     address = netloc(options.host, options.port)
     scheduler = f"Marathon app {settings.app}" if settings.app else address
-    start = SchedulerStart(scheduler, service, settings.app_version) if service else None
+    start = None
+    if service is not None and options.svc_yml is not None:
+        shipped = shipped_version(options.svc_yml)
+        start = SchedulerStart(scheduler, service, settings.app_version, shipped=shipped)
     store = ZooKeeperStore(
         records.hosts,
         framework.name,
         address=address,
         path=records.path,
-        start=announced(start) if start and not options.uninstall else None,
+        start=announced(start) if start and not (options.uninstall or options.roll_back) else None,
         on_lost=lambda reason: ending(Fatal(reason, EXIT_LEADERSHIP_LOST)),
         session_timeout=options.session_timeout,
         auth=zk_auth,
@@ -266,7 +275,10 @@ def _run(options: Options) -> None:
     server = ApiServer(prepared.app, options.host, options.port, options.api.tls)
     gc_tuning.settle()
     try:
-        if store.start(ending.stop, _tell) and store.elect(
+        if options.roll_back:
+            if store.start(ending.stop, _tell):
+                roll_back(store, ending.stop)
+        elif store.start(ending.stop, _tell) and store.elect(
             ending.stop, StandbyLines(store.peek, start, _tell)
         ):
             Leader(
@@ -276,6 +288,7 @@ def _run(options: Options) -> None:
                 scheduler,
                 replace(start, since=store.since) if start else None,
                 store,
+                UpgradingStore(store),
                 detector,
                 access,
                 agent_access,

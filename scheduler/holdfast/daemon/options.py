@@ -43,6 +43,7 @@ class Options:
     from_time: str | None
     rebuild: str | None
     rebuild_lost: tuple[str, ...]
+    roll_back: bool
     uninstall: bool
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import structlog
 
+from holdfast import __version__
 from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import leaders
 from holdfast.core.records.ledger import TARGET_PATH, config_path
@@ -32,28 +33,47 @@ log = structlog.get_logger("holdfast")
 
 
 def announced(start: SchedulerStart) -> Record:
-    """Return what a scheduler in the queue tells the leader about its start."""
-    return {**start_to_json(start), "id": config_id(start.definition)}
+    """Return what a scheduler in the queue tells the leader about its start.
+
+    It has no key `id`: with that, a leader of 0.2.0 would take the start as its own release's.
+    """
+    return {**start_to_json(start), "config": config_id(start.definition)}
 
 
-def hear(post: Callable[[ev.Event], None], since: float, told: Mapping[str, Any]) -> None:
+def hear(post: Callable[[ev.Event], None], since: float, standby: Mapping[str, Any]) -> None:
     """Pass the start of a standby to the engine, with the time when it joined the queue.
 
-    If the standby's version of Holdfast reads svc.yml differently, its start is judged when that
-    scheduler leads.
+    `standby` is its node in the queue. Another version of Holdfast may read svc.yml differently, so
+    its start is judged when that scheduler leads.
     """
-    try:
-        start = start_from_json({**told, "since": since})
-    except (KeyError, TypeError, ValueError):
-        start = None
-    if start is not None and config_id(start.definition) == told.get("id"):
+    if "version" not in standby:
+        log.warning(
+            "a standby runs Holdfast 0.2.0 or older, which cannot read the records: it would exit"
+            f" with code 14 instead of taking over. Upgrade it to {__version__}",
+            scheduler=standby["address"],
+        )
+        return
+    if standby["start"] is None:
+        return
+    start = _start_of(standby["start"], since) if standby["version"] == __version__ else None
+    if start is not None:
         post(ev.SchedulerStarted(start))
         return
     log.warning(
         "a standby with another version of Holdfast started; if its svc.yml has changed, the "
         "update begins when it leads",
-        scheduler=told.get("scheduler"),
+        scheduler=standby["address"],
+        version=standby["version"],
     )
+
+
+def _start_of(announcement: Mapping[str, Any], since: float) -> SchedulerStart | None:
+    """Return the announced start; None if this scheduler reads it differently."""
+    try:
+        start = start_from_json({**announcement, "since": since})
+    except (KeyError, TypeError, ValueError):
+        return None
+    return start if config_id(start.definition) == announcement.get("config") else None
 
 
 def check_uninstall(

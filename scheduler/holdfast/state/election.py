@@ -13,9 +13,10 @@ from threading import Event
 from typing import Any
 
 import orjson
-from kazoo.exceptions import NoNodeError, NotEmptyError
+from kazoo.exceptions import ConnectionLoss, NoNodeError, NotEmptyError
 from kazoo.protocol.states import ZnodeStat
 
+from holdfast import __version__
 from holdfast.zookeeper.client import DISCONNECTED, FailFastClient
 
 MOST_BYTES = 900_000
@@ -39,10 +40,13 @@ class Election:
     ) -> None:
         self._client = client
         self._folder = f"{root}/election"
-        told = orjson.dumps({"address": address, "start": start})
+        known = {"address": address, "version": __version__}
+        told = orjson.dumps({**known, "start": start})
+        without_start = orjson.dumps({**known, "start": None})
         if len(told) > MOST_BYTES:  # too large to store as a record, too; the leader reports it
-            told = orjson.dumps({"address": address, "start": None})
+            told = without_start
         self._told = told
+        self._leads = without_start
         self._name = uuid.uuid4().hex
         self._changed = Event()
         self.since = 0.0
@@ -58,6 +62,9 @@ class Election:
             try:
                 mine, ahead = self._position()
                 if not ahead:
+                    # Only a standby's start is read. One of 0.1.0 would log it, with its secrets.
+                    with contextlib.suppress(NoNodeError):  # then the epoch cannot be taken
+                        self._client.set(f"{self._folder}/{mine}", self._leads)
                     return f"{self._folder}/{mine}"
                 leader = self._read_address(ahead[0])
                 if leader is not None and leader != told:
@@ -69,7 +76,8 @@ class Election:
         return None
 
     def follow(self, stop: Event, tell: Callable[[float, Any], None]) -> None:
-        """Report every other scheduler in the queue once: since when it waits, and its start.
+        """Report every other scheduler in the queue once: since when it waits, and its node:
+        `address`, `start`, and from 0.3.0 on `version`.
 
         Returns when `stop` is set or the queue is deleted.
         """
@@ -81,8 +89,8 @@ class Election:
                 for name in self._queue():
                     if name not in seen and not name.startswith(self._name):
                         found = self._read(name)
-                        if found is not None and found[1]["start"] is not None:
-                            tell(found[0], found[1]["start"])
+                        if found is not None:
+                            tell(*found)
                     seen.add(name)
             except NoNodeError:
                 return
@@ -126,7 +134,10 @@ class Election:
         stat = self._client.exists(f"{self._folder}/{name}")
         if stat is None:
             return False
-        if stat.ephemeralOwner == self._client.client_id[0]:
+        session = self._client.client_id
+        if session is None:
+            raise ConnectionLoss("the connection ended after ZooKeeper answered")
+        if stat.ephemeralOwner == session[0]:
             self.since = _seconds(stat)
             return True
         self._name = uuid.uuid4().hex

@@ -11,8 +11,9 @@ import orjson
 
 Record = dict[str, Any]
 Writes = Sequence[tuple[str, Mapping[str, Any] | None]]
+Nodes = Mapping[str, bytes | None]
+"""The content of nodes by path, also of reserved ones; None deletes a node."""
 
-SCHEMA = "1"
 LAST_RECORD = "uninstalling"
 """The record that is deleted last, because it says that the others are being deleted."""
 
@@ -50,7 +51,7 @@ class RecordTooLarge(StoreError):
 
 
 class SchemaMismatch(StoreError):
-    """This version does not know the format of the records; nothing was changed."""
+    """This version does not know the format of the records, or a feature that they require."""
 
 
 class CorruptRecord(StoreError):

@@ -10,7 +10,7 @@ import hashlib
 import logging
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from threading import Event, Thread
 from typing import Any, NoReturn
 
@@ -26,18 +26,19 @@ from kazoo.exceptions import (
 )
 from kazoo.protocol.states import KazooState
 
+from holdfast.releases import BASE_FORMAT
 from holdfast.state.election import MOST_BYTES, Election
+from holdfast.state.format import SCHEMA_PATH, OldestReader, Schema, check_features, read_schema
 from holdfast.state.ownership import explained, protect
 from holdfast.state.store import (
     LAST_RECORD,
     RESERVED_PATHS,
-    SCHEMA,
     CorruptRecord,
     Fenced,
     LeadershipLost,
+    Nodes,
     Record,
     RecordTooLarge,
-    SchemaMismatch,
     SessionLost,
     StoreError,
     StoreUnavailable,
@@ -115,6 +116,9 @@ class ZooKeeperStore:
         self._commits = 0
         self._version = -1
         self._stood_by = False
+        self._readers = OldestReader()
+        self.schema = Schema(BASE_FORMAT)
+        """The format of the records, as it was last read or written."""
         self.wiped = False
         """True after the service was uninstalled: there is nothing left to lead."""
 
@@ -172,6 +176,8 @@ class ZooKeeperStore:
                 losses = self._sessions_lost
                 if not self._protected(stop):
                     return False
+                with contextlib.suppress(*DISCONNECTED):  # it is read again before the epoch
+                    self._check_schema()  # a standby that can never lead must not seem to be one
                 node = self._election.campaign(stop, standby)
                 if node is None:
                     return False
@@ -185,18 +191,20 @@ class ZooKeeperStore:
         return self._election.since
 
     def follow(self, stop: Event, tell: Callable[[float, Any], None]) -> None:
-        """While leading, report each new standby: since when it waits, and its start.
+        """While leading, report each new standby: since when it waits, and its node.
 
         Returns when `stop` is set or the service is uninstalled.
         """
         self._election.follow(stop, tell)
 
     def peek(self, path: str) -> Record | None:
-        """Return the current value of one record, None if missing. The leader can change it at any
-        time.
+        """Return the current value of one record; None if it is missing, or has a former format.
+        The leader can change it at any time.
         """
         try:
             with explained(self._root, self._user):
+                if not self._check_schema() or not self.schema.is_current:
+                    return None
                 raw, _ = self._client.get(self._at(path))
         except NoNodeError:
             return None
@@ -214,7 +222,8 @@ class ZooKeeperStore:
     def load(self) -> dict[str, Record]:
         """Return all records; see `Store`. While leading it waits if the connection is interrupted.
 
-        Before it raises CorruptRecord, it copies the record to `backup/`.
+        They have the format that `schema` names. Before it raises CorruptRecord, it copies the
+        record to `backup/`.
         """
         while True:
             self._raise_if_lost()
@@ -228,7 +237,34 @@ class ZooKeeperStore:
                     raise self._unavailable() from error
                 self._wait_up()
         self._known = set(nodes)
-        return {path: record for path, record in nodes.items() if record is not None}
+        records = {path: record for path, record in nodes.items() if record is not None}
+        check_features(records, f"at {self._root}")
+        self._readers = OldestReader(list(records.items()))
+        return records
+
+    def kept(self) -> dict[str, bytes]:
+        """Return the nodes in `backup/` by path. For the leader, after `load`."""
+        while True:
+            self._raise_if_lost()
+            try:
+                with explained(self._root, self._user):
+                    paths = self._kept_paths()
+                    found = self._many(self._client.get_async, paths)
+                    return {path: bytes(node[0]) for path, node in found}
+            except DISCONNECTED:
+                self._wait_up()
+
+    def migrate(self, steps: Sequence[Nodes], records: Mapping[str, Record]) -> None:
+        """Write the steps of a migration in their order; the store has `records` afterwards.
+
+        Waits while ZooKeeper is unreachable. Raises Fenced, SessionLost, and RecordTooLarge before
+        it writes anything.
+        """
+        batches = [batch for step in steps for batch in self._batches(step)]
+        with explained(self._root, self._user):
+            for batch in batches:
+                self._write(batch, refusable=False)
+        self._readers = OldestReader(list(records.items()))
 
     def copy(self) -> dict[str, Record]:
         """Return all records as they are at one moment. Thread-safe. Raises StoreError."""
@@ -260,19 +296,30 @@ class ZooKeeperStore:
         self._raise_if_lost()
         if not self._leading:
             raise StoreError("commit before this scheduler was elected")
+        if not self.schema.is_current:
+            raise StoreError("commit before the records were converted")
+        changes = latest(writes)
+        if (needed := self._readers.during(writes)) > self.schema.number:
+            changes = {SCHEMA_PATH: Schema(needed).encode(), **changes}
         refusable = True
         with explained(self._root, self._user):
-            for batch in self._batches(latest(writes)):
+            for batch in self._batches(changes):
                 self._write(batch, refusable)
                 refusable = False
+            self._readers.note(writes)
+            if self._readers.format < self.schema.number:
+                self._write({SCHEMA_PATH: Schema(self._readers.format).encode()}, refusable)
 
     def wipe(self) -> None:
         """See `Store`. Afterwards this store cannot write any more, and does not report its end.
 
         It also leaves the queue and deletes the root, unless another scheduler waits in the queue.
         """
+        self.kept()
         inner_first = sorted(self._known - {LAST_RECORD}, key=lambda path: "/" not in path)
-        self.commit([(path, None) for path in inner_first])
+        own = dict.fromkeys(path for path in inner_first if path.partition("/")[0] == "backup")
+        self.commit([(path, None) for path in inner_first if path not in own])
+        self.migrate([own], {})
         self.commit([(LAST_RECORD, None)])
         while True:
             self._raise_if_lost()
@@ -304,13 +351,9 @@ class ZooKeeperStore:
 
     def _delete_own(self) -> None:
         """Delete our nodes that are not records, if they still exist and we still lead."""
-        transaction = self._client.transaction()
-        if self._client.exists(self._at("backup")) is not None:
-            for name in self._client.get_children(self._at("backup")):
-                transaction.delete(self._at(f"backup/{name}"))
-            transaction.delete(self._at("backup"))
-        if self._client.exists(self._at("schema")) is not None:
-            transaction.delete(self._at("schema"))
+        if self._client.exists(self._at(SCHEMA_PATH)) is not None:
+            transaction = self._client.transaction()
+            transaction.delete(self._at(SCHEMA_PATH))
             transaction.delete(self._at("epoch"), version=self._version)
             failed = [r for r in transaction.commit() if isinstance(r, Exception)]
             if failed and self._client.exists(self._at("epoch")) is not None:
@@ -347,7 +390,7 @@ class ZooKeeperStore:
                 epoch = current.get("epoch", 0) + 1
                 mark = self._mark(epoch, 0)
                 if not has_schema:
-                    transaction.create(self._at("schema"), SCHEMA.encode())
+                    transaction.create(self._at(SCHEMA_PATH), Schema(BASE_FORMAT).encode())
                 if version is None:
                     transaction.create(self._at("epoch"), mark)
                 else:
@@ -387,16 +430,11 @@ class ZooKeeperStore:
     def _check_schema(self) -> bool:
         """Return True if records were ever written. Raises SchemaMismatch for an unknown format."""
         try:
-            raw, _ = self._client.get(self._at("schema"))
+            raw, _ = self._client.get(self._at(SCHEMA_PATH))
         except NoNodeError:
+            self.schema = Schema(BASE_FORMAT)
             return False
-        if raw != SCHEMA.encode():
-            raise SchemaMismatch(
-                f"The records at {self._root} have format "
-                f"{bytes(raw).decode(errors='replace')}, but this version of Holdfast reads "
-                f"format {SCHEMA}. Nothing was changed; tasks keep running. Start the version "
-                "that wrote the records, or a later one."
-            )
+        self.schema = read_schema(bytes(raw), f"at {self._root}")
         return True
 
     def _read_epoch(self) -> tuple[dict[str, Any], int | None]:
@@ -413,7 +451,7 @@ class ZooKeeperStore:
 
     # -- writing
 
-    def _batches(self, changes: dict[str, bytes | None]) -> Iterator[dict[str, bytes | None]]:
+    def _batches(self, changes: Nodes) -> Iterator[dict[str, bytes | None]]:
         sizes = {
             path: len(path.encode()) + len(raw or b"") + _NODE_OVERHEAD_BYTES + len(self._root)
             for path, raw in changes.items()
@@ -485,7 +523,7 @@ class ZooKeeperStore:
             if raw is None:
                 if path in self._known:
                     transaction.delete(self._at(path))
-            elif path in self._known:
+            elif path in self._known or path == SCHEMA_PATH:
                 transaction.set_data(self._at(path), raw)
             else:
                 if slash and folder not in self._known and folder not in created:
@@ -501,6 +539,8 @@ class ZooKeeperStore:
         for path, raw in batch.items():
             if raw is None:
                 self._known.discard(path)
+            elif path == SCHEMA_PATH:
+                self.schema = read_schema(raw, f"at {self._root}")
             else:
                 self._known |= {path, path.partition("/")[0]}
 
@@ -570,6 +610,15 @@ class ZooKeeperStore:
             path: self._decoded(path, bytes(node[0]))
             for path, node in self._many(self._client.get_async, paths)
         }
+
+    def _kept_paths(self) -> list[str]:
+        """Return the paths of the nodes in `backup/`, and note that they exist."""
+        try:
+            paths = [f"backup/{name}" for name in self._client.get_children(self._at("backup"))]
+        except NoNodeError:
+            return []
+        self._known |= {"backup", *paths}
+        return sorted(paths)
 
     def _many(self, read: Callable[[str], Any], paths: list[str]) -> Iterator[tuple[str, Any]]:
         """Send many reads without waiting for each; return the answers, without missing nodes."""

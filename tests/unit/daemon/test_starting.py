@@ -1,10 +1,11 @@
 """What the start of a scheduler means while another one leads, and for the end of a service."""
 
 from dataclasses import replace
-from typing import Any
 
 import pytest
+from structlog.testing import capture_logs
 
+from holdfast import __version__
 from holdfast.core import events as ev
 from holdfast.core.records.uninstall import UNINSTALLING_PATH
 from holdfast.core.updates.start import SchedulerStart
@@ -49,13 +50,25 @@ def test_a_standby_waits_also_when_nothing_can_be_read() -> None:
 def test_who_leads_hears_of_a_start_it_can_read() -> None:
     heard: list[ev.Event] = []
     start = SchedulerStart(OURS, FIRST, version=3.0)
-    told: dict[str, Any] = announced(start)
-    hear(heard.append, 5.0, told)
+    node = {"address": "a:1", "version": __version__, "start": announced(start)}
+    hear(heard.append, 5.0, node)
     assert heard == [ev.SchedulerStarted(replace(start, since=5.0))]
     heard.clear()
-    hear(heard.append, 5.0, {**told, "id": "of a version that knows more keys"})
-    hear(heard.append, 5.0, {"scheduler": OURS})
+    hear(heard.append, 5.0, {**node, "start": {**announced(start), "config": "read differently"}})
+    hear(heard.append, 5.0, {**node, "start": {"scheduler": OURS}})
+    hear(heard.append, 5.0, {**node, "start": None})
+    hear(heard.append, 5.0, {**node, "version": "9.0.0"})
     assert heard == []
+
+
+def test_starts_are_not_passed_between_this_release_and_0_2_0() -> None:
+    heard: list[ev.Event] = []
+    start = SchedulerStart(OURS, FIRST)
+    assert "id" not in announced(start)
+    with capture_logs() as lines:
+        hear(heard.append, 5.0, {"address": "a:1", "start": announced(start)})
+    assert heard == []
+    assert [(line["scheduler"], "code 14" in line["event"]) for line in lines] == [("a:1", True)]
 
 
 def test_only_who_led_the_service_uninstalls_it_by_starting() -> None:

@@ -1,0 +1,98 @@
+"""Decides whether the copy from before an upgrade still describes the service.
+
+With records that miss a volume or a definition, the former release would start instances on the
+wrong data. So all that is not known to be harmless forbids the way back.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from holdfast.state.store import Record
+from holdfast.upgrade.errors import CannotUpgrade
+
+Records = Mapping[str, Record]
+
+_HARMLESS = frozenset(
+    {"journal", "commands", "starts", "leaders", "file-commands", "incidents", "notifications"}
+    | {"roles", "backups", "windows", "selected"}
+)
+"""Kinds of records that are history, or that a scheduler finds out again."""
+
+_OF_THE_LAUNCH = ("id", "state", "ready", "since", "launched")
+"""The keys of a task that tell its launches apart. They are the same in all formats."""
+
+_OF_THE_WORK = ("config", "reached", "run", "paused")
+_ENDED = ("TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_ERROR", "TASK_DROPPED")
+_MAX_NAMED = 5
+
+
+def with_present_tasks(original: Records, upgraded: Records, present: Records) -> dict[str, Record]:
+    """Return the `original` records, with the ids of the tasks that were launched again since.
+
+    `upgraded` are the same in the present format. Raises CannotUpgrade if more has changed.
+    """
+    changed = list(_changed(upgraded, present))
+    if changed:
+        more = len(changed) - _MAX_NAMED
+        named = ", ".join(changed[:_MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
+        raise CannotUpgrade(
+            f"the service has changed since the upgrade ({named}), and the former release would"
+            " not know that. Stay with this release, or go to a later one"
+        )
+    pods = {_place(each): each for path, each in present.items() if _kind(path) == "pods"}
+    return {
+        path: _relaunched(each, pods[_place(each)])
+        if _kind(path) == "pods" and each["reservation"]
+        else each
+        for path, each in original.items()
+    }
+
+
+def _kind(path: str) -> str:
+    return path.partition("/")[0].rpartition(":")[2]
+
+
+def _place(pod: Record) -> str | None:
+    return pod["reservation"]["resource_id"] if pod["reservation"] else None
+
+
+def _changed(before: Records, now: Records) -> Iterator[str]:
+    """Yield the paths of the records that differ in more than harmless things."""
+    for path in sorted(before.keys() | now.keys()):
+        old, new = before.get(path), now.get(path)
+        if old == new or _kind(path) in _HARMLESS:
+            continue
+        service, _, plan = path.partition(":plans/")
+        if f"{service}:backups/{plan}" in now:
+            continue
+        if not (_kind(path) == "pods" and old and new and _essence(old) == _essence(new)):
+            yield path
+
+
+def _essence(pod: Record) -> dict[str, Any]:
+    """Return the record of an instance without what a restart of its tasks changes."""
+    tasks = {
+        task["name"]: [task.get(key) for key in _OF_THE_WORK]
+        for task in pod["tasks"]
+        if not _is_ended_run(task)
+    }
+    reservation = {**pod["reservation"], "used": None} if pod["reservation"] else None
+    return {**pod, "tasks": tasks, "reservation": reservation, "executor": None}
+
+
+def _is_ended_run(task: Mapping[str, Any]) -> bool:
+    """Return whether a custom plan or a backup launched the task, and it has ended."""
+    return bool(task["run"]) and task["state"] in _ENDED
+
+
+def _relaunched(original: Record, present: Record) -> Record:
+    now = {task["name"]: task for task in present["tasks"]}
+    if all(now.get(task["name"], task)["id"] == task["id"] for task in original["tasks"]):
+        return original
+    tasks = [
+        {**task, **{key: now[task["name"]][key] for key in _OF_THE_LAUNCH}}
+        if task["name"] in now and not _is_ended_run(task)
+        else task
+        for task in original["tasks"]
+    ]
+    return {**original, "tasks": tasks, "executor": present["executor"]}
