@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from holdfast_executor.causes import NO_CAUSES, Causes
+
 
 class Guest(Protocol):
     """A task that needs the hook first."""
@@ -12,7 +14,7 @@ class Guest(Protocol):
 
     def hook_passed(self) -> None: ...
 
-    def hook_failed(self, message: str) -> None: ...
+    def hook_failed(self, message: str, causes: Causes) -> None: ...
 
 
 class HookGate:
@@ -47,7 +49,7 @@ class HookGate:
         for guest in self._take_waiting():
             guest.hook_passed()
 
-    def left(self, guest: Guest, failure: str | None) -> None:
+    def left(self, guest: Guest, failure: str | None, causes: Causes = NO_CAUSES) -> None:
         """Record that the guest and all its processes have ended; `failure` is set if the hook
         failed.
 
@@ -60,7 +62,7 @@ class HookGate:
         self._runs_it = None
         if failure is not None:
             for other in self._take_waiting():
-                other.hook_failed(failure)
+                other.hook_failed(failure, causes)
         elif self._waiting:
             self.enter(self._waiting.pop(0))
 

@@ -9,6 +9,7 @@ from typing import Callable, Mapping, Sequence
 
 from holdfast_executor import proctree
 from holdfast_executor.attached_process import AttachedProcess
+from holdfast_executor.causes import OUT_OF_MEMORY
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.contract import ENV_ATTACHED, RLimit
 from holdfast_executor.output import Pump, Sink
@@ -99,9 +100,12 @@ class ProcessRunner:
         self._pid = None
         code = exit_code(status)
         description = describe_exit(code)
-        if description.endswith(("SIGKILL", "(SIGKILL)")) and killed_for_memory() > killed_before:
+        killed = code in (-signal.SIGKILL, 128 + signal.SIGKILL)  # the second is a shell's
+        causes: tuple[str, ...] = ()
+        if killed and killed_for_memory() > killed_before:
             description += ": the agent ran out of memory, and the kernel ended processes"
-        on_exit(Exit(code, description))
+            causes = (OUT_OF_MEMORY,)
+        on_exit(Exit(code, description, causes=causes))
 
     def terminate(self) -> None:
         """Send the kill signal to the process group and to daemons that left it."""

@@ -11,11 +11,13 @@ class Exit(NamedTuple):
     """The end of a command: `code` as in Popen (-9 for SIGKILL), None if unknown.
 
     `reason` is the TaskStatus reason if something else ended it, such as its memory limit.
+    `causes` are the codes of what the executor has found out about it.
     """
 
     code: int | None
     description: str
     reason: str | None = None
+    causes: tuple[str, ...] = ()
 
 
 class CheckResult(NamedTuple):

@@ -6,6 +6,8 @@ import base64
 import os
 from typing import Any, Dict, NamedTuple
 
+from holdfast_executor.causes import Causes
+
 Message = Dict[str, Any]
 
 CHECK_UPDATED = "REASON_TASK_CHECK_STATUS_UPDATED"
@@ -42,6 +44,7 @@ def task_status(
     timestamp: float,
     message: str | None = None,
     reason: str | None = None,
+    causes: Causes | None = None,
 ) -> Message:
     """Return a TaskStatus from this executor; `timestamp` is in seconds since the epoch."""
     status: Message = {
@@ -56,6 +59,8 @@ def task_status(
         status["message"] = message
     if reason is not None:
         status["reason"] = reason
+    if causes is not None:
+        status["labels"] = causes.labels()
     if reported.healthy is not None:
         status["healthy"] = reported.healthy
     if reported.has_check:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping, Sequence
 
 from holdfast_executor import checks, environment, masking, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
+from holdfast_executor.causes import NO_CAUSES, Causes
 from holdfast_executor.container_runner import ContainerRunner
 from holdfast_executor.contract import (
     ENV_CONTAINER,
@@ -370,20 +371,34 @@ class Supervisor:
         why = None if exit_code == 0 else explanation
         self._send(task_id, "TASK_RUNNING", why, status.CHECK_UPDATED)
 
-    def ended(self, task_id: str, state: str, message: str, reason: str | None = None) -> None:
-        self._finish(task_id, state, message, reason)
+    def ended(
+        self,
+        task_id: str,
+        state: str,
+        message: str,
+        reason: str | None = None,
+        causes: Causes = NO_CAUSES,
+    ) -> None:
+        self._finish(task_id, state, message, reason, causes)
 
     def _is_alone(self, task_id: str) -> bool:
         return all(other == task_id for other in self._tasks)
 
-    def _finish(self, task_id: str, state: str, message: str, reason: str | None) -> None:
+    def _finish(
+        self, task_id: str, state: str, message: str, reason: str | None, causes: Causes = NO_CAUSES
+    ) -> None:
         self._log(f"task {task_id}: {state}: {message}")
-        self._send(task_id, state, message, reason)
+        self._send(task_id, state, message, reason, causes)
         del self._tasks[task_id]
         self._exit_when_done()
 
     def _send(
-        self, task_id: str, state: str, message: str | None = None, reason: str | None = None
+        self,
+        task_id: str,
+        state: str,
+        message: str | None = None,
+        reason: str | None = None,
+        causes: Causes | None = None,
     ) -> None:
         volumes = self._volumes or Volumes(self._settings.sandbox, ())
         self._link.send_update(
@@ -394,6 +409,7 @@ class Supervisor:
                 time.time(),
                 message and volumes.shortened(masking.known.message(message)),
                 reason,
+                causes,
             )
         )
 

@@ -12,6 +12,14 @@ from holdfast_executor import (
     secret_files,
     templates,
 )
+from holdfast_executor.causes import (
+    DISK_FULL,
+    HEALTH_CHECK,
+    NO_CAUSES,
+    NOT_STARTED,
+    PORT_IN_USE,
+    Causes,
+)
 from holdfast_executor.check_runner import CheckRunner
 from holdfast_executor.contract import TaskLaunch
 from holdfast_executor.fetched_files import FetchedFiles
@@ -87,7 +95,9 @@ class Owner(Protocol):
 
     def readiness_changed(self, task_id: str, exit_code: int | None, explanation: str) -> None: ...
 
-    def ended(self, task_id: str, state: str, message: str, reason: str | None = None) -> None: ...
+    def ended(
+        self, task_id: str, state: str, message: str, reason: str | None, causes: Causes
+    ) -> None: ...
 
 
 class Task:
@@ -122,7 +132,7 @@ class Task:
         self._kill_timer: Timer | None = None
         self._hook_timer: Timer | None = None
         self._hook_timed_out = False
-        self._outcome: tuple[str, Callable[[], str], str | None] | None = None
+        self._outcome: tuple[str, Callable[[], tuple[str, Causes]], str | None] | None = None
         self._sweeps = 0
 
     def start(self) -> None:
@@ -180,8 +190,8 @@ class Task:
     def hook_passed(self) -> None:
         self._start_command()
 
-    def hook_failed(self, message: str) -> None:
-        self._conclude("TASK_FAILED", message)
+    def hook_failed(self, message: str, causes: Causes) -> None:
+        self._conclude("TASK_FAILED", message, causes=causes)
 
     def kill(self, grace: float) -> None:
         """Send the kill signal now, and SIGKILL to everything left after `grace` seconds.
@@ -265,7 +275,7 @@ class Task:
             self._conclude("TASK_FAILED", message, True)
         elif exited.code != 0:
             message = f"{hook.name} hook: {exited.description}"
-            self._conclude("TASK_FAILED", message, True, exited.reason)
+            self._conclude("TASK_FAILED", message, True, exited.reason, Causes(exited.causes))
         else:
             self._gate.passed()
             self._start_command()
@@ -282,7 +292,8 @@ class Task:
         if self._killing:
             self._conclude("TASK_KILLED", f"killed before its {what} started")
         else:
-            self._conclude("TASK_FAILED", f"{what} could not start: {reason}")
+            message = f"{what} could not start: {reason}"
+            self._conclude("TASK_FAILED", message, causes=Causes((NOT_STARTED,)))
 
     def _on_command_started(self) -> None:
         if self._killing:
@@ -295,13 +306,14 @@ class Task:
             self._checks.append(self._check(self._plan.readiness, self._on_readiness_result))
 
     def _on_command_exit(self, exited: Exit) -> None:
+        causes = Causes((*exited.causes, HEALTH_CHECK) if self._unhealthy else exited.causes)
         if self._killing:
             reason = self._unhealthy or "killed on request"
-            self._conclude("TASK_KILLED", f"{reason}; {exited.description}")
+            self._conclude("TASK_KILLED", f"{reason}; {exited.description}", causes=causes)
         elif exited.code == 0:
             self._conclude("TASK_FINISHED", f"exit code 0{_background(self._runner.left())}")
         else:
-            self._conclude("TASK_FAILED", exited.description, True, exited.reason)
+            self._conclude("TASK_FAILED", exited.description, True, exited.reason, causes)
 
     # Checks
 
@@ -344,7 +356,12 @@ class Task:
     # The end
 
     def _conclude(
-        self, state: str, message: str, by_itself: bool = False, reason: str | None = None
+        self,
+        state: str,
+        message: str,
+        by_itself: bool = False,
+        reason: str | None = None,
+        causes: Causes = NO_CAUSES,
     ) -> None:
         """End the task when nothing is left of it; its outcome is known.
 
@@ -353,25 +370,33 @@ class Task:
 
         reports = self._plan.launch.reports
 
-        def complete() -> str:
+        def complete() -> tuple[str, Causes]:
             told = self._runner.last_lines()
             if not by_itself:
                 said = told[1:] if state == "TASK_FINISHED" and reports else ()
-                return ": ".join(filter(None, (message, *said)))
+                return ": ".join(filter(None, (message, *said))), causes
             line = most_telling(told)
             lacks = interpreter.missing(line, self._plan.sandbox, self._plan.volumes)
-            return ": ".join(filter(None, (message, *self._lacks(), line, lacks)))
+            texts, found = self._lacks(causes.codes)
+            return ": ".join(filter(None, (message, *texts, line, lacks))), found
 
         self._outcome = (state, complete, reason)
         self._stop_checks()
         self._runner.detach()
         self._sweep()
 
-    def _lacks(self) -> tuple[str, str]:
-        """What the machine does not give the task, whatever its server says of that."""
+    def _lacks(self, codes: tuple[str, ...]) -> tuple[list[str], Causes]:
+        """Return what the machine does not give the task, whatever its server says of that: in
+        words, and as causes besides these `codes`."""
         # Nothing of the task is left by now: who has its ports is somebody else.
         taken = port_users.used(self._plan.ports, self._plan.address)
-        return taken, disk_space.full(self._plan.sandbox, self._plan.volumes.paths)
+        full = disk_space.full(self._plan.sandbox, self._plan.volumes.paths)
+        if taken:
+            codes += (PORT_IN_USE,)
+        if full:
+            codes += (DISK_FULL,)
+        volumes = tuple(path for path in full if path is not None)
+        return [taken, "; ".join(full.values())], Causes(codes, volumes)
 
     def _sweep(self) -> None:
         """Kill remaining processes and check again until none is left. A killed task gets its grace
@@ -397,9 +422,9 @@ class Task:
             self._kill_timer.cancel()
         self._runner.close()
         state, complete, reason = self._outcome
-        message = complete()
-        self._owner.ended(self._plan.task_id, state, message, reason)
-        self._gate.left(self, message if state == "TASK_FAILED" else None)
+        message, causes = complete()
+        self._owner.ended(self._plan.task_id, state, message, reason, causes)
+        self._gate.left(self, message if state == "TASK_FAILED" else None, causes)
 
 
 def _background(left: Sequence[object]) -> str:

@@ -6,27 +6,27 @@ from dataclasses import dataclass
 from holdfast.core.effects import AskDisruption
 from holdfast.core.events import DisruptionAnswered
 from holdfast.core.maintenance.disruption_check import VALID_SECONDS
-from holdfast.core.operator.restore import RESTORED
 from holdfast.core.records import encode as records
+from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Writes
 from tests.simulation.clock import Clock
 
 ON_PURPOSE = (
-    "the pod gets a new configuration",
-    "it is being restarted",
-    "restarted since",
-    "its agent ",
-    "restarted by the operator",
-    "paused by the operator",
-    "no plan needs it any more",
-    "it is being decommissioned",
+    CauseCode.NEW_CONFIGURATION,
+    CauseCode.RELAUNCH,
+    CauseCode.PEER_REPLACED,
+    CauseCode.MAINTENANCE,
+    CauseCode.OPERATOR_RESTART,
+    CauseCode.PAUSED,
+    CauseCode.UNPLANNED,
+    CauseCode.DECOMMISSIONED,
 )
-"""How the reasons begin for which what runs is stopped without a failure."""
+"""The reasons for which what runs is stopped without a failure."""
 
-BY_ORDER = ("replaced by the operator", RESTORED)
-RETIRED = ("replaced by", RESTORED, "the instance was decommissioned")
+BY_ORDER = (CauseCode.OPERATOR_REPLACE, CauseCode.VOLUME_RESTORED, CauseCode.FROM_BACKUP)
+RETIRED = (*BY_ORDER, CauseCode.POLICY_REPLACE, CauseCode.DECOMMISSIONED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,14 +114,15 @@ class DisruptionJudge:
             and known[task.id].live
             and not known[task.id].stopping
             and not task.dead  # it has just ended
-            and (task.stopping or "").startswith(ON_PURPOSE)
+            and task.stopping is not None
+            and task.stopping.code in ON_PURPOSE
         }
-        by_order = any(task.stopping == "restarted by the operator" for task in pod.tasks)
+        by_order = any(has_code(task.stopping, CauseCode.OPERATOR_RESTART) for task in pod.tasks)
         if fresh and not (by_order and pod.name in self._overruled):
             self._must_be_allowed(pod.name, fresh, "is stopped")
 
     def _left(self, left: Retired) -> None:
-        pod, reason = left.pod, left.reason
+        pod, reason = left.pod, left.reason.code
         former = self._pods.get(pod)
         still = {task.id for task in left.tasks if not task.dead}  # the rest has just ended
         alive = {
@@ -129,8 +130,8 @@ class DisruptionJudge:
             for task in (former.tasks if former else ())
             if task.id in still and not task.dead and not task.stopping
         }
-        by_order = reason.startswith(BY_ORDER) and pod in self._overruled
-        if alive and reason.startswith(RETIRED) and not by_order:
+        by_order = reason in BY_ORDER and pod in self._overruled
+        if alive and reason in RETIRED and not by_order:
             self._must_be_allowed(pod, alive, "is given up")
 
     def _must_be_allowed(self, pod: str, tasks: set[str], what: str) -> None:

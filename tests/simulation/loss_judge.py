@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping
 
 from holdfast.core.events import Verb
 from holdfast.core.operator.data_loss import EMPTY, PATIENCE_SECONDS
-from holdfast.core.operator.restore import RESTORED
 from holdfast.core.records import encode as records
-from holdfast.core.records.pods import DRAINED, FROM_BACKUP, RETURNED, Pod, Retired
+from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.pods import Pod, Retired
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec
 from holdfast.state.store import Writes
@@ -18,8 +18,7 @@ from holdfast.state.store import Writes
 LATELY = 180.0
 """For so long an order may wait for a disruption check, and for whoever keeps the records."""
 
-BY_ORDER = ("replaced by the operator", RESTORED)
-BY_POLICY = "replaced by policy"
+BY_ORDER = (CauseCode.OPERATOR_REPLACE, CauseCode.VOLUME_RESTORED)
 
 
 class LossJudge:
@@ -68,10 +67,8 @@ class LossJudge:
 
     def _left(self, left: Retired) -> None:
         self.given_back.pop(left.pod, None)
-        if left.reason.startswith((FROM_BACKUP, RETURNED)):
-            return  # an operator wants other data in its place
-        by_policy = left.reason.startswith(BY_POLICY)
-        if not left.reservation.volumes or not (by_policy or left.reason.startswith(BY_ORDER)):
+        by_policy = left.reason.code is CauseCode.POLICY_REPLACE
+        if not left.reservation.volumes or not (by_policy or left.reason.code in BY_ORDER):
             return
         self.given_up += 1
         if self._others_have_copies(left.former):
@@ -79,7 +76,8 @@ class LossJudge:
         lost = any(task.uncertain for task in left.tasks)  # Mesos notices that late
         away = self._away_since(left.reservation.agent_id)
         patient = away is not None and self._now() - away >= PATIENCE_SECONDS
-        patient = patient or any(task.message == DRAINED for task in left.tasks)  # so was the order
+        drained = any(task.message.code is CauseCode.DRAINED for task in left.tasks)
+        patient = patient or drained  # so was the order
         word = self._named if lost and not patient else self._meant
         within = PATIENCE_SECONDS + LATELY if patient else LATELY
         if by_policy or self._now() - word.get(left.pod, -1e9) > within:

@@ -7,6 +7,7 @@ from holdfast.core.plans.derive import deploy_spec
 from holdfast.core.plans.plan import Status
 from holdfast.core.plans.step_status import planned_tasks, vital_tasks
 from holdfast.core.records import encode as records
+from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
@@ -26,16 +27,17 @@ from tests.simulation.machine import Task, label_of
 from tests.simulation.one_off_judge import may_run_again
 from tests.simulation.resources import Json
 
-FOR_A_PLAN = (
-    "the pod gets a new configuration",
-    "it is being restarted",
-    "its resources",
+FOR_A_PLAN = (CauseCode.NEW_CONFIGURATION, CauseCode.RELAUNCH, CauseCode.RESOURCES_NEEDED)
+VOLUNTARY = (
+    *FOR_A_PLAN,
+    CauseCode.MAINTENANCE,
+    CauseCode.PEER_REPLACED,
+    CauseCode.OPERATOR_RESTART,
 )
-VOLUNTARY = (*FOR_A_PLAN, "its agent ", "restarted since", "restarted by the operator")
-"""How the reasons begin for which what runs well is stopped, unless the operator insisted."""
+"""The reasons for which what runs well is stopped, unless the operator insisted."""
 
-FOR_ANOTHER_TASK = "essential task "
-PAUSED = "paused by the operator"
+FOR_ANOTHER_TASK = CauseCode.ESSENTIAL_FAILED
+PAUSED = CauseCode.PAUSED
 """The reason why what an operator pauses is stopped, whatever else is down."""
 
 SERIAL = frozenset({Strategy.SERIAL, Strategy.SERIAL_CANARY})
@@ -124,8 +126,8 @@ class PlanJudge:
         fresh = [t for t in pod.tasks if t.stopping and t.id in known and not known[t.id].stopping]
         for task in fresh:
             assert task.stopping is not None
-            fellow = task.stopping.removeprefix(FOR_ANOTHER_TASK).split(" ")[0]
-            if task.stopping.startswith(FOR_ANOTHER_TASK) and not self._task(pod, fellow).essential:
+            fellow = task.stopping.subject
+            if task.stopping.code is FOR_ANOTHER_TASK and not self._task(pod, fellow).essential:
                 self._violate(
                     "ESSENTIAL", f"{task.name} of {pod.name} is stopped for {fellow}, a mere helper"
                 )
@@ -138,16 +140,16 @@ class PlanJudge:
         left_all = former.reservation is not None and former.reservation.resource_id in left
         if former.tasks and (left_all or not pod.tasks) and not lost:
             self._taken_down(_given_up(former, left), pod, at_once)  # it is replaced
-        reasons = [task.stopping for task in fresh if task.stopping]
-        if any(reason.startswith(VOLUNTARY) for reason in reasons):
+        reasons = [task.stopping.code for task in fresh if task.stopping]
+        if any(reason in VOLUNTARY for reason in reasons):
             with_fellows = (*VOLUNTARY, FOR_ANOTHER_TASK)  # what is paused is so by an operator
-            names = {t.name for t in fresh if t.stopping and t.stopping.startswith(with_fellows)}
+            names = {t.name for t in fresh if t.stopping and t.stopping.code in with_fellows}
             else_well = replace(
                 pod,
                 tasks=tuple(replace(t, stopping=None) if t.name in names else t for t in pod.tasks),
             )
             self._taken_down(else_well, pod, at_once)
-            if not any(reason.startswith(FOR_A_PLAN) for reason in reasons):
+            if not any(reason in FOR_A_PLAN for reason in reasons):
                 self._taken.pop(pod.name, None)  # it starts again by recovery, not by a plan
 
     def _failed_since(self, former: Pod, pod: Pod) -> None:
@@ -206,7 +208,7 @@ class PlanJudge:
 
     def _ordered_at_once(self, other: Pod, at_once: Mapping[str, Pod]) -> bool:
         """Whether an operator took it down too, which no budget forbids, and that came later."""
-        paused = any(task.stopping == PAUSED for task in other.tasks)
+        paused = any(has_code(task.stopping, PAUSED) for task in other.tasks)
         ordered = paused or other.name in self.overruled
         return ordered and self._serves(at_once.get(other.name, other))
 
@@ -352,7 +354,7 @@ def _given_up(former: Pod, left: Mapping[str, Retired]) -> Pod:
             replace(
                 task,
                 state=known[task.id].state,
-                ready=known[task.id].ready and known[task.id].stopping != PAUSED,
+                ready=known[task.id].ready and not has_code(known[task.id].stopping, PAUSED),
             )
             if task.id in known
             else replace(task, ready=False)

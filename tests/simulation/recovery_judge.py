@@ -3,7 +3,8 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from holdfast.core.records.pods import DEAD, DRAINED
+from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.pods import DEAD
 from holdfast.mesos.messages import TaskState
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import ServiceSpec
@@ -51,14 +52,16 @@ class RecoveryJudge:
                 self._pods[path.removeprefix("pods/")] = data
 
     def _left(self, left: Mapping[str, Any]) -> None:
-        former, reason = left["former"], left["reason"]
+        former, reason = left["former"], left["reason"]["code"]
         pod = f"{former['type']}-{former['index']}"
-        if "marked gone" in reason:
+        if reason == CauseCode.MARKED_GONE:
             if former["reservation"]["agent_id"] not in self.gone:
                 self._violate("I3", f"{pod} is replaced, and its agent is not gone")
-        elif reason.startswith("replaced by policy"):
+        elif reason == CauseCode.POLICY_REPLACE:
             self._by_policy(pod, left["at"])
-        elif pod not in self.ordered or not reason.startswith(BY_ORDER):
+        elif pod not in self.ordered or (
+            reason not in BY_ORDER and reason != CauseCode.FROM_BACKUP
+        ):
             return
         self._replaced[pod] = self._now()
 
@@ -95,7 +98,8 @@ class RecoveryJudge:
 def _drained(tasks: Sequence[Mapping[str, Any]]) -> bool:
     """Whether Mesos ended them to empty the agent, and started again was none of them."""
     launched = max(task["launched"] for task in tasks)
-    return any(task["message"] == DRAINED and task["since"] >= launched for task in tasks)
+    ends = (task["message"] for task in tasks if task["message"] and task["since"] >= launched)
+    return any(message["code"] == CauseCode.DRAINED for message in ends)
 
 
 def _hidden(task: Mapping[str, Any]) -> bool:

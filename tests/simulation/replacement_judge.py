@@ -7,6 +7,7 @@ I12: an instance that leaves has run first what it should.
 from collections.abc import Callable, Mapping
 
 from holdfast.core.records import encode as records
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.service.model import Goal, ServiceSpec
@@ -14,7 +15,7 @@ from holdfast.state.store import Writes
 from tests.simulation.machine import Task, label_of
 from tests.simulation.resources import Json
 
-DECOMMISSIONED = "the instance was decommissioned"
+DECOMMISSIONED = CauseCode.DECOMMISSIONED
 """Why a place is retired that nobody asks for any more; in all other cases it is replaced."""
 
 
@@ -59,7 +60,9 @@ class ReplacementJudge:
             for path, data in writes
             if path.startswith("retired/")
         }
-        replaced = {each.pod for each in left.values() if each and each.reason != DECOMMISSIONED}
+        replaced = {
+            each.pod for each in left.values() if each and each.reason.code is not DECOMMISSIONED
+        }
         restored = {self._left.pop(path, "") for path, each in left.items() if each is None}
         self._left |= {path: each.pod for path, each in left.items() if each is not None}
         for path, data in writes:

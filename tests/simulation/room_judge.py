@@ -7,12 +7,13 @@ from holdfast.core.offers.headroom import VALID_SECONDS
 from holdfast.core.placement.evaluate import amounts
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records import encode as records
+from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Writes
 from tests.simulation.scheduler import Scheduler
 
-TO_GROW = "the pod gets a new configuration"
+TO_GROW = CauseCode.NEW_CONFIGURATION
 """The reason for which an instance is stopped that needs more; others have that reason too."""
 
 
@@ -49,7 +50,7 @@ class RoomJudge:
         """What is wrong if the pod was stopped to be as in `target`; empty when nothing is."""
         known = {task.id: task for task in former.tasks} if former else {}
         stopped = any(
-            task.stopping == TO_GROW and task.id in known and not known[task.id].stopping
+            has_code(task.stopping, TO_GROW) and task.id in known and not known[task.id].stopping
             for task in pod.tasks
         )
         specs = {spec.type: spec for spec in target.pods}

@@ -91,7 +91,7 @@ class Records:
                     ends = task["stopping"] is not None or TaskState(task["state"]) in DEAD
                     self.wanted_tasks[task["id"]] = runs_on and not ends
             if data is not None and path.startswith("pods/") and data["reservation"]:
-                self.recorded_volumes |= {volume[0] for volume in data["reservation"]["volumes"]}
+                self.recorded_volumes |= {volume["id"] for volume in data["reservation"]["volumes"]}
             if data is not None and path.startswith("pods/"):
                 for task in data["tasks"]:
                     self.recorded_tasks.setdefault(task["id"], now)

@@ -11,7 +11,8 @@ from holdfast.core.framework.view import FrameworkView
 from holdfast.core.operator.backups import BACKUP, SNAPSHOT
 from holdfast.core.recovery import writers
 from holdfast.core.recovery.proposal import proposal
-from holdfast.notify.alerts import Level, Subject, alerts, reason
+from holdfast.notify.alerts import Level, alerts, reason
+from holdfast.notify.subjects import Subject
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import AccessMode, ExternalVolumeSpec, Goal, PodSpec
 from tests.simulation import services

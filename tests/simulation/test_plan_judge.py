@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.operator.volumes import replace_pod, restart_pod
+from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.mesos.messages import TaskState
@@ -87,7 +88,7 @@ def test_what_is_stopped_and_replaced_in_one_step_was_not_down(stored: Stored) -
 
 
 def test_what_an_operator_pauses_and_replaces_in_one_step_was_down(stored: Stored) -> None:
-    restart_pod(stored.ledger, "duo-0", PAUSED)
+    restart_pod(stored.ledger, "duo-0", Cause(PAUSED, "paused"))
     stored.replace("duo-0")
     stored.store()
     assert stored.violations == []

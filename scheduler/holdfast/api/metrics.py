@@ -12,7 +12,6 @@ from prometheus_client.registry import Collector
 from holdfast.api.pods import PodState, instance_names, pod_state
 from holdfast.api.process_status import Vitals
 from holdfast.api.volumes import VolumeState, volumes_body
-from holdfast.core.backups.faults import OF
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.maintenance.disruption_budget import wanted
 from holdfast.core.plans.plan import Plan, Status
@@ -160,7 +159,7 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     for backup, record in view.backups.items():
         for name, made in record.made.items():
             gauge("backup_timestamp_seconds", text, made, plan=backup, pod_instance=name)
-    late = sum(name.partition(OF)[0] in view.service.backups for name in view.backup_faults)
+    late = sum(each.plan in view.service.backups for each in view.backup_faults)
     gauge("backups_late", "Backups that are overdue", late)
     text = "Instances whose last restore of a backup on trial failed"
     gauge("backup_trials_failed", text, len(view.backup_faults) - late)

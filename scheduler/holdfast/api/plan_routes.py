@@ -20,7 +20,6 @@ from holdfast.api.answers import (
 from holdfast.api.bodies import json_body, json_of
 from holdfast.api.parameters import PlanName
 from holdfast.api.source import ServiceSource, ask
-from holdfast.core.backups.faults import OF
 from holdfast.core.events import Verb
 from holdfast.core.operator.plans import PARAMETER
 from holdfast.core.plans.derive import DEPLOY
@@ -198,7 +197,7 @@ class _Orders:
 def _shown(source: ServiceSource, name: str) -> Response:
     view = source.view
     plan = plans.find_plan(view, name)
-    own = (text for what, text in view.backup_faults.items() if what.startswith(f"{name}{OF}"))
+    own = (text for what, text in view.backup_faults.items() if what.plan == name)
     notes = view.notes if name == DEPLOY else tuple(own)
     body = plans.plan_body(view.service.name, plan, plans.paused_in(view), notes)
     return as_json(body, plans.plan_code(plan))

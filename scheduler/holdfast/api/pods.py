@@ -260,7 +260,7 @@ def _tasks(view: View, name: str, pod: Pod | None) -> Iterator[TaskBody]:
             body["id"] = task.id
             body["status"] = _state(task, short in view.paused.get(name, ()))
             body["ready"] = task.ready
-            body["message"] = task.message
+            body["message"] = task.message.text
             expires = certificate_expiry(view.configs, pod_type, task)
             if expires is not None and task.live:
                 body["certificate_expires"] = expires

@@ -126,7 +126,7 @@ def _retired_body(left: Retired) -> shapes.RetiredBody:
         "pod": left.pod,
         "agent": left.reservation.hostname,
         "volumes": [volume.id for volume in left.reservation.volumes],
-        "reason": left.reason,
+        "reason": left.reason.text,
         "since": left.at,
     }
 

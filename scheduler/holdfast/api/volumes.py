@@ -36,7 +36,7 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
     for left in view.retired.values():
         together = groups[left.group] if left.group is not None else []
         for held in _held(
-            view, left.reservation, VolumeState.RETIRED, left.pod, left.reason, left.at, now
+            view, left.reservation, VolumeState.RETIRED, left.pod, left.reason.text, left.at, now
         ):
             if len(together) > 1:
                 held["together"] = together

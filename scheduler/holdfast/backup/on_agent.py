@@ -140,7 +140,16 @@ def back_up(
         if work["clone"]:  # while the service goes on
             snapshot, size = save(restic, work, environment, cwd=folder)
     old = forget(restic, work, others, snapshot)
-    print(f"backup {snapshot[:8]} of {instance}: {size} bytes{paused}{old}", flush=True)
+    print(made_line(snapshot, instance, f"{size} bytes{paused}{old}"), flush=True)
+
+
+def made_line(snapshot: str, instance: str, details: str) -> str:
+    """Return the last line of a backup that was made.
+
+    Its form is a protocol: executors of every release pass on this line and nothing else, and the
+    scheduler recognizes it (`Sign.BACKUP_MADE`). Only the details may be reworded.
+    """
+    return f"backup {snapshot[:8]} of {instance}: {details}"
 
 
 def save(

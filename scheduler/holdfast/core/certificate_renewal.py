@@ -12,6 +12,7 @@ from holdfast.core.maintenance.disruption_check import DisruptionAction, Disrupt
 from holdfast.core.operator.volumes import CommandRefused, restart_pod
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.coordinator import PlanCoordinator
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 
@@ -21,7 +22,7 @@ LOOK_SECONDS = 5.0
 GAIN_SECONDS = 86400.0
 """A new certificate that ends no later than that after the former is not worth a restart."""
 
-RENEWED = "restarted for a new certificate"
+RENEWED = Cause(CauseCode.NEW_CERTIFICATE, "restarted for a new certificate")
 
 
 class CertificateRenewal:

@@ -19,6 +19,7 @@ from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import PoolKey, pools
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DestroyIntent, Mount, Pod, Retired
 from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
@@ -258,7 +259,9 @@ class Uninstall:
         for pod in list(ledger.pods.values()):
             if pod.reservation is not None:
                 id_ = pod.reservation.resource_id
-                ledger.put_retired(Retired(id_, pod, "uninstalled", now))
+                ledger.put_retired(
+                    Retired(id_, pod, Cause(CauseCode.UNINSTALLED, "uninstalled"), now)
+                )
             ledger.drop_pod(pod.name)
         for left in ledger.retired.values():
             held = left.reservation

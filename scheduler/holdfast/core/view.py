@@ -9,7 +9,7 @@ from holdfast.core.launch.secrets import Signer
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Plan
-from holdfast.core.records.backups import BackupRecord
+from holdfast.core.records.backups import BackupOf, BackupRecord
 from holdfast.core.records.maintenance import Answered, Cordon
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
 from holdfast.core.records.sizes import OrderedSize
@@ -122,7 +122,7 @@ class View:
     used: Mapping[str, VolumeUse] = field(default_factory=dict)
     growth: Sequence[ProposedGrowth] = ()
     sizes: Mapping[str, OrderedSize] = field(default_factory=dict)
-    backup_faults: Mapping[str, str] = field(default_factory=dict)
+    backup_faults: Mapping[BackupOf, str] = field(default_factory=dict)
     starting: Mapping[str, float] = field(default_factory=dict)
     at: float = 0.0
     policy: Policy = DEFAULT_POLICY

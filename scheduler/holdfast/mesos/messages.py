@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
+from holdfast.mesos.status_signs import NO_SIGNS, Signs
+
 Json = dict[str, Any]
 
 
@@ -186,7 +188,7 @@ class TaskStatus:
     `has_check` tells whether the task has a check (its readiness check), `check_exit_code` its
     result; None until it has run. `timestamp` is in seconds. `raw` has the fields that are shown to
     users. `destroy_failed` if the agent could not kill the container's processes or clean up after
-    them, although the state is terminal.
+    them, although the state is terminal. `message` is for people; programs look at `signs`.
     """
 
     task_id: str
@@ -204,6 +206,7 @@ class TaskStatus:
     container_ip: str | None = None
     raw: Json = field(default_factory=dict)
     destroy_failed: bool = False
+    signs: Signs = NO_SIGNS
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,6 +22,7 @@ from holdfast.mesos.messages import (
     Unavailability,
 )
 from holdfast.mesos.scalars import scalar_text
+from holdfast.mesos.status_signs import signs_of
 from holdfast.netloc import netloc
 from holdfast.printable import printable
 
@@ -81,13 +82,15 @@ def parse_task_status(message: Json) -> TaskStatus:
     """Parse a mesos.v1.TaskStatus from an UPDATE event."""
     try:
         check = message.get("check_status")
+        text = printable(message.get("message", ""))
+        labels = message.get("labels", {}).get("labels", ())
         return TaskStatus(
             task_id=message["task_id"]["value"],
             state=TaskState(message["state"]),
             agent_id=_value(message.get("agent_id")),
             executor_id=_value(message.get("executor_id")),
             uuid=message.get("uuid"),
-            message=_readable(printable(message.get("message", ""))),
+            message=_readable(text),
             reason=message.get("reason", ""),
             source=message.get("source", ""),
             has_check=check is not None,
@@ -98,6 +101,7 @@ def parse_task_status(message: Json) -> TaskStatus:
             raw={key: message[key] for key in _SHOWN if key in message},
             destroy_failed=message.get("source") == "SOURCE_AGENT"
             and _DESTROY_FAILED.search(message.get("message", "")) is not None,
+            signs=signs_of(text, [(label["key"], label.get("value", "")) for label in labels]),
         )
     except _MALFORMED as error:
         raise _malformed("task status", error) from error

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterator
 from enum import IntEnum
-from typing import NamedTuple
 
-from holdfast.core.backups.faults import OF, last_made
+from holdfast.core.backups.faults import last_made
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.plans.step_status import is_stopped_for_backup
+from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.pods import Task
 from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import Cause
@@ -14,28 +14,12 @@ from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
 from holdfast.core.volumes.use import filling
 from holdfast.mesos.messages import TaskState
+from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 from holdfast.printable import printable
 from holdfast.service.instance_names import type_of
 from holdfast.service.redact import without_logins
 
-DEFINITION = "svc.yml"
 LONGEST = 500
-
-
-class Subject(NamedTuple):
-    """The subject of an alert: a pod instance, its backup or volume, an endpoint or a svc.yml."""
-
-    service: str
-    name: str
-
-
-SCHEDULER = Subject("", "scheduler")
-
-VOLUME = "volume "
-"""How the name of a volume begins."""
-
-ENDPOINT = "endpoint "
-"""How the name of an endpoint begins."""
 
 
 class Level(IntEnum):
@@ -57,46 +41,40 @@ def alerts(view: FrameworkView) -> dict[Subject, Level]:
     services = [each for each in view.services.values() if each.uninstalling is None]
     if services and not view.connected:
         claims = {  # instances are asked directly, so this is known without a master
-            Subject(each.service.name, f"{ENDPOINT}{endpoint}"): Level.ACTION_REQUIRED
+            Subject(each.service.name, endpoint, SubjectKind.ENDPOINT): Level.ACTION_REQUIRED
             for each in services
             for endpoint in each.leader_alarms()
         }
         return {SCHEDULER: Level.FAILURE, **claims}
-    return {
-        Subject(each.service.name, name): level
-        for each in services
-        for name, level in _levels(each)
-    }
+    return {subject: level for each in services for subject, level in _levels(each)}
 
 
-def _levels(view: View) -> Iterator[tuple[str, Level]]:
+def _levels(view: View) -> Iterator[tuple[Subject, Level]]:
+    service = view.service.name
     if view.refused or view.waiting_commands():
-        yield DEFINITION, Level.ACTION_REQUIRED
+        yield Subject(service, "", SubjectKind.DEFINITION), Level.ACTION_REQUIRED
     for endpoint in view.leader_alarms():
-        yield f"{ENDPOINT}{endpoint}", Level.ACTION_REQUIRED
+        yield Subject(service, endpoint, SubjectKind.ENDPOINT), Level.ACTION_REQUIRED
     for name, serves in view.upkeep.down.items():
-        yield name, Level.UNSETTLED if serves else _level(view, name)
+        yield Subject(service, name), Level.UNSETTLED if serves else _level(view, name)
     for name in view.starting:
         pod = view.pods.get(name)
         never_served = name not in view.upkeep.down
         if pod is None or (never_served and (not pod.tasks or _is_asked_about(view, name))):
-            yield name, _level(view, name)
-    for name, task in _failing_backups(view):
-        yield name, Level.FAILURE if task.dead else Level.UNSETTLED
-    for name in view.backup_faults:
-        yield name, Level.FAILURE
+            yield Subject(service, name), _level(view, name)
+    for (plan, owner), task in _failing_backups(view):
+        level = Level.FAILURE if task.dead else Level.UNSETTLED
+        yield Subject(service, plan, SubjectKind.BACKUP, owner), level
+    for plan, owner in view.backup_faults:
+        yield Subject(service, plan, SubjectKind.BACKUP, owner), Level.FAILURE
     for full in filling(view.pods, view.used):
         level = Level.FAILURE if full.surely else Level.UNSETTLED
-        yield _volume(full.pod, full.volume.path), level
+        yield Subject(service, full.volume.path, SubjectKind.VOLUME, full.pod), level
     for growth in view.growth:
-        yield _volume(growth.pod, growth.path), Level.ACTION_REQUIRED
+        yield Subject(service, growth.path, SubjectKind.VOLUME, growth.pod), Level.ACTION_REQUIRED
 
 
-def _volume(pod: str, path: str) -> str:
-    return f"{VOLUME}{path}{OF}{pod}"
-
-
-def _failing_backups(view: View) -> Iterator[tuple[str, Task]]:
+def _failing_backups(view: View) -> Iterator[tuple[BackupOf, Task]]:
     """Yield the backups that failed last, of instances that are not down themselves."""
     for spec, index in view.service.instances():
         pod = view.pods.get(f"{spec.type}-{index}")
@@ -109,7 +87,7 @@ def _failing_backups(view: View) -> Iterator[tuple[str, Task]]:
             record = view.backups.get(task.name)
             last = last_made(wanted.backup, record, pod.name) if record is not None else 0.0
             if task.state is not TaskState.FINISHED and last < task.failed.at:
-                yield f"{task.name}{OF}{pod.name}", task
+                yield BackupOf(task.name, pod.name), task
 
 
 def _is_asked_about(view: View, name: str) -> bool:
@@ -137,29 +115,32 @@ def reason(view: FrameworkView, subject: Subject) -> str:
     if subject == SCHEDULER:
         return "it is not subscribed to a Mesos master: tasks keep running, nothing is repaired"
     of_it = view.services.get(subject.service)
-    text = _reason(of_it, subject.name) if of_it else ""
+    text = _reason(of_it, subject) if of_it else ""
     return printable(without_logins(text))[:LONGEST]
 
 
-def _reason(view: View, name: str) -> str:
-    if name == DEFINITION and not view.refused:
-        return next(iter(view.waiting_commands()), "")
-    if name == DEFINITION:
-        return f"it was refused, and the former one stays: {'; '.join(view.refused)}"
-    if name.startswith(ENDPOINT):
-        return view.leader_alarms().get(name.removeprefix(ENDPOINT), "").removeprefix(f"{name}: ")
+def _reason(view: View, subject: Subject) -> str:
+    name = subject.name
+    match subject.kind:
+        case SubjectKind.DEFINITION if view.refused:
+            return f"it was refused, and the former one stays: {'; '.join(view.refused)}"
+        case SubjectKind.DEFINITION:
+            return next(iter(view.waiting_commands()), "")
+        case SubjectKind.ENDPOINT:
+            return view.leader_alarms().get(name, "").removeprefix(f"{subject.label}: ")
+        case SubjectKind.VOLUME:
+            texts = {
+                (each.pod, each.volume.path): f"{each.why}. `holdfast volumes list` shows all"
+                for each in filling(view.pods, view.used)
+            }
+            texts |= {(each.pod, each.path): str(each) for each in view.growth}
+            return texts.get((subject.owner, name), "")
+        case SubjectKind.BACKUP:
+            backup = BackupOf(name, subject.owner)
+            task = dict(_failing_backups(view)).get(backup)
+            return str(task.failed or task.message) if task else view.backup_faults.get(backup, "")
     if name in view.failing:
         return view.failing[name]
-    if name.startswith(VOLUME):
-        told = {
-            _volume(each.pod, each.volume.path): f"{each.why}. `holdfast volumes list` shows all"
-            for each in filling(view.pods, view.used)
-        }
-        told |= {_volume(each.pod, each.path): str(each) for each in view.growth}
-        return told.get(name, "")
-    if OF in name:
-        failed = dict(_failing_backups(view)).get(name)
-        return str(failed.failed or failed.message) if failed else view.backup_faults.get(name, "")
     decision, pod = view.verdicts.get(name), view.pods.get(name)
     if decision is not None and decision.cause is not Cause.DOWN:
         return decision.reason

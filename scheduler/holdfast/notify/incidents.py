@@ -8,8 +8,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from holdfast.notify.alerts import Level, Subject
+from holdfast.notify.alerts import Level
 from holdfast.notify.message import Kind, Status
+from holdfast.notify.subjects import Subject, subject_from_json, subject_to_json
 
 SOON_SECONDS = 60.0
 """After so long it is told that an operator must act, and that all is well again."""
@@ -140,8 +141,8 @@ def incident_to_json(incident: Incident) -> dict[str, Any]:
         "route": incident.route,
         "kind": incident.kind.value,
         "since": incident.since,
-        "subjects": sorted(map(list, incident.subjects)),
-        "left": sorted(map(list, incident.left)),
+        "subjects": [subject_to_json(each) for each in sorted(incident.subjects)],
+        "left": [subject_to_json(each) for each in sorted(incident.left)],
     }
 
 
@@ -152,6 +153,6 @@ def incident_from_json(data: Mapping[str, Any]) -> Incident:
         route=data["route"],
         kind=Kind(data["kind"]),
         since=float(data["since"]),
-        subjects=frozenset(Subject(service, name) for service, name in data["subjects"]),
-        left=frozenset(Subject(service, name) for service, name in data["left"]),
+        subjects=frozenset(map(subject_from_json, data["subjects"])),
+        left=frozenset(map(subject_from_json, data["left"])),
     )

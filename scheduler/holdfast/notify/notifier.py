@@ -15,7 +15,7 @@ from holdfast.core import effects as ef
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.load import Record
 from holdfast.notify import words
-from holdfast.notify.alerts import SCHEDULER, Level, Subject, alerts
+from holdfast.notify.alerts import Level, alerts
 from holdfast.notify.incidents import (
     Change,
     Incident,
@@ -32,6 +32,7 @@ from holdfast.notify.message import (
     notification_to_json,
 )
 from holdfast.notify.routes import PROBLEMS, Route, Routes
+from holdfast.notify.subjects import SCHEDULER, Subject
 from holdfast.state.store import Writes
 
 INCIDENTS = "incidents/"

@@ -19,6 +19,7 @@ from holdfast.core.placement.owner import (
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.step_status import at_goal, planned_tasks
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import (
@@ -40,7 +41,7 @@ from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import ANY_ROLE, Goal, PodSpec, ServiceSpec, TaskSpec
 
-FOUND = "it was there when the lost records were made again"
+FOUND = Cause(CauseCode.REBUILT, "it was there when the lost records were made again")
 UNKNOWN_CONFIG = "HOLDFAST_REBUILT"
 """A variable of the tasks in a configuration that was lost, so that it differs from the target."""
 

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.records.causes import reported
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
@@ -50,8 +51,10 @@ def troubled() -> View:
     text = f"exit code 1: {PANIC}"
     crash = f"member failed 6 times in a row (last: {text}) and is retried after a pause"
     failed = LastFailure(FailureKind.CRASHED, text, now - 20, 6, now - 200)
-    crashed = task(TaskState.FAILED, message=text, ready=False, failed=failed)
-    lost = task(TaskState.UNREACHABLE, message="agent unreachable", since=now - 700, ready=False)
+    crashed = task(TaskState.FAILED, message=reported(text), ready=False, failed=failed)
+    lost = task(
+        TaskState.UNREACHABLE, message=reported("agent unreachable"), since=now - 700, ready=False
+    )
     pods = {f"etcd-{n}": _placed(n) for n in range(8)}
     pods["etcd-4"] = _placed(4, crashed)
     pods["etcd-2"] = _placed(2, task(failed=replace(failed, at=now - 5000, times=1)))
@@ -97,7 +100,7 @@ def troubled() -> View:
 def large(count: int = 1000) -> View:
     """All members run but for one in a hundred."""
     spec = _service(count)
-    failed = task(TaskState.FAILED, message="exit code 1", ready=False)
+    failed = task(TaskState.FAILED, message=reported("exit code 1"), ready=False)
     pods = {f"etcd-{n}": _placed(n, *([failed] if n % 100 == 0 else [])) for n in range(count)}
     deploy = Phase("etcd", Strategy.PARALLEL, tuple(_steps({}, count)))
     return replace(

@@ -8,10 +8,11 @@ from typing import Any, NamedTuple
 from holdfast.core.events import DefineService, Order, Verb
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import Signer, Stage
+from holdfast.core.operator.volumes import BY_ORDER
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.pods import (
-    DRAINED,
     Certified,
     DestroyIntent,
     Pod,
@@ -157,7 +158,7 @@ def well() -> View:
             "retired-1": Retired(
                 "retired-1",
                 replace(pod(1), reservation=reservation(7, "volume-old"), tasks=()),
-                "replaced by the operator",
+                BY_ORDER,
                 NOW - 100,
             )
         },

@@ -10,6 +10,7 @@ from holdfast.api.health import health
 from holdfast.core.events import Verb
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.records.causes import reported
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import Cause
 from holdfast.core.view import View
@@ -63,7 +64,9 @@ def test_a_disaster_is_for_the_operator() -> None:
 
 
 def test_a_deployment_that_fails_again_and_again_is_not_called_well() -> None:
-    first = task(TaskState.FAILED, ready=False, reached=None, failures=1, message="exit code 1")
+    first = task(
+        TaskState.FAILED, ready=False, reached=None, failures=1, message=reported("exit code 1")
+    )
     for failures, status in ((1, 202), (2, 208)):
         pods = {**well().pods, "etcd-0": pod(0, replace(first, failures=failures))}
         answer = client(Source(replace(well(), pods=pods))).get("/v1/health")

@@ -10,6 +10,7 @@ from holdfast.api import pod_statuses, shapes
 from holdfast.api.answers import as_json
 from holdfast.api.pod_statuses import full_statuses, launched_statuses
 from holdfast.api.pods import instance_body
+from holdfast.core.records.causes import reported
 from holdfast.core.view import Explanation, View
 from holdfast.mesos.messages import TaskState
 from tests.unit.api.pictures import pod, task, well
@@ -46,7 +47,7 @@ def test_it_is_written_as_all_answers_are() -> None:
 
 def test_a_text_with_lines_and_quotes_stays_what_it_is() -> None:
     text = 'a "line"\nand another\\n'
-    view = replace(well(), pods={"etcd-0": pod(0, task(message=text))})
+    view = replace(well(), pods={"etcd-0": pod(0, task(message=reported(text)))})
     first = json.loads(full_statuses().content(view))["pods"][0]["instances"][0]
     assert first["tasks"][0]["message"] == text
 

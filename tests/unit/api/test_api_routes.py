@@ -15,6 +15,7 @@ from holdfast.api import shapes
 from holdfast.api.pods import PodState, pod_state
 from holdfast.api.service_spec import service_spec
 from holdfast.core.events import Verb
+from holdfast.core.operator.volumes import BY_ORDER, RESTARTED
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod, Predecessor, Retired
 from holdfast.core.view import View
@@ -170,7 +171,7 @@ def test_one_instance_is_told_as_in_the_list(client: TestClient) -> None:
 
 
 def test_what_is_being_replaced_is_told_as_it_was() -> None:
-    former = Retired("retired-2", pod(1, task(TaskState.KILLED)), "replaced", NOW)
+    former = Retired("retired-2", pod(1, task(TaskState.KILLED)), BY_ORDER, NOW)
     anew = Pod("etcd", 1, replaced=Predecessor("10.0.0.2", "host-2"), deployed="config-1")
     view = replace(
         well(),
@@ -216,10 +217,10 @@ def test_pod_info_shows_launch_and_status(client: TestClient) -> None:
         (pod(0), PodState.RUNNING),
         (pod(0, task(ready=False)), PodState.STARTING),
         (pod(0, task(TaskState.STAGING)), PodState.STARTING),
-        (pod(0, task(stopping="why")), PodState.STOPPING),
+        (pod(0, task(stopping=RESTARTED)), PodState.STOPPING),
         (pod(0, task(TaskState.FAILED)), PodState.DOWN),
-        (pod(0, task(TaskState.FAILED, stopping="why")), PodState.DOWN),
-        (pod(0, task(TaskState.UNREACHABLE, stopping="why")), PodState.UNREACHABLE),
+        (pod(0, task(TaskState.FAILED, stopping=RESTARTED)), PodState.DOWN),
+        (pod(0, task(TaskState.UNREACHABLE, stopping=RESTARTED)), PodState.UNREACHABLE),
         (pod(0, task(TaskState.FINISHED)), PodState.DOWN),
     ],
 )

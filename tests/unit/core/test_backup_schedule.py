@@ -52,7 +52,7 @@ def next_day(world: World) -> list[str]:
 
 def late(world: World) -> list[str]:
     world.step(after=61.0)
-    return sorted(world.core.view(world.now).backup_faults)
+    return sorted(f"{plan} of {owner}" for plan, owner in world.core.view(world.now).backup_faults)
 
 
 def test_a_service_that_was_never_updated_is_backed_up() -> None:

@@ -9,6 +9,7 @@ from holdfast.core import events as ev
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.plans.plan import Status
 from holdfast.mesos.messages import MasterInfo, Offer, OperationStatus, TaskState, TaskStatus
+from holdfast.mesos.status_signs import signs_in
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
 from tests.unit.core.made_up_offers import offer, service
@@ -593,13 +594,15 @@ def test_a_launch_that_the_agent_refuses_is_tried_again_after_a_pause() -> None:
     reserved = reserved_by(driver, driver.offer(offer(1)))
 
     def refuse() -> None:
+        message = "Failed to create executor directory '/x': No such user 'postgre'"
         status = TaskStatus(
             driver.task_id("db-0"),
             TaskState.DROPPED,
             agent_id="agent-1",
             source="SOURCE_AGENT",
             reason="REASON_EXECUTOR_TERMINATED",
-            message="Failed to create executor directory '/x': No such user 'postgre'",
+            message=message,
+            signs=signs_in(message),
         )
         driver(ev.StatusReceived(status))
         assert driver.core.ledger.pods["db-0"].tasks[0].state is TaskState.DROPPED

@@ -2,8 +2,10 @@
 
 from dataclasses import replace
 
+from holdfast.core.operator.volumes import RESTARTED
 from holdfast.core.plans.plan import Status
 from holdfast.core.plans.step_status import Aim, task_status
+from holdfast.core.records.causes import reported
 from holdfast.core.records.pods import Task
 from holdfast.core.tasks.status import task_after
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -11,7 +13,7 @@ from holdfast.service.model import Goal, TaskSpec
 
 AIM = Aim(lambda config, task=None: config == "new")
 SPEC = TaskSpec("node", Goal.RUNNING, "run", 0.1, 32)
-STOPPED = Task("node", "node-1", "old", TaskState.RUNNING, ready=True, stopping="it is to go")
+STOPPED = Task("node", "node-1", "old", TaskState.RUNNING, ready=True, stopping=RESTARTED)
 
 
 def test_a_plan_holds_a_task_only_as_long_as_it_can_be_stopped() -> None:
@@ -25,13 +27,17 @@ def test_what_hangs_while_it_is_stopped_is_told() -> None:
     hangs = TaskStatus(
         STOPPED.id, TaskState.RUNNING, message="SIGKILL does not end it", source="SOURCE_EXECUTOR"
     )
-    known = task_after(STOPPED, hangs, hangs.message, 9.0)
-    assert known == replace(STOPPED, message="SIGKILL does not end it")
+    known = task_after(STOPPED, hangs, reported(hangs.message), 9.0)
+    assert known == replace(STOPPED, message=reported("SIGKILL does not end it"))
     latest = replace(hangs, message="Reconciliation: Latest task state", source="SOURCE_MASTER")
-    assert task_after(known, latest, latest.message, 9.0) == known
+    assert task_after(known, latest, reported(latest.message), 9.0) == known
 
 
 def test_each_step_of_a_start_is_told() -> None:
-    task = Task("node", "node-1", "new", TaskState.STARTING, message="unpacking", since=1.0)
+    task = Task(
+        "node", "node-1", "new", TaskState.STARTING, message=reported("unpacking"), since=1.0
+    )
     hook = TaskStatus(task.id, task.state, message="the create hook runs", source="SOURCE_EXECUTOR")
-    assert task_after(task, hook, hook.message, 9.0) == replace(task, message=hook.message)
+    assert task_after(task, hook, reported(hook.message), 9.0) == replace(
+        task, message=reported(hook.message)
+    )

@@ -5,7 +5,8 @@ from dataclasses import replace
 from holdfast.api.health import health
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.view import STALLED_SECONDS
-from holdfast.notify.alerts import Level, Subject, alerts, reason
+from holdfast.notify.alerts import Level, alerts, reason
+from holdfast.notify.subjects import Subject
 from holdfast.service.model import Constraint, Operator, ReadinessCheckSpec
 from tests.unit.core.test_plan_engine import build, task
 from tests.unit.core.world import World

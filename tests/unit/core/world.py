@@ -23,6 +23,7 @@ from holdfast.core.settings import USUAL
 from holdfast.core.tasks.unrecorded import NOWHERE
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import MasterInfo, Offer, TaskState, TaskStatus, Unavailability
+from holdfast.mesos.status_signs import signs_in
 from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
@@ -460,6 +461,7 @@ class World(Process):
                     uuid="uuid",
                     source=source,
                     message=message,
+                    signs=signs_in(message),
                     has_check=checked,
                     check_exit_code=0 if checked and self.ready else None,
                     container_ip=self.container_ips.get(task_id),

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
+from holdfast.core.operator.volumes import RESTARTED
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.discovery import announcer
@@ -58,7 +59,7 @@ def test_each_new_list_is_told_once(told: Path, worlds: list[World]) -> None:
     worlds.append(world := World(f'echo "$FRAMEWORK_NAME $ENDPOINT $ADDRESSES" >> {told}'))
     first = "db web 10.0.0.1:2379,10.0.0.2:2379\n"
     world.until(lambda: told.read_text() == first)
-    world.now(etcd_0=pod(0, task(stopping="restarted")), etcd_1=pod(1))
+    world.now(etcd_0=pod(0, task(stopping=RESTARTED)), etcd_1=pod(1))
     second = f"{first}db web 10.0.0.2:2379\n"
     world.until(lambda: told.read_text() == second)
     world.now(etcd_0=pod(0), etcd_1=pod(1))

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from holdfast.core.operator.volumes import RESTARTED
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.discovery.leader_watch import NO_LEADERS
@@ -30,7 +31,7 @@ def test_the_names_that_dcos_commons_promises() -> None:
 
 
 def test_a_name_is_gone_before_its_task_is_stopped_on_purpose() -> None:
-    stopping = task(stopping="restarted by the operator")
+    stopping = task(stopping=RESTARTED)
     killed = replace(stopping, state=TaskState.KILLED, ready=False)
     for each in (stopping, killed):
         told = names(etcd_0=pod(0, each), etcd_1=pod(1))

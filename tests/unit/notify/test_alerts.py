@@ -12,9 +12,10 @@ from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import Cause
 from holdfast.core.view import Upkeep, View
 from holdfast.mesos.messages import TaskState
-from holdfast.notify.alerts import Level, Subject, alerts, reason
+from holdfast.notify.alerts import Level, alerts, reason
 from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status
+from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast.notify.words import instances, title
 from holdfast.service.model import BackupSpec, Goal, TaskSpec
 from holdfast_executor.volume_use import VolumeUse
@@ -77,7 +78,7 @@ def test_a_backup_that_fails_is_told_unless_its_instance_is_down() -> None:
     service = replace(SERVICE, pods=(etcd,))
     failed = task(TaskState.FAILED, name="backup-nightly", failures=1, failed=CRASH)
     view = replace(well(), service=service, pods={"etcd-0": pod(0, task(), failed)})
-    subject = Subject(SERVICE.name, "backup-nightly of etcd-0")
+    subject = Subject(SERVICE.name, "backup-nightly", SubjectKind.BACKUP, "etcd-0")
     assert alerts(framework(view)) == {subject: Level.FAILURE}
     assert "FATAL" in reason(framework(view), subject)
 
@@ -109,7 +110,7 @@ def test_a_volume_that_is_nearly_full_is_told(
     use: VolumeUse, level: Level | None, why: str
 ) -> None:
     view = framework(replace(well(), used={"volume-0": use}))
-    subject = Subject(SERVICE.name, "volume data of etcd-0")
+    subject = Subject(SERVICE.name, "data", SubjectKind.VOLUME, "etcd-0")
     assert alerts(view).get(subject) == level
     assert why in reason(view, subject)
     incident = Incident("1", "r", Kind.FAILURE, 1.0, frozenset({subject}), frozenset({subject}))

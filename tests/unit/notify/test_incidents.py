@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from hypothesis import given
 from hypothesis import strategies as st
 
-from holdfast.notify.alerts import Level, Subject
+from holdfast.notify.alerts import Level
 from holdfast.notify.incidents import (
     Change,
     Watch,
@@ -16,6 +16,7 @@ from holdfast.notify.incidents import (
     incident_to_json,
 )
 from holdfast.notify.message import Kind, Status
+from holdfast.notify.subjects import Subject
 
 AFTER = 300.0
 DB = [Subject("db", f"node-{number}") for number in range(6)]

@@ -3,22 +3,17 @@
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from holdfast.core.operator.data_loss import duration
-from holdfast.core.records.backups import BackupRecord, Trial
+from holdfast.core.records.backups import BackupOf, BackupRecord, Trial
 from holdfast.service.model import BackupSpec, ServiceSpec, trial_plan
 from holdfast.service.schedule import next_time
-
-OF = " of "
-"""Between the plan of a backup and whose it is, in the name of what is late or fails. No name of a
-pod has spaces in it."""
 
 
 def backup_faults(
     service: ServiceSpec, records: Mapping[str, BackupRecord], now: float
-) -> dict[str, str]:
-    """Return the backups that nobody should rely on, such as `backup-nightly of db-0`, with the
-    reason."""
+) -> dict[BackupOf, str]:
+    """Return the backups that nobody should rely on, with the reason."""
     late = {
-        f"{plan}{OF}{whose}": f"{_words(plan, whose, last, record.since, now)}."
+        BackupOf(plan, whose): f"{_words(plan, whose, last, record.since, now)}."
         f" `holdfast plan show {plan}` tells why"
         for plan, record in records.items()
         if plan in service.backups
@@ -26,22 +21,22 @@ def backup_faults(
         if (due := _due(service.backups[plan][1], last or record.since)) is not None and due < now
     }
     return late | {
-        f"{trial_plan(backup)}{OF}{name}": f"{name} could not restore its last backup {backup} on"
+        BackupOf(trial_plan(backup), name): f"{name} could not restore its last backup {backup} on"
         f" trial, {duration(now - trial.at)} ago: {trial.fault}"
         for plan, record in records.items()
         if plan in service.backups
         for backup in (service.backups[plan][1].name,)
         for name, trial in _trials(service, record)
-        if trial.fault
+        if trial.fault is not None
     }
 
 
 def without_repository(
     service: ServiceSpec, repositories: Mapping[str, Collection[str] | None]
-) -> dict[str, str]:
-    """Return the backups of which none can be made, named as by `backup_faults`."""
+) -> dict[BackupOf, str]:
+    """Return the backups of which none can be made, with the reason."""
     return {
-        f"{plan}{OF}{pod.type}": f"{plan} of {pod.type} cannot be made: {why}"
+        BackupOf(plan, pod.type): f"{plan} of {pod.type} cannot be made: {why}"
         for plan, (pod, backup) in service.backups.items()
         if (why := repository_fault(backup.repository, service.name, repositories))
     }

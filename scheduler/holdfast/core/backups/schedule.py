@@ -1,6 +1,5 @@
 """Starts the plans that make and verify backups, and notes what comes of them."""
 
-import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 
@@ -10,7 +9,8 @@ from holdfast.core.events import Command, Verb
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.plans.derive import custom_plan, step_name
 from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.records.backups import BackupRecord, Trial
+from holdfast.core.records.backups import BackupOf, BackupRecord, Trial
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Task
 from holdfast.mesos.messages import TaskState
@@ -29,10 +29,6 @@ instance stops."""
 
 FAULT_SECONDS = 10.0
 """The interval of the search for backups that nobody should rely on."""
-
-MADE = re.compile(r" [0-9a-f]{8} of ")  # the word before it is masked if a secret has it
-"""What the message of a task says once it has made a backup, and did not leave that to another
-instance."""
 
 
 class BackupSchedule:
@@ -54,7 +50,7 @@ class BackupSchedule:
         self._tried: dict[str, float] = {}
         self._begun: dict[str, float] = {}
         self._looked = -FAULT_SECONDS
-        self.faults: dict[str, str] = {}
+        self.faults: dict[BackupOf, str] = {}
         """The backups that nobody should rely on, with the reason; never changed once handed
         out."""
 
@@ -82,7 +78,7 @@ class BackupSchedule:
             self._looked = now
             self.faults = backup_faults(ledger.service, ledger.backups, now) | self.impossible()
 
-    def impossible(self) -> dict[str, str]:
+    def impossible(self) -> dict[BackupOf, str]:
         """Return the backups without a repository, with the reason."""
         if self._repositories is None:
             return {}
@@ -112,13 +108,14 @@ class BackupSchedule:
         plan, _, _ = task.run.rpartition("/")
         if plan == task.name and task.state is TaskState.FINISHED:
             anyone = not backup.member or ANY_MEMBER in self._orders(plan).parameters
-            if anyone or MADE.search(task.message):
+            if anyone or task.message.code is CauseCode.BACKUP_MADE:
                 return replace(record, made={**record.made, name: task.launched})
         elif plan == trial_plan(backup.name):
             if task.state is TaskState.FINISHED:
                 return replace(record, trials={**record.trials, name: Trial(task.launched)})
             if task.failures and task.failed is not None:
-                failed = Trial(task.launched, task.failed.text or "it failed")
+                fault = Cause(CauseCode.TRIAL_FAILED, task.failed.text or "it failed")
+                failed = Trial(task.launched, fault)
                 return replace(record, trials={**record.trials, name: failed})
         return record
 
@@ -137,7 +134,7 @@ class BackupSchedule:
     def _share(self, task: str, pod: PodSpec, backup: BackupSpec) -> None:
         """With `member` one instance backs up, and verifies, for all."""
         record, trial = self._ledger.backups[task], trial_plan(backup.name)
-        good = (each.at for each in record.trials.values() if not each.fault)
+        good = (each.at for each in record.trials.values() if each.fault is None)
         self._end_after_one(trial, task, pod, good)
         if not self._end_after_one(task, task, pod, record.made.values()):
             self._let_anyone(task, pod)

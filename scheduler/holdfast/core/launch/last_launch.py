@@ -110,7 +110,7 @@ def task_status(pod: Pod, task: Task) -> Json:
     return {
         "task_id": {"value": task.id},
         "state": task.state.value,
-        "message": task.message,
+        "message": task.message.text,
         "timestamp": task.since,
         "executor_id": {"value": pod.executor_id},
         **agent,

@@ -8,8 +8,9 @@ from holdfast.core.launch.task_info import Launch, LaunchSettings, executor_info
 from holdfast.core.offers.requirement import Requirement
 from holdfast.core.placement.difference import Json, Placement
 from holdfast.core.plans.step_status import RESTART, vital_tasks
+from holdfast.core.records.causes import VACANT
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import VACANT, Mount, Pod, Task
+from holdfast.core.records.pods import Mount, Pod, Task
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
@@ -60,7 +61,7 @@ class Launcher:
             tasks=tasks,
             executor=executor,
             spared=_spared(wanted, old, finished, tasks),
-            restart=old.restart if wanted.join else "",
+            restart=old.restart if wanted.join else None,
         )
         ledger.put_pod(pod)
         launch = Launch(

@@ -6,6 +6,7 @@ nothing new is placed on it, nor where Mesos' schedule has planned maintenance.
 
 from holdfast.core.operator.volumes import CommandRefused
 from holdfast.core.placement.constraints import Refusal
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.maintenance import Cordon
 from holdfast.mesos.messages import Unavailability
@@ -58,6 +59,6 @@ def closed(
     return Refusal("maintenance", f"the agent has planned maintenance in {minutes:.0f} min")
 
 
-def rest_reason(hostname: str) -> str:
+def rest_reason(hostname: str) -> Cause:
     """Return why an instance on a closed host is stopped."""
-    return f"its agent {hostname} is in maintenance"
+    return Cause(CauseCode.MAINTENANCE, f"its agent {hostname} is in maintenance")

@@ -16,6 +16,7 @@ from holdfast.core.offers.requirement import Reason
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.availability import is_down
 from holdfast.core.records.addresses import values, values_of_one
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.netloc import url_host
@@ -58,7 +59,7 @@ class Disruption:
     pod: str
     action: DisruptionAction
     tasks: tuple[str, ...]
-    reason: str
+    reason: Cause
 
     @property
     def pod_type(self) -> str:
@@ -110,7 +111,7 @@ class DisruptionChecks:
         pod: Pod,
         action: DisruptionAction,
         tasks: Iterable[str],
-        reason: str,
+        reason: Cause,
         now: float,
         in_turn: bool = True,
     ) -> Reason | None:
@@ -155,11 +156,11 @@ class DisruptionChecks:
                 self._drop(known)
                 self._look_at.append(known.pod)
 
-    def forget(self, name: str, action: DisruptionAction, reason: str) -> str:
+    def forget(self, name: str, action: DisruptionAction, code: CauseCode) -> str:
         """Let the next one of that kind be asked about at once; why the last one was refused."""
         why = ""
-        wanted = (name, action, reason)
-        for known in [k for k in self._known if (k.pod, k.action, k.reason) == wanted]:
+        wanted = (name, action, code)
+        for known in [k for k in self._known if (k.pod, k.action, k.reason.code) == wanted]:
             why = self._known[known].why or why
             self._drop(known)
         return why
@@ -240,11 +241,11 @@ class DisruptionChecks:
             "pod": wanted.pod,
             "tasks": list(wanted.tasks),
             "action": str(wanted.action),
-            "reason": wanted.reason,
+            "reason": wanted.reason.text,
         }
         facts |= {
             "DISRUPTION_ACTION": str(wanted.action),
-            "DISRUPTION_REASON": wanted.reason,
+            "DISRUPTION_REASON": wanted.reason.text,
             "DISRUPTION_TASKS": ",".join(wanted.tasks),
         }
         # An IPv6 address is in brackets in a URL.

@@ -12,6 +12,7 @@ from holdfast.core.effects import AcceptInverse, Call, DeclineInverse
 from holdfast.core.maintenance.disruption_budget import Down, too_many
 from holdfast.core.maintenance.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.outbox import Outbox
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.maintenance import Answered, Window
 from holdfast.mesos.messages import InverseOffer, Offer
@@ -156,7 +157,8 @@ class InverseOffers:
 
         All are asked at once, so that no answer is old when the last one comes.
         """
-        why = f"its agent {self._hostname(agent_id)} has planned maintenance"
+        text = f"its agent {self._hostname(agent_id)} has planned maintenance"
+        why = Cause(CauseCode.MAINTENANCE, text)
         refusals = {}
         for name in names:
             pod = self._ledger.pods[name]

@@ -15,8 +15,9 @@ from immutables import Map
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.placement.pool import AgentPool, pools
+from holdfast.core.records.causes import BACK_AS_ANOTHER
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BACK_AS_ANOTHER, UNCERTAIN, Pod, Reservation, Retired
+from holdfast.core.records.pods import UNCERTAIN, Pod, Reservation, Retired
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 

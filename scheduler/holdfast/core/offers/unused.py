@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import PoolKey
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.tasks.status import never_started
@@ -88,5 +89,6 @@ def refused_by(ledger: Ledger, pod: Pod) -> frozenset[str]:
 
 def give_up(ledger: Ledger, new_id: Callable[[], str], pod: Pod, why: str, now: float) -> None:
     """Leave the place; what is reserved there is given back, but for the empty volumes."""
-    ledger.put_retired(Retired(new_id(), replace(pod, tasks=()), why, now))
+    reason = Cause(CauseCode.NEVER_STARTED, why)
+    ledger.put_retired(Retired(new_id(), replace(pod, tasks=()), reason, now))
     ledger.put_pod(replace(pod, reservation=None))

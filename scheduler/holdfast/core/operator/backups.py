@@ -6,13 +6,14 @@ from dataclasses import replace
 from holdfast.core.operator.volumes import (
     CommandRefused,
     begin_with,
+    from_backup,
     known_pod,
     replace_pod,
 )
 from holdfast.core.plans.derive import surplus
 from holdfast.core.plans.step_status import planned_tasks
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import FROM_BACKUP, BackupSource, Pod, Predecessor
+from holdfast.core.records.pods import BackupSource, Pod, Predecessor
 
 BACKUP, SNAPSHOT, TIME, MADE_BY = "backup", "snapshot", "time", "instance"
 """The parameters of an order to restore: which backup of svc.yml made what, the point in time to
@@ -64,7 +65,7 @@ def restore_all(
             " Repeat the command when it has gone",
         )
     first = f"{pod_type}-0"
-    reason = f"{FROM_BACKUP} {source.snapshot}"
+    reason = from_backup(source)
     each = {name: replace(source, snapshot=id_, instance="") for name, id_ in own.items()}
     sources = each or {first: source}
     for index in range(ledger.service.pod(pod_type).count):

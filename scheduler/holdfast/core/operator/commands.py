@@ -280,7 +280,7 @@ class CommandHandler:
             return
         if refusal.until is None:
             raise _Deferred
-        why = self._disruptions.forget(name, action, ORDERED)
+        why = self._disruptions.forget(name, action, ORDERED.code)
         raise CommandRefused(
             409,
             f"the disruption check of {name} does not allow stopping it: {why}. Nothing was"

@@ -11,6 +11,7 @@ from typing import Any
 
 from holdfast.core.events import Command, Verb
 from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
@@ -61,6 +62,11 @@ class PauseChange:
         return self.before ^ self.paused
 
     @property
+    def cause(self) -> Cause:
+        code = CauseCode.PAUSED if self.pause else CauseCode.RESUMED
+        return Cause(code, f"{self.verb} by the operator")
+
+    @property
     def verb(self) -> str:
         return "paused" if self.pause else "resumed"
 
@@ -108,7 +114,7 @@ def carry_out(ledger: Ledger, change: PauseChange, down: Iterable[str]) -> str:
         return f"{_full(change)} cannot be {change.verb}; nothing was changed"
     ledger.put_paused(name, change.paused)
     if pod is not None:
-        tasks = (_relaunched(t, change.verb, t.name in change.changed) for t in pod.tasks)
+        tasks = (_relaunched(t, change.cause, t.name in change.changed) for t in pod.tasks)
         ledger.put_pod(replace(pod, tasks=tuple(tasks)))
     are = "is" if len(change.tasks) == 1 else "are"
     text = f"{_full(change)} {are} being {change.verb}, on the same volumes"
@@ -138,14 +144,14 @@ def _short(pod: str, given: Iterable[str]) -> list[str]:
     return [name.removeprefix(f"{pod}-") for name in given]
 
 
-def _relaunched(task: Task, verb: str, changed: bool) -> Task:
+def _relaunched(task: Task, cause: Cause, changed: bool) -> Task:
     """On its way to be launched anew, its failures forgiven. What has ended stays as it is.
 
     One on an agent out of reach may come back with it, and is stopped then.
     """
     if not changed or task.dead:
         return task
-    return replace(task, stopping=f"{verb} by the operator", failures=0, not_before=0.0)
+    return replace(task, stopping=cause, failures=0, not_before=0.0)
 
 
 def paused_from_json(data: Mapping[str, Any]) -> frozenset[str]:

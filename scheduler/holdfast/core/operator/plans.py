@@ -11,6 +11,7 @@ from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY,
 from holdfast.core.plans.overrides import ALREADY, OK, PlanOverrides
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.plans.step_status import RESTART
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Task
 from holdfast.mesos.messages import TaskState
@@ -20,7 +21,7 @@ from holdfast.service.plan_parameters import refused_parameter
 
 PARAMETER = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 
-STOPPED = "its plan was stopped by the operator"
+STOPPED = Cause(CauseCode.PLAN_STOPPED, "its plan was stopped by the operator")
 
 
 def order(

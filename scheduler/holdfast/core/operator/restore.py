@@ -20,14 +20,15 @@ from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.evaluate import has_volumes, lacking
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.placement.pool import AgentPool, pools
+from holdfast.core.records.causes import VACANT, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import RETURNED, VACANT, Pod, Reservation, Retired, Task
+from holdfast.core.records.pods import Pod, Reservation, Retired, Task
 from holdfast.core.recovery.replace import owe_restarts
 from holdfast.core.recovery.writers import may_write
 from holdfast.mesos.messages import Offer, TaskState
 
-RESTORED = "restored"
-"""The beginning of the reason for which the newer volume is retired."""
+RESTORING = Cause(CauseCode.VOLUME_RESTORED, "its instance was replaced, and is restored")
+"""Why a task is stopped that was given up before its instance got its volumes back."""
 
 LOOK_SECONDS = 7.0
 """How long the agent has to offer the volume before the order is refused."""
@@ -252,7 +253,8 @@ class VolumeRestores:
         if len(returning) == 1:
             return self._give_one_back(returning[0], now)
         pod_type = returning[0].former.type
-        reason = f"{RETURNED}{pod_type}"
+        text = f"returned to their former data: all instances of {pod_type}"
+        reason = Cause(CauseCode.ALL_RETURNED, text)
         told = [self._give_one_back(left, now, reason) for left in returning]
         names = {left.pod for left in returning}
         for pod in [pod for pod in self._ledger.pods.values() if pod.type == pod_type]:
@@ -260,7 +262,7 @@ class VolumeRestores:
                 told.append(replace_pod(self._ledger, pod.name, self._new_id, now, reason))
         return f"all instances of {pod_type} stop first. " + ". ".join(told)
 
-    def _give_one_back(self, left: Retired, now: float, reason: str = "") -> str:
+    def _give_one_back(self, left: Retired, now: float, reason: Cause | None = None) -> str:
         ledger, name = self._ledger, left.pod
         look = self._looks.pop(left.id, None)
         pod = ledger.pods.get(name)
@@ -268,7 +270,7 @@ class VolumeRestores:
         ids = ", ".join(volume.id for volume in left.reservation.volumes)
         kept = ""
         if pod is not None and held is not None:
-            why = reason or f"{RESTORED} {ids} in its place"
+            why = reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
             newer = Retired(self._new_id(), pod, why, now)
             ledger.put_retired(newer)
             kept = what_is_kept(newer)
@@ -284,7 +286,7 @@ class VolumeRestores:
         ledger.put_pod(back)
         ledger.drop_retired(left.id)
         serves = pod is not None and held is not None and pod.replaced is None
-        if serves and back.replaced is None and not reason:
+        if serves and back.replaced is None and reason is None:
             owe_restarts(ledger, back)  # the others know it at another address
         host = left.reservation.hostname
         text = f"{name} starts on volume {ids} when agent {host} offers it"
@@ -312,7 +314,7 @@ def revived(left: Retired, agent: AgentPool | None, now: float) -> Pod:
         held = replace(held, agent_id=agent.agent_id, hostname=agent.hostname, ip=agent.ip)
     place = held.bare(volumes)
     tasks = tuple(_revived(task, agent is not None, now) for task in left.tasks)
-    return replace(left.former, reservation=place, tasks=tasks, restart="", replace_at=None)
+    return replace(left.former, reservation=place, tasks=tasks, restart=None, replace_at=None)
 
 
 def _revived(task: Task, vacant: bool, now: float) -> Task:
@@ -320,5 +322,5 @@ def _revived(task: Task, vacant: bool, now: float) -> Task:
     if vacant and task.state is not TaskState.FINISHED:
         return replace(task, state=TaskState.GONE, ready=False, message=VACANT)
     if task.live:  # it is being killed already
-        return replace(task, stopping="its instance was replaced, and is restored")
+        return replace(task, stopping=RESTORING)
     return task

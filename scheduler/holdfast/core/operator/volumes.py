@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from holdfast.core.placement.owner import POD, RESOURCE_ID
 from holdfast.core.plans.pod_plans import spared_tasks
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import (
-    FROM_BACKUP,
     BackupSource,
     DestroyIntent,
     Pod,
@@ -22,11 +22,13 @@ REPLACE = "replace"
 """The hook an instance owes that takes over from one that has run."""
 
 
-ORDERED = "ordered by an operator"
+ORDERED = Cause(CauseCode.OPERATOR_COMMAND, "ordered by an operator")
 """What a disruption check is told as the reason."""
 
-BY_ORDER = "replaced by the operator"
+BY_ORDER = Cause(CauseCode.OPERATOR_REPLACE, "replaced by the operator")
 """Why an instance has left its place."""
+
+RESTARTED = Cause(CauseCode.OPERATOR_RESTART, "restarted by the operator")
 
 FORCE = "force"
 """The parameter of an order that is carried out although too many would be down: "true"."""
@@ -43,20 +45,20 @@ class CommandRefused(Exception):
         self.status = status
 
 
-def restart_pod(ledger: Ledger, name: str, reason: str = "restarted by the operator") -> str:
+def restart_pod(ledger: Ledger, name: str, reason: Cause = RESTARTED) -> str:
     """Kill the tasks of a pod instance and start them again on the same volumes."""
     pod = known_pod(ledger, name)
     if not pod.tasks:
         raise CommandRefused(409, f"{name} was never launched; there is nothing to restart")
     tasks = tuple(replace(stopped(task, reason), stopping=reason) for task in pod.tasks)
-    ledger.put_pod(replace(pod, tasks=tasks, restart="", replace_at=None))
+    ledger.put_pod(replace(pod, tasks=tasks, restart=None, replace_at=None))
     where = pod.reservation.hostname if pod.reservation else "?"
     if any(task.uncertain for task in pod.tasks):
         return f"{name} will start again on its volumes when agent {where} is back"
     return f"{name} is being restarted on agent {where}, on its own volumes"
 
 
-def stopped(task: Task, reason: str) -> Task:
+def stopped(task: Task, reason: Cause) -> Task:
     """Return the task on its way to be launched anew, its failures forgiven.
 
     One on an agent out of reach may come back with it, and is stopped then.
@@ -70,7 +72,7 @@ def replace_pod(
     name: str,
     new_id: Callable[[], str],
     now: float,
-    reason: str = BY_ORDER,
+    reason: Cause = BY_ORDER,
 ) -> str:
     """Give up the instance's place; a new instance with new, empty volumes takes over.
 
@@ -112,13 +114,18 @@ def predecessor(pod: Pod) -> Predecessor | None:
     return Predecessor(own or pod.reservation.ip, pod.reservation.hostname)
 
 
+def from_backup(source: BackupSource) -> Cause:
+    """Return why an instance leaves its volumes when a backup is restored."""
+    return Cause(CauseCode.FROM_BACKUP, f"restored from backup {source.snapshot}", source.snapshot)
+
+
 def begin_with(
     ledger: Ledger,
     pod: Pod,
     source: BackupSource,
     new_id: Callable[[], str],
     now: float,
-    reason: str = "",
+    reason: Cause | None = None,
 ) -> str:
     """Give up the instance's place, if it has one; a new instance starts with the data of a backup.
 
@@ -129,7 +136,7 @@ def begin_with(
     place = ("", "")
     if pod.reservation is not None:
         place = (pod.reservation.ip, pod.reservation.hostname)
-        reason = reason or f"{FROM_BACKUP} {source.snapshot}"
+        reason = reason or from_backup(source)
         retired = Retired(new_id(), replace(pod, replace_at=None), reason, now)
         ledger.put_retired(retired)
         told.append(what_is_kept(retired))

@@ -24,6 +24,11 @@ class Refusal:
         return f"{self.rule}: {self.detail}"
 
 
+def rule_of(refusal: str) -> str:
+    """Return the rule of a Refusal that was made a string. Rules are codes, and never reworded."""
+    return refusal.partition(": ")[0]
+
+
 def first_refusal(
     constraints: Iterable[Constraint], candidate: Place, peers: Peers
 ) -> Refusal | None:

@@ -4,12 +4,18 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from holdfast.core.plans.derive import often
-from holdfast.core.plans.step_status import FOR_BACKUP, Aim, is_delayed, is_done, is_under_way
+from holdfast.core.plans.step_status import Aim, is_delayed, is_done, is_under_way
+from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.failures import FailureKind
-from holdfast.core.records.pods import BACK_AS_ANOTHER, Pod, Task
+from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed
 from holdfast.service.model import Goal, PodSpec
+
+NEW_CONFIGURATION = Cause(CauseCode.NEW_CONFIGURATION, "the pod gets a new configuration")
+TASK_REMOVED = Cause(CauseCode.TASK_REMOVED, "svc.yml has no such task any more")
+RELAUNCH = Cause(CauseCode.RELAUNCH, "it is being restarted")
+FOR_BACKUP = Cause(CauseCode.FOR_BACKUP, "its volumes are backed up while it is stopped")
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +35,7 @@ class Stop:
     """Kill these live tasks before anything else."""
 
     tasks: tuple[str, ...]
-    reason: str
+    reason: Cause
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,13 +62,17 @@ class Work:
     tasks: tuple[str, ...]
     aim: Aim
     recovers: bool = False
-    restart: str = ""
+    restart: Cause | None = None
 
     @property
     def known(self) -> tuple[str, ...]:
         """The tasks that the pod has under that configuration."""
         names = {task.name for task in self.spec.tasks}
         return tuple(name for name in self.tasks if name in names)
+
+    def restarts_by(self, move: Move) -> bool:
+        """Return whether the move is the stop that `restart` asks for."""
+        return isinstance(move, Stop) and has_code(self.restart, move.reason.code)
 
 
 def next_move(work: Work, pod: Pod | None, former: PodSpec | None, now: float) -> Move:
@@ -83,7 +93,8 @@ def next_move(work: Work, pod: Pod | None, former: PodSpec | None, now: float) -
     if in_the_way:
         return in_the_way
     if any((task := pod.task(name)) and task.live for name in open_):
-        hanging = next((t.message for t in pod.tasks if t.live and t.stopping and t.message), "")
+        messages = (task.message.text for task in pod.tasks if task.live and task.stopping)
+        hanging = next(filter(None, messages), "")
         return Wait(f"its tasks are being stopped{hanging and f': {hanging}'}")
     return _start(work, pod, tuple(open_), now)
 
@@ -118,14 +129,14 @@ def _in_the_way(
                     f"{task.name} is preparing data and must finish first. To stop it anyway, type"
                     f" `holdfast pod restart {pod.name}`"
                 )
-        return _stop([t for t in pod.tasks if t.live], "the pod gets a new configuration")
+        return _stop([t for t in pod.tasks if t.live], NEW_CONFIGURATION)
     has = {task.name for task in work.spec.tasks}
     gone = [t for t in pod.tasks if t.live and t.stopping is None and t.name not in has]
     if gone:
-        return _stop(gone, "svc.yml has no such task any more")
+        return _stop(gone, TASK_REMOVED)
     outdated = [t for t in pod.tasks if t.live and t.name in opened]
     if outdated and not all(task.stopping for task in outdated):
-        return _stop(outdated, "it is being restarted")
+        return _stop(outdated, RELAUNCH)
     if work.spec.stops_for(work.aim.run.rpartition("/")[0]):
         others = [t for t in pod.tasks if t.live and t.name not in opened]
         if (stop := _stop(others, FOR_BACKUP)) is not None:
@@ -140,7 +151,8 @@ def _in_the_way(
             if t.live and t.name in work.tasks and t.stopping is None and t.launched <= down
         ]
         if others:
-            return _stop(others, f"essential task {essential[0]} failed")
+            text = f"essential task {essential[0]} failed"
+            return _stop(others, Cause(CauseCode.ESSENTIAL_FAILED, text, essential[0]))
     sets = {work.spec.resources(work.spec.task(name)).id for name in opened}
     same_set = [
         task
@@ -151,10 +163,13 @@ def _in_the_way(
         and task.name in has
         and work.spec.resources(work.spec.task(task.name)).id in sets
     ]
-    return _stop(same_set, f"its resources are needed by {opened[0]}") if same_set else None
+    if not same_set:
+        return None
+    text = f"its resources are needed by {opened[0]}"
+    return _stop(same_set, Cause(CauseCode.RESOURCES_NEEDED, text))
 
 
-def _stop(tasks: Iterable[Task], reason: str) -> Stop | None:
+def _stop(tasks: Iterable[Task], reason: Cause) -> Stop | None:
     names = tuple(task.name for task in tasks if task.stopping is None)
     return Stop(names, reason) if names else None
 
@@ -169,7 +184,7 @@ def _unreachable(work: Work, pod: Pod, now: float) -> Move:
     held = pod.reservation
     where = held.hostname if held else "?"
     which = "has its data and is unreachable" if held and held.volumes else "is unreachable"
-    if any(task.message == BACK_AS_ANOTHER for task in pod.tasks if task.uncertain):
+    if any(t.message.code is CauseCode.BACK_AS_ANOTHER for t in pod.tasks if t.uncertain):
         waits_for = f"agent {where}, which is back with another id, offers its volumes again"
     elif any(task.state is TaskState.UNREACHABLE for task in pod.tasks):
         waits_for = f"agent {where}, which {which}, is back"
@@ -213,7 +228,7 @@ def _delayed(work: Work, pod: Pod | None, tasks: Iterable[str], now: float) -> W
 
 def how_failed(task: Task) -> str:
     """Return how often the task has failed, and why it did last."""
-    why = task.failed.text if task.failed else task.message
+    why = task.failed.text if task.failed else task.message.text
     if task.failed and task.failed.kind is FailureKind.AGENT_LOST:  # which is not counted
         return f"{task.name} failed {often(task.failures)}, and then {why}"
     last = "last: " if why and task.failures > 1 else ""

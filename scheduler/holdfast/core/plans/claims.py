@@ -176,7 +176,7 @@ def _job(
         orders.run <= 1,
     )
     spec = ledger.sized(ledger.configs[config_id].pod(pod_type), f"{pod_type}-{index}")
-    restart = pod.restart if pod is not None and plan == RECOVERY and not anew else ""
+    restart = pod.restart if pod is not None and plan == RECOVERY and not anew else None
     work = Work(spec, step.tasks, aim, recovers, restart)
     parameters = orders.parameters if is_run else {}
     return Job(index, config_id, work, parameters, plan == DECOMMISSION)

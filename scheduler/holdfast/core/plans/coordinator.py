@@ -355,8 +355,7 @@ class PlanCoordinator:
             move = next_move(job.work, pod, former, now)
             if move is None:
                 continue
-            restarts = isinstance(move, Stop) and move.reason == job.work.restart
-            if restarts and first is not None and first.needs_room:
+            if job.work.restarts_by(move) and first is not None and first.needs_room:
                 continue  # its agent is asked about one wish at a time
             refused = self._hold_back(job, name, pod, move, now)
             match move:
@@ -557,11 +556,11 @@ class PlanCoordinator:
             return self._disruptions.refusal(
                 pod, DisruptionAction.DECOMMISSION, move.tasks, move.reason, now
             )
-        if job.work.recovers and move.reason != job.work.restart:
+        if job.work.recovers and not job.work.restarts_by(move):
             return None  # a failure does not ask
         asked = self._ledger.configs[job.config_id].pod(pod.type)
         # An order to grow for which there is no room holds up nothing else.
-        wanted = job.work.spec if job.work.restart == move.reason else asked
+        wanted = job.work.spec if job.work.restarts_by(move) else asked
         return (
             self._too_many_down(pod, job.work.spec.max_unavailable)
             or (self._awaits_writers(name, job) if job.updates else None)

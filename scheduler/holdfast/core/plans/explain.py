@@ -11,7 +11,7 @@ from holdfast.core.offers.quotas import QuotaLimits
 from holdfast.core.offers.requirement import Reason, WorkResult
 from holdfast.core.offers.revive import Demand
 from holdfast.core.operator.data_loss import duration
-from holdfast.core.placement.constraints import first_refusal
+from holdfast.core.placement.constraints import Refusal, first_refusal, rule_of
 from holdfast.core.plans.derive import PlanInputs, all_plans
 from holdfast.core.plans.plan import Plan, Status
 from holdfast.core.records.index import Peers
@@ -22,7 +22,7 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 
-UNREACHABLE = "agent: it is unreachable"
+UNREACHABLE = Refusal("agent", "it is unreachable")
 
 RECENT_SECONDS = 24 * 3600.0
 """For so long an agent that has left the cluster may be the one that is missed."""
@@ -46,7 +46,7 @@ class AbsentAgents:
         self._pods = pods
         self._away = away
         self._left = left
-        self._by_type: dict[str, dict[str, str]] = {}
+        self._by_type: dict[str, dict[str, Refusal | None]] = {}
 
     def departures(self, now: float) -> str:
         """Return which agents have left the cluster of late; "" if none has."""
@@ -62,14 +62,14 @@ class AbsentAgents:
         pod = self._pods.get(name)
         return pod is None or pod.reservation is None
 
-    def refusals(self, name: str) -> Mapping[str, str]:
-        """By hostname, why the instance is not started on each of them."""
+    def refusals(self, name: str) -> Mapping[str, Refusal | None]:
+        """By hostname, the rule that keeps the instance off each of them; None if none does."""
         pod_type = type_of(name)
         if self._away and pod_type not in self._by_type:
             self._by_type[pod_type] = self._refusals(pod_type)
         return self._by_type.get(pod_type, {})
 
-    def _refusals(self, pod_type: str) -> dict[str, str]:
+    def _refusals(self, pod_type: str) -> dict[str, Refusal | None]:
         places = {
             name: pod.reservation
             for name, pod in self._pods.items()
@@ -83,8 +83,7 @@ class AbsentAgents:
         found = {}
         for place in places.values():
             if place.hostname not in there and place.hostname not in found:
-                refusal = first_refusal(constraints, place, peers)
-                found[place.hostname] = str(refusal) if refusal else UNREACHABLE
+                found[place.hostname] = first_refusal(constraints, place, peers)
         return found
 
 
@@ -146,8 +145,9 @@ class Explanations(Mapping[str, Explanation]):
 
     def _why_no_agent(self, name: str, agents: Mapping[str, str]) -> Explanation:
         """What to add to the reason of an instance that may start on any agent that fits."""
-        agents = {**agents, **self._absent.refusals(name)}
-        could = sorted(host for host, why in agents.items() if why == UNREACHABLE)
+        absent = self._absent.refusals(name)
+        agents = {**agents, **{host: str(rule or UNREACHABLE) for host, rule in absent.items()}}
+        could = sorted(host for host, rule in absent.items() if rule is None)
         if could:
             return Explanation(
                 f"; it could start on {', '.join(could)}, which is unreachable", agents
@@ -167,7 +167,7 @@ class Explanations(Mapping[str, Explanation]):
         kept = [
             (left, volumes)
             for left in self._retired
-            if agents.get(left.reservation.hostname, "").startswith("disk: ")
+            if rule_of(agents.get(left.reservation.hostname, "")) == "disk"
             and (volumes := [v for v in left.reservation.volumes if v.id not in self._destroyed])
         ]
         if not kept:
@@ -198,7 +198,7 @@ def _most_common(refusals: Iterable[str]) -> str:
     """
     by_rule: dict[str, list[str]] = {}
     for refusal in refusals:
-        by_rule.setdefault(refusal.partition(": ")[0], []).append(refusal)
+        by_rule.setdefault(rule_of(refusal), []).append(refusal)
     found = sorted(by_rule.items(), key=lambda each: (":" in each[0], -len(each[1])))
     told = [
         f"{same[0]} (one of {len(same)} such agents)" if len(same) > 1 else same[0]

@@ -62,9 +62,9 @@ class Readiness:
             if task.ready or task.paused or task.stopping or not task.live:
                 continue
             if task.state is not TaskState.RUNNING:
-                text = f"{who} is being started: {task.message or self._agents_work(pod)}"
+                text = f"{who} is being started: {task.message.text or self._agents_work(pod)}"
                 return Reason(text, since=task.launched)
-            why = f": {task.message}" if task.message else ""
+            why = f": {task.message}" if task.message.text else ""
             text = f"{who} runs but is not ready: its readiness check has not succeeded yet{why}"
             return Reason(text, since=task.since)
         return None

@@ -5,16 +5,13 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from holdfast.core.plans.plan import Status
+from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PlanSpec, PodSpec, ServiceSpec, TaskSpec
 
 RESTART = "restart"
 """The run of a task that an operator wants launched anew when its step's turn comes."""
-
-
-FOR_BACKUP = "its volumes are backed up while it is stopped"
-"""The reason of tasks that are stopped for `snapshot: stop`."""
 
 
 class SameConfig(Protocol):
@@ -197,7 +194,9 @@ def unwell(
 
 def is_stopped_for_backup(pod: Pod | None) -> bool:
     """Return whether an instance is stopped until its volumes are backed up."""
-    return pod is not None and any(task.stopping == FOR_BACKUP for task in pod.tasks)
+    return pod is not None and any(
+        has_code(task.stopping, CauseCode.FOR_BACKUP) for task in pod.tasks
+    )
 
 
 def vital_tasks(spec: PodSpec) -> frozenset[str]:

@@ -13,8 +13,13 @@ from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Status
 from holdfast.core.plans.pod_plans import LEAVE
 from holdfast.core.plans.step_status import any_plan_tasks
+from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
+
+UNPLANNED = Cause(CauseCode.UNPLANNED, "no plan needs it any more")
+LEAVING = Cause(CauseCode.DECOMMISSIONED, "it is being decommissioned")
+DECOMMISSIONED = Cause(CauseCode.DECOMMISSIONED, "the instance was decommissioned")
 
 
 class TaskStopper:
@@ -43,7 +48,7 @@ class TaskStopper:
                 replace(t, stopping=stop.reason) if t.name in fresh else t for t in pod.tasks
             )
             self._disruptions.done(pod.name)
-            restart = "" if stop.reason == pod.restart else pod.restart
+            restart = None if has_code(pod.restart, stop.reason.code) else pod.restart
             self._ledger.put_pod(replace(pod, tasks=tasks, restart=restart))
 
     def end_unplanned(self, names: Iterable[str], leaving: Pod | None, now: float) -> bool:
@@ -92,7 +97,7 @@ class TaskStopper:
         Not those that have finished: their work is on the volumes, and would be done over it.
         """
         live = tuple(t.name for t in pod.tasks if t.live and t.name in names)
-        stop = Stop(live, "no plan needs it any more")
+        stop = Stop(live, UNPLANNED)
         if self._must_stay(pod, DisruptionAction.RESTART, stop, now):
             return
         finished = self._ledger.finished(pod)
@@ -119,7 +124,7 @@ class TaskStopper:
     def _decommission(self, pod: Pod, now: float) -> bool:
         """Kill its tasks, then give its place back; its volumes stay until destroyed by name."""
         self._held_up.pop(pod.name, None)
-        stop = Stop(tuple(t.name for t in pod.tasks if not t.dead), "it is being decommissioned")
+        stop = Stop(tuple(t.name for t in pod.tasks if not t.dead), LEAVING)
         if self._must_stay(pod, DisruptionAction.DECOMMISSION, stop, now):
             return False
         if pod.has_live_tasks:
@@ -128,7 +133,7 @@ class TaskStopper:
         self._disruptions.done(pod.name)
         kept = ""
         if pod.reservation is not None:
-            left = Retired(self._new_id(), pod, "the instance was decommissioned", now)
+            left = Retired(self._new_id(), pod, DECOMMISSIONED, now)
             self._ledger.put_retired(left)
             kept = what_is_kept(left)
         self._ledger.drop_pod(pod.name)

@@ -2,17 +2,26 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
+
+from holdfast.core.records.causes import Cause, cause_from_json, cause_to_json
 
 BACKUPS = "backups/"
 
 
+class BackupOf(NamedTuple):
+    """The plan of a backup or of its trial, and the pod instance or pod type that it is for."""
+
+    plan: str
+    owner: str
+
+
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """The last restore on trial of a backup; `fault` says why it failed, "" if it did not."""
+    """The last restore on trial of a backup; `fault` says why it failed, if it did."""
 
     at: float
-    fault: str = ""
+    fault: Cause | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,17 +42,25 @@ def backup_path(plan: str) -> str:
     return f"{BACKUPS}{plan}"
 
 
+def _trial_to_json(trial: Trial) -> dict[str, Any]:
+    return {"at": trial.at, "fault": cause_to_json(trial.fault) if trial.fault else None}
+
+
+def _trial_from_json(data: Mapping[str, Any]) -> Trial:
+    return Trial(data["at"], None if data["fault"] is None else cause_from_json(data["fault"]))
+
+
 def backup_to_json(record: BackupRecord) -> dict[str, Any]:
     """Return the record as JSON; `backup_from_json` is its inverse."""
     return {
         "plan": record.plan,
         "since": record.since,
         "made": dict(record.made),
-        "trials": {name: [trial.at, trial.fault] for name, trial in record.trials.items()},
+        "trials": {name: _trial_to_json(trial) for name, trial in record.trials.items()},
     }
 
 
 def backup_from_json(data: Mapping[str, Any]) -> BackupRecord:
-    """Raises KeyError or TypeError when `data` is not such a record."""
-    trials = {name: Trial(*trial) for name, trial in data.get("trials", {}).items()}
+    """Raises KeyError, TypeError or ValueError when `data` is not such a record."""
+    trials = {name: _trial_from_json(trial) for name, trial in data.get("trials", {}).items()}
     return BackupRecord(data["plan"], data["since"], dict(data["made"]), trials)

@@ -1,10 +1,11 @@
 """Stores the records of pod instances, of what they left behind, and of destroy intents as JSON."""
 
-from collections.abc import Mapping, Sequence
-from dataclasses import astuple
+from collections.abc import Mapping
+from dataclasses import asdict
 from typing import Any
 from urllib.parse import quote
 
+from holdfast.core.records.causes import NO_MESSAGE, Cause, cause_from_json, cause_to_json
 from holdfast.core.records.failures import failure_from_json, failure_to_json
 from holdfast.core.records.pods import (
     BackupSource,
@@ -38,6 +39,18 @@ def intent_path(volume_id: str) -> str:
     return f"intents/{quote(volume_id, safe='')}"
 
 
+def _optional_cause(data: Json | None) -> Cause | None:
+    return None if data is None else cause_from_json(data)
+
+
+def _certified_to_json(certified: Certified) -> dict[str, Any]:
+    return {"ends": certified.ends, "signer": certified.signer}
+
+
+def _certified_from_json(data: Json) -> Certified:
+    return Certified(data["ends"], data["signer"])
+
+
 def _task_to_json(task: Task) -> dict[str, Any]:
     return {
         "name": task.name,
@@ -45,17 +58,17 @@ def _task_to_json(task: Task) -> dict[str, Any]:
         "config": task.config_id,
         "state": task.state.value,
         "ready": task.ready,
-        "message": task.message,
+        "message": None if task.message == NO_MESSAGE else cause_to_json(task.message),
         "since": task.since,
         "launched": task.launched,
         "reached": task.reached,
         "run": task.run,
-        "stopping": task.stopping,
+        "stopping": cause_to_json(task.stopping) if task.stopping else None,
         "failures": task.failures,
         "not_before": task.not_before,
         **({"ip": task.ip} if task.ip else {}),
         "paused": task.paused,
-        **({"certified": [task.certified.ends, task.certified.signer]} if task.certified else {}),
+        **({"certified": _certified_to_json(task.certified)} if task.certified else {}),
         **({"proving": task.proving} if task.proving is not None else {}),
         **({"last_status": task.last_status} if task.last_status else {}),
         **({"failed": failure_to_json(task.failed)} if task.failed else {}),
@@ -72,17 +85,17 @@ def _task_from_json(data: Json) -> Task:
         config_id=data["config"],
         state=TaskState(data["state"]),
         ready=data["ready"],
-        message=data["message"],
+        message=_optional_cause(data["message"]) or NO_MESSAGE,
         since=data["since"],
         launched=data["launched"],
         reached=data["reached"],
         run=data["run"],
-        stopping=data["stopping"],
+        stopping=_optional_cause(data["stopping"]),
         failures=data["failures"],
         not_before=data["not_before"],
         ip=data.get("ip"),
         paused=data.get("paused", False),
-        certified=Certified(*data["certified"]) if data.get("certified") else None,
+        certified=_certified_from_json(data["certified"]) if data.get("certified") else None,
         proving=data.get("proving"),
         last_status=data.get("last_status", ""),
         failed=failure_from_json(data["failed"]) if data.get("failed") else None,
@@ -114,14 +127,34 @@ def _reservation_to_json(reservation: Reservation) -> dict[str, Any]:
     }
 
 
-def _port_to_json(port: Port) -> list[Any]:
-    usual = [port.task, port.name, port.number]
-    return usual if port.on_host else [*usual, False]
+def _port_to_json(port: Port) -> dict[str, Any]:
+    return {"task": port.task, "name": port.name, "number": port.number, "on_host": port.on_host}
 
 
-def _volume_to_json(volume: Volume) -> list[Any]:
-    usual = [volume.id, volume.resource_id, volume.path, volume.size_mb]
-    return usual if volume.source is None else [*usual, volume.source, volume.provider_id]
+def _port_from_json(data: Json) -> Port:
+    return Port(data["task"], data["name"], data["number"], data["on_host"])
+
+
+def _volume_to_json(volume: Volume) -> dict[str, Any]:
+    disk = {"source": volume.source, "provider_id": volume.provider_id}
+    return {
+        "id": volume.id,
+        "resource_id": volume.resource_id,
+        "path": volume.path,
+        "size_mb": volume.size_mb,
+        **(disk if volume.source is not None else {}),
+    }
+
+
+def _volume_from_json(data: Json) -> Volume:
+    return Volume(
+        id=data["id"],
+        resource_id=data["resource_id"],
+        path=data["path"],
+        size_mb=data["size_mb"],
+        source=data.get("source"),
+        provider_id=data.get("provider_id"),
+    )
 
 
 def _seen_to_json(seen: Seen) -> dict[str, Any]:
@@ -155,8 +188,8 @@ def _reservation_from_json(data: Json) -> Reservation:
         attributes={name: tuple(values) for name, values in data["attributes"].items()},
         cpus=data["cpus"],
         memory_mb=data["memory_mb"],
-        ports=tuple(Port(*port) for port in data["ports"]),
-        volumes=tuple(Volume(*volume) for volume in data["volumes"]),
+        ports=tuple(map(_port_from_json, data["ports"])),
+        volumes=tuple(map(_volume_from_json, data["volumes"])),
         confirmed=data["confirmed"],
         gpus=data.get("gpus", 0.0),
         pre_reserved_role=data.get("pre_reserved_role", ANY_ROLE),
@@ -166,20 +199,22 @@ def _reservation_from_json(data: Json) -> Reservation:
     )
 
 
-def _replaced_to_json(replaced: Predecessor) -> list[str]:
-    """Return a record that an earlier release reads, too, unless it has what that does not know."""
-    place = [replaced.ip, replaced.hostname]
-    if replaced.source is None:
-        return place
-    words = [*place, *astuple(replaced.source)]
-    while not words[-1]:
-        words.pop()
-    return words
+def _replaced_to_json(replaced: Predecessor) -> dict[str, Any]:
+    source = {"source": asdict(replaced.source)} if replaced.source else {}
+    return {"ip": replaced.ip, "hostname": replaced.hostname, **source}
 
 
-def _replaced_from_json(data: Sequence[str]) -> Predecessor:
-    ip, hostname, *source = data
-    return Predecessor(ip, hostname, BackupSource(*source) if source else None)
+def _replaced_from_json(data: Json) -> Predecessor:
+    ip, hostname = data["ip"], data["hostname"]
+    return Predecessor(
+        ip, hostname, _source_from_json(data["source"]) if "source" in data else None
+    )
+
+
+def _source_from_json(data: Json) -> BackupSource:
+    return BackupSource(
+        data["backup"], data["snapshot"], data["time"], data["instance"], data["service"]
+    )
 
 
 def pod_to_json(pod: Pod) -> dict[str, Any]:
@@ -194,7 +229,7 @@ def pod_to_json(pod: Pod) -> dict[str, Any]:
         "hook": pod.hook,
         "replaced": _replaced_to_json(pod.replaced) if pod.replaced else None,
         "spared": dict(pod.spared),
-        "restart": pod.restart,
+        "restart": cause_to_json(pod.restart) if pod.restart else None,
         "replace_at": pod.replace_at,
     }
 
@@ -211,7 +246,7 @@ def pod_from_json(data: Json) -> Pod:
         hook=data["hook"],
         replaced=_replaced_from_json(data["replaced"]) if data.get("replaced") else None,
         spared=data["spared"],
-        restart=data.get("restart", ""),
+        restart=_optional_cause(data["restart"]),
         replace_at=data["replace_at"],
     )
 
@@ -221,7 +256,7 @@ def retired_to_json(retired: Retired) -> dict[str, Any]:
     return {
         "id": retired.id,
         "former": pod_to_json(retired.former),
-        "reason": retired.reason,
+        "reason": cause_to_json(retired.reason),
         "at": retired.at,
     }
 
@@ -231,7 +266,7 @@ def retired_from_json(data: Json) -> Retired:
     return Retired(
         id=data["id"],
         former=pod_from_json(data["former"]),
-        reason=data["reason"],
+        reason=cause_from_json(data["reason"]),
         at=data["at"],
     )
 

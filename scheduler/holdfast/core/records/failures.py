@@ -1,6 +1,6 @@
 """The last failure of a task, kept over its relaunches."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
@@ -26,11 +26,6 @@ class FailureKind(StrEnum):
     AGENT_LOST = "agent_lost"
     OTHER = "other"
 
-    @classmethod
-    def _missing_(cls, value: object) -> "FailureKind":
-        """What a newer scheduler has stored is told all the same."""
-        return cls.OTHER
-
 
 @dataclass(frozen=True, slots=True)
 class LastFailure:
@@ -38,6 +33,7 @@ class LastFailure:
 
     It has failed `times` since `first`, whatever the causes. That its agent was lost is no failure
     of its own: such losses are counted by themselves. Both times are seconds since the epoch.
+    `full_volumes` are the paths of the volumes that were full.
     """
 
     kind: FailureKind
@@ -45,6 +41,7 @@ class LastFailure:
     at: float
     times: int
     first: float
+    full_volumes: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         if self.times == 1:
@@ -64,11 +61,25 @@ def next_failure(
     return LastFailure(kind, text, now, before.times + 1, before.first)
 
 
-def failure_to_json(failure: LastFailure) -> list[Any]:
+def failure_to_json(failure: LastFailure) -> dict[str, Any]:
     """Return the failure as JSON; `failure_from_json` is its inverse."""
-    return [failure.kind.value, failure.text, failure.at, failure.times, failure.first]
+    return {
+        "kind": failure.kind.value,
+        "text": failure.text,
+        "at": failure.at,
+        "times": failure.times,
+        "first": failure.first,
+        **({"full_volumes": list(failure.full_volumes)} if failure.full_volumes else {}),
+    }
 
 
-def failure_from_json(data: Sequence[Any]) -> LastFailure:
-    kind, text, at, times, first = data
-    return LastFailure(FailureKind(kind), text, at, times, first)
+def failure_from_json(data: Mapping[str, Any]) -> LastFailure:
+    """Raises ValueError for an unknown kind, and KeyError or TypeError for what is no failure."""
+    return LastFailure(
+        kind=FailureKind(data["kind"]),
+        text=data["text"],
+        at=data["at"],
+        times=data["times"],
+        first=data["first"],
+        full_volumes=tuple(data.get("full_volumes", ())),
+    )

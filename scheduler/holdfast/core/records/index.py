@@ -5,7 +5,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Any, Protocol
 
-from holdfast.core.records.pods import RETURNED, Pod, Retired
+from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.pods import Pod, Retired
 
 
 class Place(Protocol):
@@ -153,7 +154,7 @@ class Index:
             self._alive[retired.id] = number
             former = retired.former
             self._peers[former.type].add(retired.id, retired.reservation)
-            if retired.reason.startswith(RETURNED):
+            if retired.reason.code is CauseCode.ALL_RETURNED:
                 self.superseded[former.type][retired.id] = None
 
     def remove_retired(self, retired: Retired, for_good: bool = False) -> None:

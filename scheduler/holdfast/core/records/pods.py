@@ -11,6 +11,7 @@ from typing import Any
 
 from immutables import Map
 
+from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.failures import LastFailure
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ANY_ROLE, VolumeKind, VolumeSpec
@@ -32,15 +33,6 @@ DEAD = frozenset(
 
 UNCERTAIN = frozenset({TaskState.UNREACHABLE, TaskState.LOST, TaskState.UNKNOWN})
 """The task may still run on an agent the master cannot see (Mesos high availability guide)."""
-
-DRAINED = "its agent was drained"
-"""The message of a task that Mesos ended to empty its agent (DRAIN_AGENT)."""
-
-VACANT = "the agent offered the whole reservation again, so nothing runs there"
-"""The message of a task that is lost because the place of its instance is free."""
-
-BACK_AS_ANOTHER = "its agent is back with another id, and nothing uses its volumes"
-"""That of a task whose agent offers the volumes under another id."""
 
 NEVER_STARTED = frozenset({TaskState.DROPPED, TaskState.ERROR})
 """The task was refused before any of its code ran."""
@@ -243,12 +235,12 @@ class Task:
     config_id: str
     state: TaskState
     ready: bool = False
-    message: str = ""
+    message: Cause = NO_MESSAGE
     since: float = 0.0
     launched: float = 0.0
     reached: str | None = None
     run: str = ""
-    stopping: str | None = None
+    stopping: Cause | None = None
     failures: int = 0
     not_before: float = 0.0
     ip: str | None = None
@@ -345,7 +337,7 @@ class Pod:
     hook: str | None = None
     replaced: Predecessor | None = None
     spared: Mapping[str, str] = field(default_factory=dict)
-    restart: str = ""
+    restart: Cause | None = None
     replace_at: float | None = None
 
     @property
@@ -368,7 +360,7 @@ class Pod:
         return max(live or self.tasks, key=lambda task: task.since).config_id
 
     @property
-    def stopping(self) -> str | None:
+    def stopping(self) -> Cause | None:
         """Why one of its live tasks is being killed."""
         return next((task.stopping for task in self.tasks if task.live and task.stopping), None)
 
@@ -390,7 +382,7 @@ class Pod:
         """Whether Mesos ended it to empty its agent, and nothing of it was launched since."""
         launched = max((task.launched for task in self.tasks), default=0.0)
         return not self.has_live_tasks and any(
-            task.message == DRAINED and task.since >= launched for task in self.tasks
+            task.message.code is CauseCode.DRAINED and task.since >= launched for task in self.tasks
         )
 
     def with_task(self, task: Task) -> "Pod":
@@ -398,13 +390,6 @@ class Pod:
         return replace(
             self, tasks=tuple(task if task.name == other.name else other for other in self.tasks)
         )
-
-
-FROM_BACKUP = "restored from backup"
-"""The beginning of the reason for which an instance has left its place for the data of a backup."""
-
-RETURNED = "returned to their former data: all instances of "
-"""Its beginning when all instances have left newer data together."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -417,7 +402,7 @@ class Retired:
 
     id: str
     former: Pod
-    reason: str
+    reason: Cause
     at: float
 
     @property
@@ -434,13 +419,13 @@ class Retired:
         return self.former.tasks
 
     @property
-    def group(self) -> tuple[str, str, float] | None:
+    def group(self) -> tuple[str, CauseCode, str, float] | None:
         """The same for all instances that left their data at once to get other data together.
 
         One alone cannot return: it would join the others, and they would overwrite its data.
         """
-        if self.reason.startswith((FROM_BACKUP, RETURNED)):
-            return self.former.type, self.reason, self.at
+        if self.reason.code in (CauseCode.FROM_BACKUP, CauseCode.ALL_RETURNED):
+            return self.former.type, self.reason.code, self.reason.subject, self.at
         return None
 
 

@@ -4,8 +4,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.maintenance import Window
-from holdfast.core.records.pods import BACK_AS_ANOTHER, VACANT, Pod
+from holdfast.core.records.pods import Pod
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PodSpec
 
@@ -19,6 +20,8 @@ LOST_STATES = frozenset(
     }
 )
 """Mesos says that the agent or the executor is lost; the others are about the task alone."""
+
+_DATA_AT_HAND = (CauseCode.BACK_AS_ANOTHER, CauseCode.VACANT)
 
 
 class Cause(StrEnum):
@@ -62,7 +65,7 @@ def failure_of(pod: Pod, spec: PodSpec) -> Failure | None:
     since_all_ended = max((task.since for task in pod.tasks), default=0.0)
     gone = [task for task in pod.tasks if task.state is TaskState.GONE_BY_OPERATOR]
     # What an offer proves to be lost has its data at hand: it starts again there.
-    back = {task.id for task in pod.tasks if task.message in (BACK_AS_ANOTHER, VACANT)}
+    back = {task.id for task in pod.tasks if task.message.code in _DATA_AT_HAND}
     hidden = [task for task in pod.tasks if task.uncertain and task.id not in back]
     if gone:
         cause, since = Cause.MARKED_GONE, min(task.since for task in gone)

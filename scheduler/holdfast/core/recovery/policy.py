@@ -10,6 +10,8 @@ from holdfast.core.operator.volumes import ORDERED, replace_pod
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.derive import RECOVERY, paused_recovery
 from holdfast.core.plans.overrides import PlanOverrides
+from holdfast.core.records import causes
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replacements import ReplacementHistory
@@ -30,7 +32,7 @@ SETTLE_SECONDS = 60.0
 """After a subscription, how long agents may take to offer what they have: an instance that is down
 on record may only wait for that."""
 
-BY_POLICY = "replaced by policy"
+BY_POLICY = causes.Cause(CauseCode.POLICY_REPLACE, "replaced by policy")
 
 
 class RecoveryPolicy:
@@ -147,10 +149,11 @@ class RecoveryPolicy:
         """Return whether it may be replaced as long as any of it may still run."""
         return self._is_let_go(self._ledger.pods[due.pod], BY_POLICY, now)
 
-    def _is_let_go(self, pod: Pod, reason: str, now: float) -> bool:
+    def _is_let_go(self, pod: Pod, reason: causes.Cause, now: float) -> bool:
         tasks = [task.name for task in pod.tasks if not task.dead]
         lacks = self._lacks(pod, True) if tasks else None
-        if reason == ORDERED and (writers := unreachable_writers(self._ledger, pod.name)):
+        ordered = reason.code is CauseCode.OPERATOR_COMMAND
+        if ordered and (writers := unreachable_writers(self._ledger, pod.name)):
             lacks = what_to_do(self._ledger, pod.name, writers)
         refusal = (
             Reason(lacks)
@@ -165,7 +168,9 @@ class RecoveryPolicy:
         self._disruptions.done(due.pod)
         marked = self._failures[due.pod].cause is Cause.MARKED_GONE
         held = self._ledger.pods[due.pod].reservation
-        reason = due.reason if marked else f"{BY_POLICY}: {due.reason}"
+        reason = replace(BY_POLICY, text=f"{BY_POLICY}: {due.reason}")
+        if marked:
+            reason = causes.Cause(CauseCode.MARKED_GONE, due.reason)
         text = replace_pod(self._ledger, due.pod, self._new_id, now, reason)
         if not marked:
             self._ledger.put_history(self._ledger.history.with_replacement(now))

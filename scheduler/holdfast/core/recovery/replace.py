@@ -2,11 +2,9 @@
 
 from dataclasses import replace
 
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-
-RESTARTED = "restarted since "
-"""The beginning of the reason."""
 
 
 def owe_restarts(ledger: Ledger, replaced: Pod) -> list[str]:
@@ -17,10 +15,11 @@ def owe_restarts(ledger: Ledger, replaced: Pod) -> list[str]:
     types = {spec.type: spec for spec in ledger.service.pods}
     rules = types[replaced.type].after_replace if replaced.type in types else ()
     concerned = {rule.restart for rule in rules if rule.concerns(replaced.index)}
+    cause = Cause(CauseCode.PEER_REPLACED, f"restarted since {replaced.name} was replaced")
     names = []
     for name in ledger.instance_names():
         pod = ledger.pods.get(name)
         if pod is not None and pod.type in concerned and name != replaced.name and pod.tasks:
-            ledger.put_pod(replace(pod, restart=f"{RESTARTED}{replaced.name} was replaced"))
+            ledger.put_pod(replace(pod, restart=cause))
             names.append(name)
     return names

@@ -5,9 +5,11 @@ import re
 from dataclasses import dataclass, replace
 
 from holdfast.core.launch.containers import raised_limits
+from holdfast.core.records.causes import Cause, CauseCode, reported
 from holdfast.core.records.failures import FailureKind, LastFailure, next_failure
 from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.mesos.status_signs import Sign, Signs, signs_in
 from holdfast.service.model import PodSpec
 from holdfast.service.redact import without_logins
 from holdfast_executor.masking import Mask
@@ -15,35 +17,19 @@ from holdfast_executor.masking import Mask
 CHECKED = "REASON_TASK_CHECK_STATUS_UPDATED"
 LONGEST = 500
 
-_MEMORY = re.compile(r"Memory limit exceeded: Requested: (\d+)MB")
-_FETCH = "Failed to fetch all URIs"
-_NOT_STARTED = "Executor terminated"
-"""All that an agent says when it could not prepare the executor's container."""
-NO_SANDBOX = "Failed to create executor directory"
-"""How an agent's message begins when the task's user is unknown there or its disk is full, for
-instance; nothing of the launch has run (slave.cpp, Slave::__run)."""
-
-RETURNED = "Unreachable agent re-rereg"
-"""How the master begins, typing error included, when an agent is back (`__reregisterSlave`)."""
-
-_SILENT = "health check timed out"
-"""The master's message about an unreachable agent: no check of the task is meant."""
-
 _SANDBOX = re.compile(r" \(/\S+\)$")
-"""The path of the directory, at the end of such a message."""
+"""The path of the directory, at the end of a message with Sign.NO_SANDBOX."""
 
-_SIGNS = (
-    (_MEMORY, FailureKind.OUT_OF_MEMORY),
-    (re.compile(r"ran out of memory"), FailureKind.OUT_OF_MEMORY),
-    (re.compile(_FETCH), FailureKind.FETCH),
-    (re.compile(r"health check failed"), FailureKind.HEALTH_CHECK),
-    (re.compile(r"No space left|[Qq]uota exceeded|exceeds quota"), FailureKind.DISK_FULL),
-    (re.compile(r"(volume \S+|disk of the agent) is full"), FailureKind.DISK_FULL),
-    (re.compile(r"port \d+ is used by|[Aa]ddress already in use"), FailureKind.PORT_IN_USE),
-    (re.compile(r"could not (be started|start)\b"), FailureKind.NOT_STARTED),
-    (re.compile(r"[Nn]o such user|Failed to get user"), FailureKind.UNKNOWN_USER),
-)
-"""The signs of each kind in messages, the surest first."""
+_KINDS = {
+    Sign.OUT_OF_MEMORY: FailureKind.OUT_OF_MEMORY,
+    Sign.FETCH_FAILED: FailureKind.FETCH,
+    Sign.HEALTH_CHECK: FailureKind.HEALTH_CHECK,
+    Sign.DISK_FULL: FailureKind.DISK_FULL,
+    Sign.PORT_IN_USE: FailureKind.PORT_IN_USE,
+    Sign.NOT_STARTED: FailureKind.NOT_STARTED,
+    Sign.UNKNOWN_USER: FailureKind.UNKNOWN_USER,
+}
+"""The kind of failure for each sign, the surest first."""
 
 _STATES = {
     TaskState.FAILED: FailureKind.CRASHED,
@@ -55,27 +41,35 @@ _STATES = {
 """The kind of a failure whose message has no such sign."""
 
 
+def message_of(status: TaskStatus, spec: PodSpec, *, staging: bool = False) -> Cause:
+    """Return the message that the task's record gets from the status; see `cause`."""
+    text = cause(status, spec, staging=staging)
+    if status.state is TaskState.FINISHED and Sign.BACKUP_MADE in status.signs:
+        return Cause(CauseCode.BACKUP_MADE, text)
+    return reported(text)
+
+
 def cause(status: TaskStatus, spec: PodSpec, *, staging: bool = False) -> str:
     """Return what the status says of the task's state, for people; empty if nothing.
 
     `staging` says that nothing was heard of the task before.
     """
-    text = status.message
-    if memory := _MEMORY.match(text):  # what follows is a page of statistics
-        text = f"memory limit of {memory[1]} MB exceeded: raise `memory` in svc.yml"
-    elif _FETCH in text:
+    text, signs = status.message, status.signs
+    if signs.memory_limit_mb is not None:  # what follows is a page of statistics
+        text = f"memory limit of {signs.memory_limit_mb} MB exceeded: raise `memory` in svc.yml"
+    elif Sign.FETCH_FAILED in signs:
         text = f"cannot fetch {_fetched(spec)}: `holdfast logs` tells why"
-    elif staging and text == _NOT_STARTED and (limits := raised_limits(spec)):
+    elif staging and Sign.EXECUTOR_TERMINATED in signs and (limits := raised_limits(spec)):
         names = ", ".join(limit.name for limit in limits)
         text = (
             f"{text} before it started the task: the agent may lack CAP_SYS_RESOURCE, which it"
             f" needs to set {names}. Give it that, or remove the limit from `rlimits`"
         )
-    elif text.startswith(RETURNED):
+    elif Sign.AGENT_RETURNED in signs:
         text = "its agent was unreachable for a while"
-    elif text == _SILENT:
+    elif Sign.AGENT_SILENT in signs:
         text = "the Mesos master does not reach it"
-    elif text.startswith(NO_SANDBOX):
+    elif Sign.NO_SANDBOX in signs:
         text = _SANDBOX.sub("", text)
     elif status.source == "SOURCE_EXECUTOR":  # one of an earlier release masks nothing
         mask = Mask()
@@ -87,25 +81,25 @@ def cause(status: TaskStatus, spec: PodSpec, *, staging: bool = False) -> str:
 
 def ended_with_agent(status: TaskStatus) -> bool:
     """Return whether the task failed because its agent did, which is back and tells so."""
-    return status.state is TaskState.FAILED and status.message.startswith(RETURNED)
+    return status.state is TaskState.FAILED and Sign.AGENT_RETURNED in status.signs
 
 
 def kind_of(status: TaskStatus) -> FailureKind:
     """Return what kind of failure the status of a task tells."""
     if status.state not in _STATES or ended_with_agent(status):
         return FailureKind.AGENT_LOST
-    if status.reason == "REASON_CONTAINER_LAUNCH_FAILED" and _FETCH not in status.message:
+    if status.reason == "REASON_CONTAINER_LAUNCH_FAILED" and Sign.FETCH_FAILED not in status.signs:
         return FailureKind.NOT_STARTED
-    return _signalled(status.message) or _STATES[status.state]
+    return _signalled(status.signs) or _STATES[status.state]
 
 
-def _signalled(text: str) -> FailureKind | None:
-    return next((kind for sign, kind in _SIGNS if sign.search(text)), None)
+def _signalled(signs: Signs) -> FailureKind | None:
+    return next((kind for sign, kind in _KINDS.items() if sign in signs), None)
 
 
 def fetch_failed(failed: LastFailure, text: str) -> LastFailure:
     """Return the failure of a fetch once the output of the launch has told why."""
-    kind = _signalled(text) or FailureKind.FETCH
+    kind = _signalled(signs_in(text)) or FailureKind.FETCH
     if kind is FailureKind.DISK_FULL:
         text = f"the disk of the agent is full: {text}"
     return replace(failed, kind=kind, text=text[:LONGEST])
@@ -119,7 +113,10 @@ def failure_after(task: Task, status: TaskStatus, message: str, now: float) -> L
         message = f"it ended by itself: {message}"
     elif kind is FailureKind.AGENT_LOST:
         message = f"its agent was lost: {message}"
-    return next_failure(task.failed, kind, message, now)
+    failure = next_failure(task.failed, kind, message, now)
+    if kind is FailureKind.DISK_FULL:
+        return replace(failure, full_volumes=status.signs.full_volumes)
+    return failure
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +140,7 @@ def instance_cause(pod: Pod) -> InstanceCause | None:
 def _task_cause(task: Task) -> InstanceCause | None:
     waits = task.state is TaskState.RUNNING and not (task.ready or task.paused or task.stopping)
     if waits and not task.failures:  # else it starts again, and may be slow to get ready
-        text = task.message or "its readiness check has not succeeded yet"
+        text = task.message.text or "its readiness check has not succeeded yet"
         not_ready = LastFailure(FailureKind.NOT_READY, text, task.since, 1, task.since)
         return InstanceCause(task.name, not_ready, over=False)
     if task.failed is None:

@@ -7,15 +7,16 @@ from dataclasses import dataclass, replace
 
 from holdfast.core.effects import AcknowledgeOperation
 from holdfast.core.plans.step_status import at_goal
-from holdfast.core.records.pods import DEAD, DRAINED, NEVER_STARTED, UNCERTAIN, Mount, Pod, Task
+from holdfast.core.records.causes import DRAINED, Cause
+from holdfast.core.records.pods import DEAD, NEVER_STARTED, UNCERTAIN, Mount, Pod, Task
 from holdfast.core.tasks.cause import (
     CHECKED,
-    NO_SANDBOX,
-    cause,
     ended_with_agent,
     failure_after,
+    message_of,
 )
 from holdfast.mesos.messages import OperationStatus, TaskState, TaskStatus
+from holdfast.mesos.status_signs import Sign
 from holdfast.service.model import Goal, PodSpec, TaskSpec
 
 FROM_EXECUTOR = "SOURCE_EXECUTOR"
@@ -63,7 +64,7 @@ LAUNCHED = frozenset(
 """States a task reaches only after its launch came to the agent, and so after the CREATE."""
 
 
-def task_after(task: Task, status: TaskStatus, message: str, now: float) -> Task:
+def task_after(task: Task, status: TaskStatus, message: Cause, now: float) -> Task:
     """Return the task once the status is known, which has that `message` for people.
 
     What comes after death is not believed.
@@ -84,7 +85,7 @@ def task_after(task: Task, status: TaskStatus, message: str, now: float) -> Task
         ready = False
     starts_or_stops = task.stopping or status.state is TaskState.STARTING
     tells = message != task.message and (
-        (starts_or_stops and status.source == FROM_EXECUTOR and message)
+        (starts_or_stops and status.source == FROM_EXECUTOR and message.text)
         or (not ready and status.reason == CHECKED)
     )
     if status.state is task.state and ready == task.ready and not tells:
@@ -108,7 +109,7 @@ def _as_known(status: TaskStatus) -> TaskStatus:
     may have run, and written (slave.cpp: "task unknown to the agent", "Cannot find executor").
     """
     forgotten = {"REASON_RECONCILIATION", "REASON_EXECUTOR_TERMINATED"}
-    refused = status.message.startswith(NO_SANDBOX)
+    refused = Sign.NO_SANDBOX in status.signs
     if status.state is TaskState.DROPPED and status.reason in forgotten and not refused:
         return replace(status, state=TaskState.GONE)
     return status
@@ -132,7 +133,7 @@ def pod_after(
     if spec is not None and spec.readiness_check is not None and not status.has_check:
         # Silence is no proof that it is ready, nor that it is not any more.
         status = replace(status, has_check=True, check_exit_code=0 if before.ready else None)
-    message = cause(status, launched, staging=before.state is TaskState.STAGING)
+    message = message_of(status, launched, staging=before.state is TaskState.STAGING)
     task = task_after(before, status, message, now)
     if before.dead and _gives_up(pod, status):
         task = replace(before, state=status.state, message=message, since=now)
@@ -153,9 +154,9 @@ def pod_after(
             task = replace(task, message=DRAINED)
         elif task.dead and (_is_failure(spec, task, status) or _is_refused(before, status)):
             task = _failed(task, now, backoff)
-            task = replace(task, failed=failure_after(before, status, message, now))
+            task = replace(task, failed=failure_after(before, status, message.text, now))
         elif _is_lost(before, task, status):
-            task = replace(task, failed=failure_after(before, status, message, now))
+            task = replace(task, failed=failure_after(before, status, message.text, now))
     pod = pod.with_task(task)
     if pod.reservation and _proves_volumes(status):
         pod = replace(pod, reservation=pod.reservation.proven())

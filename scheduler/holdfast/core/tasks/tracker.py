@@ -241,7 +241,7 @@ class TaskTracker:
                 log(f"{name} will be restarted, because {new.name} was replaced")
         before = next(task for task in old.tasks if task.id == status.task_id)
         if task.state is not before.state:
-            detail = f" ({task.message})" if task.message and not task.live else ""
+            detail = f" ({task.message})" if task.message.text and not task.live else ""
             log(f"{new.name}: task {task.name} is {task.state}{detail}")
         if task.failed is not None and task.failed is not before.failed:
             self._out.count(f"task_failures.{task.failed.kind}")

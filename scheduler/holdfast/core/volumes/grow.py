@@ -3,14 +3,12 @@
 from dataclasses import replace
 
 from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.volumes.named import find_volumes, held_by
 from holdfast.mesos.scalars import scalar_text
-
-GROWS = "its volume"
-"""The beginning of the reason for which an instance restarts."""
 
 PATH, SIZE = "path", "size"
 """The parameters of an order: the path of the volume, where an instance has several, and MB."""
@@ -62,20 +60,28 @@ def take_back(ledger: Ledger, owner: str, path: str, size_mb: int, now: float) -
 
 
 def stop_growing(ledger: Ledger, name: str) -> None:
-    """Have the instance no longer restart for a larger volume, unless one is still ordered."""
-    if ledger.pods[name].restart.startswith(GROWS):
+    """Cancel the restart of an instance for the size of a volume, unless it is still needed."""
+    restart = ledger.pods[name].restart
+    if restart is None or restart.code not in (CauseCode.VOLUME_GROWS, CauseCode.VOLUME_SHRINKS):
+        return
+    order = ledger.sizes.get(size_key(name, restart.subject))
+    if order is None or not order.shrinks:
         wait_to_grow(ledger, name)
 
 
 def wait_to_grow(ledger: Ledger, name: str) -> None:
     """Have the instance restart once there is room, if a volume of it is smaller than ordered."""
     pod = ledger.pods[name]
-    restart = ""
+    restart = None
     for volume in pod.reservation.volumes if pod.reservation else ():
         size = ledger.ordered_size(name, volume.path)
         if size > volume.size_mb:
-            restart = f"{GROWS} {volume.path} grows to {size} MB"
+            restart = _grows(volume.path, size)
     ledger.put_pod(replace(pod, restart=restart))
+
+
+def _grows(path: str, size_mb: int) -> Cause:
+    return Cause(CauseCode.VOLUME_GROWS, f"its volume {path} grows to {size_mb} MB", path)
 
 
 def have_grown(ledger: Ledger, pod: Pod, path: str, size_mb: int) -> None:
@@ -84,5 +90,5 @@ def have_grown(ledger: Ledger, pod: Pod, path: str, size_mb: int) -> None:
     """
     tasks = tuple(replace(task, failures=0, not_before=0.0) for task in pod.tasks)
     lives = not all(task.dead for task in pod.tasks)
-    restart = f"{GROWS} {path} grows to {size_mb} MB" if lives else pod.restart
+    restart = _grows(path, size_mb) if lives else pod.restart
     ledger.put_pod(replace(pod, tasks=tasks, restart=restart))

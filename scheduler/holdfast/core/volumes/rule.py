@@ -99,6 +99,6 @@ def _told_full(pod: Pod, volume: Volume) -> float:
         cause is not None
         and not cause.over
         and cause.failed.kind is FailureKind.DISK_FULL
-        and f"volume {volume.path} is full" in cause.failed.text
+        and volume.path in cause.failed.full_volumes
     )
     return volume.size_mb if full else 0.0

@@ -6,6 +6,7 @@ from dataclasses import replace
 from holdfast.core.operator.volumes import CommandRefused
 from holdfast.core.placement.difference import Json, sized
 from holdfast.core.placement.pool import AgentPool
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.sizes import OrderedSize, size_key
@@ -53,8 +54,8 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
     for name in large:
         pod = ledger.pods[name]
         if not all(task.dead for task in pod.tasks):
-            reason = f"its volume {path} shrinks to {size_mb} MB"
-            ledger.put_pod(replace(pod, restart=reason))
+            text = f"its volume {path} shrinks to {size_mb} MB"
+            ledger.put_pod(replace(pod, restart=Cause(CauseCode.VOLUME_SHRINKS, text, path)))
     return (
         f"volume {path} of {', '.join(large)} shrinks to {size_mb} MB with its data. Each instance"
         " restarts for that, one after the other"

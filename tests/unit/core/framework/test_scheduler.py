@@ -524,7 +524,7 @@ def test_the_authority_of_all_waits_for_all(two: MultiWorld) -> None:
         for path, record in two.store.load().items()
         if path.startswith("team__two:pods/")
     )
-    record["tasks"][0]["certified"] = [1e12, old.id]
+    record["tasks"][0]["certified"] = {"ends": 1e12, "signer": old.id}
     two.store.commit([(path, record)])
     two.start()
     two.step(ev.ShortageChanged(Shortage(signer=new)))

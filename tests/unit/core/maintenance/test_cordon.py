@@ -8,7 +8,7 @@ from holdfast.api.drain_order import check, order
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.plans.plan import Status
-from holdfast.core.records.pods import DRAINED
+from holdfast.core.records.causes import DRAINED
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.recovery.failure import Cause
 from holdfast.core.recovery.proposal import proposal
@@ -182,7 +182,7 @@ def test_a_drain_that_marks_the_agent_gone_gives_it_up_at_once() -> None:
     drain(world, 2, TaskState.GONE_BY_OPERATOR)
     (left,) = world.core.ledger.retired.values()
     assert left.pod == "db-1"
-    assert "marked gone" in left.reason
+    assert "marked gone" in left.reason.text
     assert [task.message for task in left.tasks] != [DRAINED]
 
 
@@ -194,7 +194,7 @@ def test_what_waits_for_a_drained_agent_is_given_up_once_that_is_marked_gone() -
     gone = TaskStatus(task_id, TaskState.GONE_BY_OPERATOR, agent_id="agent-2")
     world.step(ev.StatusReceived(gone))
     (left,) = world.core.ledger.retired.values()
-    assert "marked gone" in left.reason
+    assert "marked gone" in left.reason.text
 
 
 def test_a_task_that_ends_while_its_agent_is_well_is_a_failure() -> None:

@@ -15,6 +15,7 @@ from holdfast.core.offers.evaluator import Evaluation, OfferEvaluator
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import Ask, OfferedAgents
 from holdfast.core.offers.requirement import Requirement
+from holdfast.core.operator.volumes import BY_ORDER
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement import evaluate
 from holdfast.core.placement.difference import Placement
@@ -86,7 +87,7 @@ class Services:
     def leave(self, name: str) -> None:
         """The instance is replaced, and its task may still run on what it left behind."""
         pod = self.ledger.pods[name]
-        self.ledger.put_retired(Retired(f"of-{name}", pod, "", 0.0))
+        self.ledger.put_retired(Retired(f"of-{name}", pod, BY_ORDER, 0.0))
         self.ledger.put_pod(replace(pod, reservation=None, tasks=()))
 
     def _wanted(self, name: str) -> Requirement:

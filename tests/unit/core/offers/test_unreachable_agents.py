@@ -6,8 +6,8 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.records.causes import BACK_AS_ANOTHER
 from holdfast.core.records.encode import pod_from_json
-from holdfast.core.records.pods import BACK_AS_ANOTHER
 from holdfast.core.tasks.reconciler import SILENT_SECONDS
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy

@@ -13,6 +13,7 @@ import pytest
 
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unused import refused_by
+from holdfast.core.operator.volumes import BY_ORDER
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
@@ -48,7 +49,7 @@ def refused(instances: int) -> Ledger:
         task = Task("node", f"task-{number}", ledger.target_id, TaskState.DROPPED, failures=3)
         pod = Pod("db", number, held, (task,))
         left = replace(held, resource_id=f"left-{number}")
-        ledger.put_retired(Retired(f"left-{number}", replace(pod, reservation=left), "", 0.0))
+        ledger.put_retired(Retired(f"left-{number}", replace(pod, reservation=left), BY_ORDER, 0.0))
         ledger.put_pod(pod)
     return ledger
 

@@ -85,7 +85,7 @@ def test_whoever_cannot_name_it_has_it_replaced_once_it_stays_away() -> None:
     world.start(single())
     world.lose(host(world, "db-0"))  # Mesos still cannot reach it
     world.settle(5, after=60.0)
-    assert left(world).reason == "replaced by the operator"
+    assert left(world).reason.text == "replaced by the operator"
     assert world.running() == {"db-0-node"}
 
 
@@ -126,7 +126,7 @@ def test_recovery_does_not_give_it_up_either() -> None:
     assert "EMPTY volume" in world.answer
     assert not world.core.ledger.retired
     assert world.order(Verb.RECOVER, "all", parameters={**seen, "empty": "db-0"}) == 200
-    assert left(world).reason == "replaced by the operator"
+    assert left(world).reason.text == "replaced by the operator"
 
 
 def test_one_order_that_gives_up_too_much_stops_all_others() -> None:

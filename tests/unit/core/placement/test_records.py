@@ -6,6 +6,7 @@ from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.pods import Pod, Port, Reservation, Seen, Task, Volume
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import VolumeKind
+from holdfast.upgrade.format2 import to_format_3
 
 HELD = Reservation(
     resource_id="id",
@@ -45,7 +46,7 @@ def test_a_record_of_before_there_were_such_things() -> None:
         del held[key]
     held["ports"] = [["node", "web", 80]]
     held["volumes"] = [["v1", "r1", "data", 10]]
-    found = pod_from_json(data).reservation
+    found = pod_from_json(to_format_3({"pods/db-0": data})["pods/db-0"]).reservation
     assert found is not None
     assert (found.gpus, found.seen, found.pre_reserved_role) == (0.0, None, "*")
     assert found.ports == (Port("node", "web", 80),)

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from holdfast.core.operator.volumes import RESTARTED
 from holdfast.core.plans.plan import Status
 from holdfast.core.plans.step_status import (
     RESTART,
@@ -75,13 +76,13 @@ DONE = task(reached="new")
         (Goal.RUNNING, task(TaskState.FINISHED), Status.PENDING),
         # Under another configuration.
         (Goal.RUNNING, task(config_id="old", reached="old"), Status.PENDING),
-        (Goal.RUNNING, task(config_id="old", reached="old", stopping="u"), Status.PREPARED),
+        (Goal.RUNNING, task(config_id="old", reached="old", stopping=RESTARTED), Status.PREPARED),
         (Goal.RUNNING, task(TaskState.FAILED, config_id="old", not_before=9e9), Status.PENDING),
         # It was well under this one, and then launched with another.
         (Goal.RUNNING, task(config_id="old", reached="new"), Status.PENDING),
         # An operator wants it launched anew.
         (Goal.RUNNING, task(run=RESTART), Status.PENDING),
-        (Goal.RUNNING, task(run=RESTART, stopping="u"), Status.PREPARED),
+        (Goal.RUNNING, task(run=RESTART, stopping=RESTARTED), Status.PREPARED),
         (Goal.FINISH, task(ready=True), Status.STARTED),
         (Goal.FINISH, task(TaskState.FINISHED, reached="new"), Status.COMPLETE),
         (Goal.FINISH, task(TaskState.FINISHED, config_id="old", reached="old"), Status.PENDING),
@@ -187,7 +188,7 @@ def test_an_instance_serves_while_its_essential_tasks_run() -> None:
         (task(TaskState.UNREACHABLE), Status.PENDING),
         (task(FAILED), Status.PENDING),
         (task(FAILED, not_before=NOW + 1), Status.DELAYED),
-        (task(stopping="restart"), Status.PREPARED),
+        (task(stopping=RESTARTED), Status.PREPARED),
         (task(TaskState.STAGING), Status.STARTING),
         (task(ready=False), Status.STARTED),
         (task(), Status.COMPLETE),

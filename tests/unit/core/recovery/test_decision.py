@@ -5,7 +5,9 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.records.pods import DRAINED, Pod, Reservation, Task
+from holdfast.core.operator.volumes import RESTARTED
+from holdfast.core.records.causes import DRAINED
+from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.core.records.replacements import (
     ReplacementHistory,
     history_from_json,
@@ -85,7 +87,7 @@ def test_what_mesos_drained_is_drained_until_it_is_launched_again() -> None:
     found = failure_of(pod(ended, gone), SPEC)
     assert found
     assert found.cause is Cause.MARKED_GONE
-    assert failure_of(pod(drained(stopping="a new configuration")), SPEC) is None
+    assert failure_of(pod(drained(stopping=RESTARTED)), SPEC) is None
 
 
 def test_what_is_drained_is_waited_for_by_the_others_too() -> None:
@@ -96,7 +98,7 @@ def test_what_is_drained_is_waited_for_by_the_others_too() -> None:
 
 
 def test_what_was_stopped_on_purpose_has_not_failed() -> None:
-    assert failure_of(pod(task(TaskState.KILLED, stopping="a new configuration")), SPEC) is None
+    assert failure_of(pod(task(TaskState.KILLED, stopping=RESTARTED)), SPEC) is None
 
 
 def test_what_is_done_has_not_failed() -> None:

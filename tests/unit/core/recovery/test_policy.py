@@ -96,7 +96,7 @@ def test_it_is_replaced_once_the_timeout_is_over() -> None:
     assert world.status("recovery") is Status.COMPLETE
     assert host(world, "db-0") != number
     (left,) = world.core.ledger.retired.values()
-    assert left.reason.startswith("replaced by policy: agent ")
+    assert left.reason.text.startswith("replaced by policy: agent ")
     assert [task.state for task in left.tasks] == [TaskState.UNREACHABLE]
     assert world.core.ledger.history.replacements
     assert choices(world) == {}
@@ -179,7 +179,7 @@ def test_an_agent_marked_gone_is_given_up_at_once() -> None:
     world.settle()
     assert world.status("recovery") is Status.COMPLETE
     (left,) = world.core.ledger.retired.values()
-    assert "and its volumes were marked gone in Mesos" in left.reason
+    assert "and its volumes were marked gone in Mesos" in left.reason.text
     assert left.reservation.volumes
     assert world.core.ledger.history.replacements == ()
 
@@ -315,7 +315,7 @@ def test_all_that_is_broken_is_mended_at_one_word() -> None:
     world.settle()
     assert world.status("recovery") is Status.COMPLETE
     assert sorted(world.names_launched()) == ["db-0-node", "db-1-node"]
-    assert {left.reason for left in world.core.ledger.retired.values()} == {
+    assert {left.reason.text for left in world.core.ledger.retired.values()} == {
         "replaced by the operator"
     }
 

@@ -8,7 +8,8 @@ from holdfast.api.metrics import Metrics
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.roles.election import Answer
-from holdfast.notify.alerts import Level, Subject, alerts, reason
+from holdfast.notify.alerts import Level, alerts, reason
+from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast.service.hosted import Hosted
 from holdfast_cli.main import main
 from tests.unit.api.pictures import Source
@@ -101,7 +102,7 @@ def test_two_claims_are_an_alarm_until_one_ends(world):
     (line,) = [e for e in say(world, True, True) if isinstance(e, ef.Log) and e.warning]
     code, body = health(view(world))
     assert (code, body["status"], body["message"]) == (207, "waiting", line.text)
-    subject, whole = Subject("db", "endpoint primary"), world.multi.view(world.now)
+    subject, whole = Subject("db", "primary", SubjectKind.ENDPOINT), world.multi.view(world.now)
     assert alerts(whole) == {subject: Level.ACTION_REQUIRED}
     assert "holdfast endpoints primary --leader" in reason(whole, subject)
     metric = b'holdfast_leader_claims_withheld{endpoint="primary",service="db"} 1.0'

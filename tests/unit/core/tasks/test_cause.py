@@ -5,6 +5,7 @@ import pytest
 from holdfast.core.effects import ReadFetchError
 from holdfast.core.events import FetchErrorRead, StatusReceived
 from holdfast.core.plans.actions import how_failed
+from holdfast.core.records.causes import reported
 from holdfast.core.records.failures import (
     FORGOTTEN_SECONDS,
     FailureKind,
@@ -16,11 +17,16 @@ from holdfast.core.records.failures import (
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.tasks.cause import cause, fetch_failed, instance_cause, kind_of
 from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.mesos.status_signs import signs_in
 from holdfast.service.model import RLimitSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
 
 SPEC = dataclasses.replace(service().pods[0], uris=("https://me:pw@files/db.tgz",))
+
+
+def heard(task_id, state, message, reason=""):
+    return TaskStatus(task_id, state, message=message, reason=reason, signs=signs_in(message))
 
 
 @pytest.mark.parametrize(
@@ -42,18 +48,18 @@ SPEC = dataclasses.replace(service().pods[0], uris=("https://me:pw@files/db.tgz"
     ],
 )
 def test_what_mesos_says_is_told_in_plain_words(message: str, told: str) -> None:
-    assert cause(TaskStatus("db-0", TaskState.FAILED, message=message), SPEC) == told
+    assert cause(heard("db-0", TaskState.FAILED, message), SPEC) == told
 
 
 def test_what_cannot_be_fetched_without_files_of_its_own_is_the_executor() -> None:
-    status = TaskStatus("db-0", TaskState.FAILED, message="Failed to fetch all URIs for container")
+    status = heard("db-0", TaskState.FAILED, "Failed to fetch all URIs for container")
     told = cause(status, dataclasses.replace(SPEC, uris=()))
     assert "does not reach its address (--host), or does not trust the certificate" in told
     assert "its disk is full" in told, "then the fetcher cannot write why it failed"
 
 
 def test_a_limit_that_the_agent_may_not_raise() -> None:
-    status = TaskStatus("db-0", TaskState.FAILED, message="Executor terminated")
+    status = heard("db-0", TaskState.FAILED, "Executor terminated")
     locked = dataclasses.replace(SPEC, rlimits=(RLimitSpec("RLIMIT_MEMLOCK", None, None),))
     assert "CAP_SYS_RESOURCE, which it needs to set RLIMIT_MEMLOCK" in cause(
         status, locked, staging=True
@@ -88,7 +94,7 @@ def test_a_limit_that_the_agent_may_not_raise() -> None:
     ],
 )
 def test_the_kind_of_a_failure(state: TaskState, message: str, reason: str, kind: str) -> None:
-    assert kind_of(TaskStatus("db-0", state, message=message, reason=reason)) == kind
+    assert kind_of(heard("db-0", state, message, reason=reason)) == kind
 
 
 def test_failures_are_counted_until_there_is_none_for_a_day() -> None:
@@ -131,10 +137,11 @@ def test_a_full_disk_is_no_fault_of_the_file_server() -> None:
     assert fetch_failed(fetch, "cannot fetch http://x/y: HTTP 404").kind is FailureKind.FETCH
 
 
-def test_a_kind_that_only_newer_schedulers_know() -> None:
-    failed = LastFailure(FailureKind.CRASHED, "exit code 1", 5.0, 2, 1.0)
+def test_an_unknown_kind_is_not_guessed() -> None:
+    failed = LastFailure(FailureKind.CRASHED, "exit code 1", 5.0, 2, 1.0, ("data",))
     assert failure_from_json(failure_to_json(failed)) == failed
-    assert failure_from_json(["eaten", "by a dog", 5.0, 2, 1.0]).kind is FailureKind.OTHER
+    with pytest.raises(ValueError, match="eaten"):
+        failure_from_json({**failure_to_json(failed), "kind": "eaten"})
 
 
 def failed(at: float) -> LastFailure:
@@ -153,12 +160,14 @@ def test_what_is_wrong_now_is_the_cause_and_not_what_was() -> None:
 
 
 def test_an_instance_that_runs_but_is_not_ready_has_a_cause() -> None:
-    waits = Task("server", "1", "c", TaskState.RUNNING, message="exit code 22: 503", since=7.0)
+    waits = Task(
+        "server", "1", "c", TaskState.RUNNING, message=reported("exit code 22: 503"), since=7.0
+    )
     found = instance_cause(Pod("db", 0, tasks=(waits,)))
     assert found is not None
-    assert found.failed == LastFailure(FailureKind.NOT_READY, waits.message, 7.0, 1, 7.0)
+    assert found.failed == LastFailure(FailureKind.NOT_READY, waits.message.text, 7.0, 1, 7.0)
     # One that has just failed is only about to start again.
-    again = dataclasses.replace(waits, message="", failures=1, failed=failed(5.0))
+    again = dataclasses.replace(waits, message=reported(""), failures=1, failed=failed(5.0))
     found = instance_cause(Pod("db", 0, tasks=(again,)))
     assert found is not None
     assert found.failed.kind is FailureKind.CRASHED
@@ -196,7 +205,7 @@ def test_a_lost_agent_is_the_cause_also_when_it_is_back() -> None:
 def test_why_a_fetch_failed_is_read_from_the_agent() -> None:
     world = World(service(1)).settle()
     first = world.core.ledger.pods["db-0"].tasks[0].id
-    said = TaskStatus(first, TaskState.FAILED, message="Failed to fetch all URIs for container 1")
+    said = heard(first, TaskState.FAILED, "Failed to fetch all URIs for container 1")
     (question,) = [e for e in world.step(StatusReceived(said)) if isinstance(e, ReadFetchError)]
     assert (question.pod, question.task_id) == ("db-0", first)
     world.settle()  # it is launched again before the answer comes

@@ -7,7 +7,8 @@ from holdfast.core import events as ev
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.updates.start import SchedulerStart
-from holdfast.notify.alerts import DEFINITION, Level, Subject, alerts
+from holdfast.notify.alerts import Level, alerts
+from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.hosted import Hosted
 from tests.unit.core.framework.test_scheduler import YAML, MultiWorld
@@ -95,4 +96,4 @@ def test_a_stored_command_waits_while_the_tasks_run_on():
     assert (code, body["status"], world.killed) == (207, "waiting", [])
     assert body["message"].startswith("pods.node.disruption-check.command waits for permission")
     assert body["message"].endswith("--allow-command look")
-    assert alerts(view) == {Subject("one", DEFINITION): Level.ACTION_REQUIRED}
+    assert alerts(view) == {Subject("one", "", SubjectKind.DEFINITION): Level.ACTION_REQUIRED}

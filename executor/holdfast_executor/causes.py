@@ -1,0 +1,34 @@
+"""The causes of a task's end as codes. They reach the scheduler as labels of the last status.
+
+The message of a status is for people and may be reworded; these names and codes never change.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+CAUSES_LABEL = "holdfast.causes"
+"""The codes, separated by commas. It is there even without any."""
+FULL_VOLUME_LABEL = "holdfast.full-volume"
+"""The path of a volume that is full; one label for each."""
+
+OUT_OF_MEMORY = "out_of_memory"
+HEALTH_CHECK = "health_check"
+DISK_FULL = "disk_full"
+PORT_IN_USE = "port_in_use"
+NOT_STARTED = "not_started"
+
+
+class Causes(NamedTuple):
+    """What the executor has found out itself about the end of a task."""
+
+    codes: tuple[str, ...] = ()
+    full_volumes: tuple[str, ...] = ()
+
+    def labels(self) -> dict[str, Any]:
+        """Return them as mesos.v1.Labels."""
+        volumes = [{"key": FULL_VOLUME_LABEL, "value": path} for path in self.full_volumes]
+        return {"labels": [{"key": CAUSES_LABEL, "value": ",".join(self.codes)}, *volumes]}
+
+
+NO_CAUSES = Causes()

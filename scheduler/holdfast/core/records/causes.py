@@ -1,0 +1,112 @@
+"""Why something happened: a code for programs, and a text for people.
+
+Decisions look at the code and the subject only, so any text may be reworded. The values of the
+codes are stored: none is ever changed or reused, and a new one needs a new format.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any
+
+
+class CauseCode(StrEnum):
+    """The codes, grouped by the field that has them."""
+
+    OTHER = "other"
+    """Nothing follows from it: a plain report of Mesos or of an executor, for example."""
+
+    # Task.message: how a task ended.
+    DRAINED = "drained"
+    VACANT = "vacant"
+    BACK_AS_ANOTHER = "back_as_another"
+    BACKUP_MADE = "backup_made"
+
+    # Task.stopping: why a task is killed.
+    NEW_CONFIGURATION = "new_configuration"
+    TASK_REMOVED = "task_removed"
+    RELAUNCH = "relaunch"
+    FOR_BACKUP = "for_backup"
+    ESSENTIAL_FAILED = "essential_failed"
+    RESOURCES_NEEDED = "resources_needed"
+    UNPLANNED = "unplanned"
+    MAINTENANCE = "maintenance"
+    OPERATOR_RESTART = "operator_restart"
+    PAUSED = "paused"
+    RESUMED = "resumed"
+    PLAN_STOPPED = "plan_stopped"
+    NEW_CERTIFICATE = "new_certificate"
+
+    # Pod.restart, and then Task.stopping: why an instance restarts when its turn comes.
+    VOLUME_GROWS = "volume_grows"
+    VOLUME_SHRINKS = "volume_shrinks"
+    PEER_REPLACED = "peer_replaced"
+
+    # Retired.reason: why an instance left its volumes. The first two also stop tasks.
+    DECOMMISSIONED = "decommissioned"
+    VOLUME_RESTORED = "volume_restored"
+    OPERATOR_REPLACE = "operator_replace"
+    POLICY_REPLACE = "policy_replace"
+    MARKED_GONE = "marked_gone"
+    FROM_BACKUP = "from_backup"
+    ALL_RETURNED = "all_returned"
+    NEVER_STARTED = "never_started"
+    UNINSTALLED = "uninstalled"
+    REBUILT = "rebuilt"
+
+    # Trial.fault.
+    TRIAL_FAILED = "trial_failed"
+
+    # Only told to disruption checks, and never stored.
+    OPERATOR_COMMAND = "operator_command"
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    """`subject` is the id or name that the code refers to, where a decision needs it."""
+
+    code: CauseCode
+    text: str
+    subject: str = ""
+
+    def __str__(self) -> str:
+        return self.text
+
+
+NO_MESSAGE = Cause(CauseCode.OTHER, "")
+
+DRAINED = Cause(CauseCode.DRAINED, "its agent was drained")
+"""The message of a task that Mesos ended to empty its agent (DRAIN_AGENT)."""
+
+VACANT = Cause(
+    CauseCode.VACANT, "the agent offered the whole reservation again, so nothing runs there"
+)
+"""The message of a task that is lost because the reservation of its instance is free."""
+
+BACK_AS_ANOTHER = Cause(
+    CauseCode.BACK_AS_ANOTHER, "its agent is back with another id, and nothing uses its volumes"
+)
+"""The message of a task whose agent offers the volumes under another id."""
+
+
+def reported(text: str) -> Cause:
+    """Return a message from which nothing follows."""
+    return Cause(CauseCode.OTHER, text) if text else NO_MESSAGE
+
+
+def has_code(cause: Cause | None, code: CauseCode) -> bool:
+    """Return whether there is a cause, and it has that code."""
+    return cause is not None and cause.code is code
+
+
+def cause_to_json(cause: Cause) -> dict[str, Any]:
+    """Return the cause as JSON; `cause_from_json` is its inverse."""
+    data = {"code": cause.code.value, "text": cause.text}
+    if cause.subject:
+        data["subject"] = cause.subject
+    return data
+
+
+def cause_from_json(data: Mapping[str, Any]) -> Cause:
+    """Raises ValueError for an unknown code, and KeyError or TypeError for what is no cause."""
+    return Cause(CauseCode(data["code"]), data["text"], data.get("subject", ""))

@@ -1,0 +1,107 @@
+"""Turns the message and the labels of a task status into codes, once, when the status arrives.
+
+Every text here is written by something that Holdfast cannot change: Mesos, the operating system, or
+a released executor that keeps running after an upgrade. None follows a rewording of Holdfast's own.
+"""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from functools import lru_cache
+
+from holdfast_executor import causes
+
+
+class Sign(StrEnum):
+    """What a status tells about its task, besides the state and the reason."""
+
+    OUT_OF_MEMORY = causes.OUT_OF_MEMORY
+    HEALTH_CHECK = causes.HEALTH_CHECK
+    DISK_FULL = causes.DISK_FULL
+    PORT_IN_USE = causes.PORT_IN_USE
+    NOT_STARTED = causes.NOT_STARTED
+    FETCH_FAILED = "fetch_failed"
+    UNKNOWN_USER = "unknown_user"
+    EXECUTOR_TERMINATED = "executor_terminated"
+    """All that an agent says when it could not prepare the executor's container."""
+    NO_SANDBOX = "no_sandbox"
+    """The task's user is unknown on the agent or its disk is full, for instance; nothing of the
+    launch has run (slave.cpp, Slave::__run)."""
+    AGENT_RETURNED = "agent_returned"
+    """An unreachable agent is back (master.cpp, __reregisterSlave)."""
+    AGENT_SILENT = "agent_silent"
+    """The master does not reach the agent. Its "health check" is not that of a task."""
+    BACKUP_MADE = "backup_made"
+    """The backup program made a backup, and did not leave that to another instance."""
+
+
+@dataclass(frozen=True, slots=True)
+class Signs:
+    """`memory_limit_mb` is the limit that the task exceeded, `full_volumes` are paths."""
+
+    codes: frozenset[Sign] = frozenset()
+    memory_limit_mb: int | None = None
+    full_volumes: tuple[str, ...] = ()
+
+    def __contains__(self, sign: Sign) -> bool:
+        return sign in self.codes
+
+
+NO_SIGNS = Signs()
+
+_MEMORY_LIMIT = re.compile(r"Memory limit exceeded: Requested: (\d+)MB")
+_FULL_VOLUME = re.compile(r"volume (\S+) is full")
+
+_OF_MESOS = (
+    (Sign.OUT_OF_MEMORY, _MEMORY_LIMIT.pattern),
+    (Sign.FETCH_FAILED, r"Failed to fetch all URIs"),
+    (Sign.DISK_FULL, r"exceeds quota"),
+    (Sign.UNKNOWN_USER, r"[Nn]o such user|Failed to get user"),
+    (Sign.EXECUTOR_TERMINATED, r"\AExecutor terminated\Z"),
+    (Sign.NO_SANDBOX, r"\AFailed to create executor directory"),
+    (Sign.AGENT_RETURNED, r"\AUnreachable agent re-rereg"),  # the typing error is the master's
+    (Sign.AGENT_SILENT, r"\Ahealth check timed out\Z"),
+)
+_OF_THE_SYSTEM = (
+    (Sign.DISK_FULL, r"No space left|[Qq]uota exceeded"),
+    (Sign.PORT_IN_USE, r"[Aa]ddress already in use"),
+)
+_OF_RELEASES = (
+    (Sign.OUT_OF_MEMORY, r"ran out of memory"),
+    (Sign.HEALTH_CHECK, r"health check failed"),
+    (Sign.DISK_FULL, r"(volume \S+|disk of the agent) is full"),
+    (Sign.PORT_IN_USE, r"port \d+ is used by"),
+    (Sign.NOT_STARTED, r"could not (be started|start)\b"),
+    (Sign.BACKUP_MADE, r" [0-9a-f]{8} of "),  # the word before it is masked if a secret has it
+)
+"""The executors of 0.1.0 and 0.2.0 send no labels. Servers use some of these phrases, too."""
+
+_PATTERNS = tuple(
+    (sign, re.compile(pattern)) for sign, pattern in _OF_MESOS + _OF_THE_SYSTEM + _OF_RELEASES
+)
+_BY_CODE = {sign.value: sign for sign in Sign}
+
+
+@lru_cache(maxsize=64)  # a reconciliation brings the same message for every task
+def signs_in(text: str) -> Signs:
+    """Return what a message of Mesos, of its fetcher or of a released executor tells."""
+    codes = frozenset(sign for sign, pattern in _PATTERNS if pattern.search(text))
+    if not codes:
+        return NO_SIGNS
+    limit = _MEMORY_LIMIT.match(text)
+    return Signs(codes, int(limit[1]) if limit else None, tuple(_FULL_VOLUME.findall(text)))
+
+
+def signs_of(message: str, labels: Sequence[tuple[str, str]]) -> Signs:
+    """Return what a status with that message and those labels tells.
+
+    A code that only a later executor knows is left out: the task's state still counts.
+    """
+    signs = signs_in(message)
+    sent = next((value for key, value in labels if key == causes.CAUSES_LABEL), None)
+    if sent is None:
+        return signs
+    codes = {_BY_CODE[code] for code in sent.split(",") if code in _BY_CODE}
+    volumes = tuple(value for key, value in labels if key == causes.FULL_VOLUME_LABEL)
+    return replace(signs, codes=signs.codes | codes, full_volumes=volumes)
