@@ -88,7 +88,7 @@ class Bench:
         usual: dict[str, Any] = dict.fromkeys(names, "")
         usual |= dict.fromkeys(("keep", "others", "clone", "volumes"), ())
         usual |= {"backup": "b", "instance": "i", "folder": folder, "run": "1", "trial": None}
-        usual |= {"files": False, "unpacks": False}
+        usual |= {"files": False, "unpacks": False, "requires": []}
         begun = time.perf_counter()
         done = subprocess.run(
             [sys.executable, "-IS", "-c", program_text(), json.dumps(usual | work)],

@@ -8,7 +8,7 @@ import click
 
 from holdfast_cli import output, watched
 from holdfast_cli.connection import Connection, Reply
-from holdfast_cli.errors import Failure
+from holdfast_cli.errors import Failure, Refused
 from holdfast_cli.output import Shown
 from holdfast_cli.plans import order
 
@@ -53,6 +53,10 @@ def list_backups(api: Connection) -> Shown:
 _RESTORABLE = {None: "not tried", True: "yes", False: "NO"}
 
 
+def _restorable(found: dict[str, Any]) -> str:
+    return "NOT by this release" if found.get("unsupported") else _RESTORABLE[found["verified"]]
+
+
 def _table(found: dict[str, Any]) -> None:
     now = time.time()
     if found["backups"]:
@@ -62,13 +66,16 @@ def _table(found: dict[str, Any]) -> None:
                 (
                     *(each["id"], each["name"], str(each["run"]), each["instance"]),
                     *(output.moment(each["at"]), output.age(now - each["at"])),
-                    *(_RESTORABLE[each["verified"]], each["repository"]),
+                    _restorable(each),
+                    each["repository"],
                 )
                 for each in found["backups"]
             ),
         )
     elif not found["unreadable"]:
         click.echo("There are no backups.")
+    for why in filter(None, (each.get("unsupported") for each in found["backups"])):
+        click.echo(f"{why[0].upper()}{why[1:]}.", err=True)
     for name, why in found["unreadable"].items():
         click.echo(f"Repository {name} cannot be read: {why}", err=True)
 
@@ -87,7 +94,9 @@ def _show(found: dict[str, Any]) -> None:
 
     click.echo(f"Backup {found['id']} of {found['instance']}, made by {found['name']}")
     click.echo(f"began       {output.moment(found['at'])}")
-    click.echo(f"restorable  {_RESTORABLE[found['verified']]}")
+    click.echo(f"restorable  {_restorable(found)}")
+    if found.get("unsupported"):
+        click.echo(f"            {found['unsupported']}")
     size, stored = (decimal(found[key]) for key in ("size", "stored"))
     click.echo(f"size        {size}, {stored} in the repository {found['repository']}")
 
@@ -229,6 +238,8 @@ def restore(
     """
     if yes_all is None and not yes:
         found = _find(api, id)
+        if found.get("unsupported"):
+            raise Refused(f"Nothing was changed: {found['unsupported']}.")
         spec = _pod_of(api, found)
         as_of = f"as of {moment}" if moment else f"from {output.age(time.time() - found['at'])} ago"
         data = _effect(spec, as_of)

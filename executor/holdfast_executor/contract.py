@@ -13,12 +13,16 @@ import math
 import signal
 from typing import Any, Mapping, NamedTuple
 
-from holdfast_executor import confidential
+from holdfast_executor import confidential, features
 
 VERSION = 1
 VERSION_WITH_CONTAINER = 2
 """The version of records with a container. Older executors refuse them instead of running the task
 without its container.
+"""
+VERSION_WITH_FEATURES = 3
+"""The version of records that require features. Executors of 0.1.0 and 0.2.0 ignore `requires` and
+other unknown keys, but they refuse this version.
 """
 
 SANDBOX_IN_CONTAINER = "/mnt/mesos/sandbox"
@@ -103,6 +107,10 @@ class TaskLaunch(NamedTuple):
     name, as a secret, just before the launch is sent.
     `beside`: the command runs next to the executor, and can enter the container.
     `reports`: once it has finished, the last line of its stdout tells what it has done.
+    `for_0_2_0`: it goes to an executor of that release, so it has a version that this one reads,
+    unless it requires more than that has.
+
+    A new field is written only if it is used, and `requires` names its feature.
     """
 
     command: str
@@ -118,11 +126,26 @@ class TaskLaunch(NamedTuple):
     repository: str = ""
     reports: bool = False
     beside: bool = False
+    for_0_2_0: bool = False
+
+    @property
+    def requires(self) -> frozenset[str]:
+        """The features without which an executor would not do all that the record says."""
+        used = {
+            features.UNRENDERED: not all(template.render for template in self.templates),
+            features.KILL_SIGNAL: self.kill_signal != "SIGTERM",
+            features.REPORTS: self.reports,
+            features.BESIDE: self.beside,
+        }
+        return frozenset(name for name in used if used[name])
 
     def encode(self) -> str:
         """Return the record as base64 text for the JSON field `TaskInfo.data`."""
+        version = VERSION if self.container is None else VERSION_WITH_CONTAINER
+        if self.requires - (features.OF_0_2_0 if self.for_0_2_0 else frozenset()):
+            version = VERSION_WITH_FEATURES
         document: dict[str, Any] = {
-            "version": VERSION if self.container is None else VERSION_WITH_CONTAINER,
+            "version": version,
             "command": self.command,
             "environment": self.environment,
             "templates": [template._asdict() for template in self.templates],
@@ -132,6 +155,8 @@ class TaskLaunch(NamedTuple):
             "kill_signal": self.kill_signal,
             **confidential.to_json(self.secrets, self.certificates),
         }
+        if self.requires:
+            document[features.REQUIRES] = sorted(self.requires)
         if self.repository:
             document["repository"] = self.repository
         for name in ("reports", "beside"):
@@ -150,6 +175,40 @@ class TaskLaunch(NamedTuple):
         return _decode(data)
 
 
+_PARTS: Mapping[str, tuple[str, ...]] = {
+    "templates": ConfigTemplate._fields,
+    "hook": Hook._fields,
+    "rlimits": RLimit._fields,
+    "secrets": confidential.Secret._fields,
+    "certificates": confidential.Certificate._fields,
+}
+"""The keys of the objects in a record. Those of `container` are for the agent to judge."""
+
+
+def _check_known(document: Mapping[str, Any]) -> None:
+    """Raise ContractError for a version, feature or key that this executor does not know."""
+    try:
+        version = document.get("version")
+        if version not in (VERSION, VERSION_WITH_CONTAINER, VERSION_WITH_FEATURES):
+            raise ValueError(
+                f"it has version {version!r}, but this executor reads versions {VERSION} to"
+                f" {VERSION_WITH_FEATURES}"
+            )
+        features.check_required(document)
+        keys = set(TaskLaunch._fields) - {"for_0_2_0"}
+        features.check_keys(document, (*keys, "version", features.REQUIRES))
+        for key, known in _PARTS.items():
+            value = document.get(key)
+            for number, item in enumerate(value if isinstance(value, list) else [value]):
+                if isinstance(item, dict):
+                    features.check_keys(item, known, key if item is value else f"{key}[{number}]")
+    except ValueError as error:
+        raise ContractError(
+            f"the launch was refused: {error}. Nothing was run. `holdfast pod restart` starts the"
+            " executor of the scheduler's release"
+        ) from None
+
+
 def _decode(data: str) -> TaskLaunch:
     try:
         document = json.loads(base64.b64decode(data, validate=True))
@@ -157,13 +216,9 @@ def _decode(data: str) -> TaskLaunch:
         raise ContractError(f"task data is not base64 of JSON: {error}") from None
     if not isinstance(document, dict):
         raise ContractError(f"task data: expected an object, found {_kind(document)}")
-    version = document.get("version")
-    if version not in (VERSION, VERSION_WITH_CONTAINER):
-        raise ContractError(
-            f"task data has version {version!r}, but this executor reads versions {VERSION} and "
-            f"{VERSION_WITH_CONTAINER}: the scheduler and the executor are from different "
-            "releases"
-        )
+    _check_known(document)
+    version = document["version"]
+    contained = version == VERSION_WITH_CONTAINER or "container" in document
     try:
         secrets, certificates = confidential.from_json(document)
     except ValueError as error:
@@ -192,11 +247,12 @@ def _decode(data: str) -> TaskLaunch:
         output=_plain_name(document, "output") if document.get("output") else "",
         secrets=secrets,
         certificates=certificates,
-        container=_container(document) if version == VERSION_WITH_CONTAINER else None,
+        container=_container(document) if contained else None,
         kill_signal=_signal_name(document.get("kill_signal", "SIGTERM")),
         repository=_text(document, "repository") if "repository" in document else "",
         reports=document.get("reports") is True,
         beside=document.get("beside") is True,
+        for_0_2_0=version != VERSION_WITH_FEATURES and features.REQUIRES in document,
     )
 
 

@@ -1,10 +1,10 @@
 """A command that an operator runs in a task's container, over a connection to the scheduler.
 
 Frames of text are JSON. The first one from the scheduler has the `command`, as a list, variables of
-its `environment`, and the size of its `terminal`, if there is one. Later ones have a new size, or
-`"end": true` for the end of the input. The last one to the scheduler has the `exit` code, or the
-`error` why nothing was run. Frames of bytes are the input, and the output after a byte that is 1 or
-2 for its stream.
+its `environment`, and the size of its `terminal`, if there is one; it may list features that it
+`requires`. Later ones have a new size, or `"end": true` for the end of the input. The last one to
+the scheduler has the `exit` code, or the `error` why nothing was run. Frames of bytes are the
+input, and the output after a byte that is 1 or 2 for its stream.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any, Callable, Mapping, Protocol, Sequence
 
+from holdfast_executor import features
 from holdfast_executor.connection import Connection
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.runner import Attached, CannotAttach, Exit, Operator, Terminal
@@ -117,6 +118,7 @@ class Session:
 
     def _start(self, said: Mapping[str, Any]) -> None:
         try:
+            _check_required(said)
             self._attached = self._attach(
                 [str(word) for word in said["command"]],
                 {str(name): str(value) for name, value in said["environment"].items()},
@@ -144,6 +146,13 @@ class Session:
         self._on_end("" if self._exited else reason)
         if self._attached is not None and not self._exited:
             self._attached.kill()
+
+
+def _check_required(said: Mapping[str, Any]) -> None:
+    try:
+        features.check_required(said)
+    except ValueError as error:
+        raise CannotAttach(f"the command was refused: {error}") from None
 
 
 def _terminal(said: Mapping[str, Any]) -> Terminal | None:

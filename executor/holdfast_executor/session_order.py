@@ -6,9 +6,9 @@ and a token that opens this one session. All else goes over that connection.
 
 from __future__ import annotations
 
-import base64
-import json
 from typing import NamedTuple
+
+from holdfast_executor import features, framework_message
 
 PATH = "/v1/sessions"
 
@@ -24,13 +24,14 @@ class SessionOrder(NamedTuple):
 
     def encode(self) -> str:
         """The order as base64 text, ready for the JSON field `data` of a MESSAGE."""
-        return base64.b64encode(json.dumps({"session": self._asdict()}).encode()).decode()
+        return framework_message.encode("session", self._asdict(), [features.EXEC])
 
     @staticmethod
     def decode(data: str) -> SessionOrder:
-        """Raises ValueError when it is no order."""
+        """Raises ValueError when it is no order, or has an unknown feature or key."""
         try:
-            said = json.loads(base64.b64decode(data, validate=True))["session"]
+            said = framework_message.decode("session", data)
+            features.check_keys(said, SessionOrder._fields, "session")
             return SessionOrder(
                 str(said["task_id"]),
                 str(said["host"]),

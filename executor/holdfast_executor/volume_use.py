@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import base64
-import binascii
-import json
 from typing import Mapping, NamedTuple
+
+from holdfast_executor import features, framework_message
 
 _KEY = "volume_use"
 
@@ -23,13 +22,13 @@ class VolumeUse(NamedTuple):
 
 def encode(measured: Mapping[str, VolumeUse]) -> str:
     """Return the use of volumes, by persistence id, as the data of a message to the scheduler."""
-    return base64.b64encode(json.dumps({_KEY: measured}).encode()).decode("ascii")
+    return framework_message.encode(_KEY, measured, [features.VOLUME_USE])
 
 
 def decode(data: str) -> dict[str, VolumeUse]:
     """Return what `encode` was given. Raises ValueError for any other message."""
     try:
-        found = json.loads(base64.b64decode(data, validate=True))[_KEY]
+        found = framework_message.decode(_KEY, data)
         return {str(id_): VolumeUse(*map(float, numbers)) for id_, numbers in found.items()}
-    except (binascii.Error, ValueError, LookupError, TypeError, AttributeError) as error:
+    except (ValueError, TypeError) as error:
         raise ValueError(f"expected the use of volumes: {error!r}") from None

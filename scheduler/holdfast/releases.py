@@ -1,4 +1,4 @@
-"""The releases of Holdfast, the formats of their records, and the features that records can require.
+"""The releases of Holdfast, the formats of their records, and the features that records require.
 
 docs/upgrading.md describes the rules; tests/records/ has what each release stored.
 """
@@ -23,11 +23,13 @@ class Feature(NamedTuple):
     """Something that the readers of earlier formats do not know.
 
     `keys` are the fields and enum members of `service/model.py` that a stored definition may use
-    only with this feature, as `Class.name`.
+    only with this feature, as `Class.name`. With `in_backups`, the backups of a pod that uses one
+    of them require the feature, too.
     """
 
     format: int
     keys: tuple[str, ...] = ()
+    in_backups: bool = False
 
 
 DECLARED: Mapping[str, Feature] = {

@@ -9,6 +9,7 @@ from tests.simulation.agent import Agent
 from tests.simulation.answer_judge import AnswerJudge
 from tests.simulation.clock import Clock
 from tests.simulation.disruption_judge import Coordinator, DisruptionJudge
+from tests.simulation.executor_judge import ExecutorJudge
 from tests.simulation.loss_judge import LossJudge
 from tests.simulation.machine import Executor, Task, Volume, label_of
 from tests.simulation.one_off_judge import OneOffJudge
@@ -56,6 +57,7 @@ class Judge:
         self._log = log
         self._configs: dict[str, ServiceSpec] = {}
         self._target: ServiceSpec | None = None
+        self._features = ExecutorJudge(self.violate)
         self._executors: set[str] = set()
         self._launched: dict[str, float] = {}
         self._data: dict[str, Volume] = {}
@@ -138,6 +140,7 @@ class Judge:
         if executor_id not in self._executors:
             self._executors.add(executor_id)
             self._launched[pod] = self._clock.now
+        self._features.launched(info)
         self.plans.launched(info)
         self.replacements.launched(info)
         self.restores.launched(info)

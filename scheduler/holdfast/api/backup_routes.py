@@ -97,7 +97,7 @@ def add_backups(
         """
         insists = {FORCE: "true"} if is_true("force", force) else {}
         found = await run_in_threadpool(find, source.view.service, "")
-        backup = pick(found, id)
+        backup = pick_supported(found, id)
         pod, spec = _must_fit(source.view.service, backup)
         parameters = {BACKUP: backup.name, SNAPSHOT: backup.id, **insists}
         restored = backup.instance
@@ -155,6 +155,14 @@ def pick(found: Found, id: str) -> Backup:
     told = [f" {name} cannot be read: {why}." for name, why in found.unreadable.items()]
     text = f"There is no backup {id}. `holdfast backup list` shows all.{''.join(told)}"
     raise HTTPException(404, text)
+
+
+def pick_supported(found: Found, id: str) -> Backup:
+    """Return the backup with that id. Raises HTTPException unless this release can read it."""
+    backup = pick(found, id)
+    if backup.unsupported:
+        raise HTTPException(409, f"Nothing was changed: {backup.unsupported}.")
+    return backup
 
 
 def _must_fit(service: ServiceSpec, backup: Backup) -> tuple[PodSpec, BackupSpec]:

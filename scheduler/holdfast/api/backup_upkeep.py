@@ -16,7 +16,7 @@ from holdfast.api.answers import (
     ok,
     said,
 )
-from holdfast.api.backup_routes import pick
+from holdfast.api.backup_routes import pick, pick_supported
 from holdfast.api.parameters import BackupId
 from holdfast.api.source import ServiceSource, Unanswered, ask
 from holdfast.backup.choice import FindBackups
@@ -67,7 +67,7 @@ def add_backup_upkeep(
 
         The plan `verify-NAME` shows the progress, and `/v1/backups` the result.
         """
-        backup = pick(await run_in_threadpool(find, source.view.service, ""), id)
+        backup = pick_supported(await run_in_threadpool(find, source.view.service, ""), id)
         parameters = {BACKUP: backup.name, SNAPSHOT: backup.id}
         answer = await ask(
             source, Verb.BACKUP_VERIFY, backup.instance, answer_seconds, parameters=parameters
@@ -121,10 +121,10 @@ def add_backup_upkeep(
 
 
 def is_last_good(service: ServiceSpec, backup: Backup, found: Found) -> bool:
-    """Return whether there is no other backup of the same data that did not fail on trial."""
+    """Return whether there is no other readable backup of the data that did not fail on trial."""
     shared = any(each.member and each.name == backup.name for _, each in service.backups.values())
     return backup.verified is not False and not any(
-        each.verified is not False
+        each.verified is not False and not each.unsupported
         for each in found.backups
         if each.id != backup.id
         and each.name == backup.name

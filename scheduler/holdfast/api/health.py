@@ -4,6 +4,7 @@ expect.
 
 from holdfast.api.access import may_read
 from holdfast.api.shapes import HealthBody
+from holdfast.core.launch.executor_release import unmeasured
 from holdfast.core.plans.actions import how_failed
 from holdfast.core.plans.derive import BUILT_IN, DEPLOY, RECOVERY
 from holdfast.core.plans.plan import Plan, Status
@@ -70,6 +71,7 @@ def health(view: View) -> tuple[int, HealthBody]:
         if any(plan.interrupted and plan.name == DEPLOY for plan in view.plans):
             message += "; updates are paused"
     notes = [*view.notes, *(alarm for alarm in claims + commands + clashes if alarm != message)]
+    notes += unmeasured(view.service, view.pods)
     if not may_read.get():
         message, notes = WITHOUT_CREDENTIALS, []
     return code, {

@@ -9,9 +9,11 @@ from prometheus_client import CollectorRegistry, ProcessCollector, generate_late
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from holdfast import __version__
 from holdfast.api.pods import PodState, instance_names, pod_state
 from holdfast.api.process_status import Vitals
 from holdfast.api.volumes import VolumeState, volumes_body
+from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.maintenance.disruption_budget import wanted
 from holdfast.core.plans.plan import Plan, Status
@@ -98,6 +100,7 @@ class _Families:
 
 
 def _add_process(families: _Families, vitals: Vitals) -> None:
+    families.gauge("build_info", "1, with the version of the scheduler", 1, version=__version__)
     text = "1 while connected to the ZooKeeper of the records"
     families.gauge("store_connected", text, vitals.store_connected)
     if vitals.api_certificate_ends is not None:
@@ -127,6 +130,9 @@ def _add_service(families: _Families, view: View, now: float) -> None:
         gauge("plan", text, plan_status(plan), plan=plan.name)
     pods = Counter(pod_state(view, name).value for name in instance_names(view))
     by_state("pods", "Pod instances by state", list(PodState), pods)
+    versions = Counter(release.version for release in running_releases(view.pods).values())
+    for version in sorted({__version__, *versions}):
+        gauge("executors", "Running executors by version", versions[version], version=version)
     causes = Counter(
         cause.failed.kind
         for instance in view.pods.values()

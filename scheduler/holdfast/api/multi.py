@@ -45,6 +45,7 @@ from holdfast.api.process_status import Vitals
 from holdfast.api.routes import ANYTHING_ELSE, add_artifacts
 from holdfast.api.sessions import NO_EXECUTORS, Executors
 from holdfast.api.source import FrameworkSource, ServiceOf, answered, ask, caller, together
+from holdfast.api.version_routes import add_version
 from holdfast.backup.choice import CannotRestore, FindBackups, first_sources
 from holdfast.backup.restic import no_backups
 from holdfast.core import events as ev
@@ -222,6 +223,7 @@ def framework_app(
         framework_id=lambda: source.view.framework_id,
     )
     add_metrics(router, services, vitals)
+    add_version(router, services.views)
     add_endpoints_of_all(router, services.views, leaders)
     add_names(router, services.views, leaders)
     _add_state(router, source)

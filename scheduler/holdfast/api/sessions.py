@@ -68,7 +68,6 @@ class Executors:
         raise NoSession(
             f"its executor has not called back within {ATTEMPTS * CALL_BACK_SECONDS:g} s. Its agent"
             " may have failed, or not trust the certificate of this API: `holdfast logs` tells more"
-            ". An executor of a release without `exec` needs a restart of the instance"
         )
 
     async def take(self, websocket: WebSocket) -> None:

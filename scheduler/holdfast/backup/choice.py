@@ -39,6 +39,12 @@ def parse_time(given: str) -> datetime:
     return (found if found.tzinfo else found.replace(tzinfo=UTC)).astimezone(UTC)
 
 
+def check_supported(backup: Backup) -> None:
+    """Raise CannotRestore if this release cannot read the backup."""
+    if backup.unsupported:
+        raise CannotRestore(backup.unsupported)
+
+
 def check_time(
     spec: BackupSpec, backup: Backup, wanted: datetime, backups: Sequence[Backup], now: float
 ) -> None:
@@ -55,7 +61,7 @@ def check_time(
     if at > now:
         raise CannotRestore(f"{wanted.isoformat()} is in the future")
     if at < backup.at:
-        same = (each for each in backups if each.is_like(backup))
+        same = (each for each in backups if each.is_like(backup) and not each.unsupported)
         earlier = next((each for each in same if each.at <= at), None)
         use = f"Use backup {earlier.id}" if earlier else "There is no earlier backup"
         raise CannotRestore(
@@ -107,6 +113,7 @@ def first_sources(
         raise CannotRestore(
             f"svc.yml can restore no backup {id_} of {made_by or service.name}. {known}{unread}"
         )
+    check_supported(first)
     pod = service.pod(type_of(first.instance))
     spec = _spec_of(pod, first)
     if made_by and not spec.new_identity:
@@ -135,12 +142,15 @@ def backups_of_all(pod: PodSpec, first: Backup, found: Found) -> dict[str, Backu
     """Return the backups with which all instances go back to the time of the `first`, by instance.
 
     It is one if the other instances get their data from that. Raises CannotRestore if one is
-    missing.
+    missing, or cannot be read.
     """
     if pod.first_fills_others(first.name):
         return {f"{pod.type}-0": first}
     names = (f"{pod.type}-{index}" for index in range(pod.count))
-    return {name: _of_same_run(name, first, found) for name in names}
+    chosen = {name: _of_same_run(name, first, found) for name in names}
+    for backup in chosen.values():
+        check_supported(backup)
+    return chosen
 
 
 def of_other_runs(first: Backup, chosen: Iterable[Backup]) -> list[str]:

@@ -41,12 +41,15 @@ from holdfast.backup.agent.snapshots import (
     REPORT,
     RUN,
     VERIFIED,
+    expired,
     in_order,
     is_report,
+    marks,
     of_framework,
     results,
     seconds,
     to_remove,
+    why_unsupported,
 )
 
 REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
@@ -157,9 +160,10 @@ def save(
 ) -> tuple[str, int]:
     """Save what the command writes in a folder; return the id of that and its size."""
     name = work["backup"]
+    tags = (name, work["framework"], f"{RUN}{work['run']}", *marks(work["requires"]))
     target = restic.start(
         *("backup", "--json", "--quiet", "--stdin", "--stdin-filename", name),
-        *("--host", work["instance"], "--tag", f"{name},{work['framework']},{RUN}{work['run']}"),
+        *("--host", work["instance"], "--tag", ",".join(tags)),
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -276,7 +280,7 @@ def _must_be_last(snapshots: Sequence[Mapping[str, Any]], made: str) -> None:
 def expire(restic: Restic, framework: str, moment: float) -> list[str]:
     """Remove all that the framework has made before that; return their short ids."""
     known = of_framework(framework, restic.snapshots())
-    if old := [each["id"] for each in known if seconds(each["time"]) < moment]:
+    if old := expired(known, moment):
         restic.unlock()
         restic.remove(*old)
     return [each["short_id"] for each in known if each["id"] in old]
@@ -284,6 +288,7 @@ def expire(restic: Restic, framework: str, moment: float) -> list[str]:
 
 def restore(restic: Restic, work: Mapping[str, Any], environment: Mapping[str, str]) -> None:
     """Hand a backup to the command that reads it into the new volumes."""
+    _must_be_supported(restic, work["snapshot"])
     empty_again(work["volumes"])
     try:
         unpack(restic, work["snapshot"], work, environment)
@@ -295,6 +300,13 @@ def restore(restic: Restic, work: Mapping[str, Any], environment: Mapping[str, s
         refute(restic, work)
     complete(work["volumes"])
     print(f"restored {work['instance']} from backup {work['snapshot'][:8]}", flush=True)
+
+
+def _must_be_supported(restic: Restic, snapshot: str) -> None:
+    """Raise Failed if the backup requires what this release does not know."""
+    for each in restic.snapshots():
+        if each["id"].startswith(snapshot) and (why := why_unsupported(each)):
+            raise Failed(f"nothing was restored: {why}")
 
 
 def refute(restic: Restic, work: Mapping[str, Any]) -> None:
@@ -348,6 +360,7 @@ def verify(
     snapshot = work["trial"]
     if not snapshot:
         restic, snapshot = last_backup([restic, *others])
+    _must_be_supported(restic, snapshot)
     restic.unlock()
     volumes = work["volumes"]
     with alone(work["backup"]) as lock, scratch(work, lock) as place:

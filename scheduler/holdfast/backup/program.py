@@ -6,6 +6,8 @@ so the program is sent with each launch.
 
 from pathlib import Path
 
+from holdfast import releases
+
 MODULES = (
     "agent.container",
     "agent.commands",
@@ -32,9 +34,12 @@ sys.modules["holdfast.backup.on_agent"].run(sys.argv[1:])
 def program_text() -> str:
     """Return the program, for `python3 -c`."""
     folder = Path(__file__).parent
-    return LOADER.format(
-        sources={
-            f"holdfast.backup.{name}": (folder / f"{name.replace('.', '/')}.py").read_text()
-            for name in MODULES
-        }
+    sources = {
+        f"holdfast.backup.{name}": (folder / f"{name.replace('.', '/')}.py").read_text()
+        for name in MODULES
+    }
+    # Only the values: that module is written for a later Python than agents may have.
+    known = "".join(
+        f"{name} = {getattr(releases, name)!r}\n" for name in ("BASE_FORMAT", "FORMAT", "FEATURES")
     )
+    return LOADER.format(sources={"holdfast.releases": known, **sources})

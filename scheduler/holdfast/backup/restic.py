@@ -9,7 +9,16 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from holdfast.backup.agent.restic import MISSING, last_words, repository_of
-from holdfast.backup.agent.snapshots import is_report, results, run_of, seconds
+from holdfast.backup.agent.snapshots import (
+    UNMARKED,
+    format_of,
+    is_report,
+    required_by,
+    results,
+    run_of,
+    seconds,
+    why_unsupported,
+)
 from holdfast.backup.repositories import NONE, Repositories, Repository
 from holdfast.core.backups.faults import repository_fault
 from holdfast.service.hosted import backup_folder
@@ -29,7 +38,8 @@ class Backup:
     """A complete backup: `name` is that of svc.yml, `at` when it began, in seconds since the epoch.
 
     `verified` tells whether it could be restored on trial, None if nobody has tried. `run` is the
-    number of the plan's run that made it, which is the same for all instances.
+    number of the plan's run that made it, which is the same for all instances. A reader must know
+    its `format` and the features that it `requires`; `unsupported` says why this release does not.
     """
 
     id: str
@@ -39,6 +49,9 @@ class Backup:
     repository: str
     verified: bool | None = None
     run: int = 0
+    format: int | None = UNMARKED
+    requires: tuple[str, ...] = ()
+    unsupported: str = ""
 
     def is_like(self, other: "Backup") -> bool:
         """Return whether both are of the same instance, made in the same way."""
@@ -150,6 +163,9 @@ def _in(
             *(each["short_id"], backup, instance, seconds(each["time"]), repository.name),
             verified=tried.get(each["short_id"]),
             run=run_of(each),
+            format=format_of(each),
+            requires=tuple(required_by(each)),
+            unsupported=why_unsupported(each),
         )
         for each in found
         if not is_report(each)

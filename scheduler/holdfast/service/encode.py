@@ -40,9 +40,22 @@ def with_all_keys(spec: ServiceSpec) -> dict[str, Any]:
 
 def to_json(spec: ServiceSpec) -> dict[str, Any]:
     """Return the record of a service, which names the features that it requires, if any."""
+    record, features = _encoded(_ADAPTER, spec)
+    return {**record, releases.REQUIRES: features} if features else record
+
+
+def backup_features(pod: PodSpec) -> list[str]:
+    """Return the features that a reader of the pod's backups must know."""
+    return [name for name in _encoded(_POD, pod)[1] if releases.DECLARED[name].in_backups]
+
+
+def _encoded(
+    adapter: TypeAdapter[Any], spec: ServiceSpec | PodSpec
+) -> tuple[dict[str, Any], list[str]]:
+    """Return `spec` as JSON without the later keys that it does not use, and its features."""
     feature_of = {key: name for name, each in releases.DECLARED.items() for key in each.keys}
-    record = with_all_keys(spec)
-    used = _ADAPTER.dump_python(spec, mode="json", exclude_defaults=True)
+    record = adapter.dump_python(spec, mode="json")
+    used = adapter.dump_python(spec, mode="json", exclude_defaults=True)
     required = set()
     for value, encoded, path in _parts(spec, record):
         kind = type(value).__name__
@@ -54,8 +67,7 @@ def to_json(spec: ServiceSpec) -> dict[str, Any]:
                 required.add(feature_of[f"{kind}.{key}"])
             else:
                 del encoded[key]
-    features = sorted(filter(None, required))
-    return {**record, releases.REQUIRES: features} if features else record
+    return record, sorted(filter(None, required))
 
 
 def from_json(document: dict[str, Any]) -> ServiceSpec:

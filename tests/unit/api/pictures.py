@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from holdfast.core.events import DefineService, Order, Verb
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.launch.executor_release import release_labels
 from holdfast.core.launch.secrets import Signer, Stage
 from holdfast.core.operator.volumes import BY_ORDER
 from holdfast.core.plans.overrides import PlanOverrides
@@ -27,6 +28,7 @@ from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.loop import Answer
 from holdfast.engine.timer import Timer
 from holdfast.mesos.messages import TaskState
+from holdfast.mesos.operations import as_labels
 from holdfast.service.model import (
     EncryptionType,
     Goal,
@@ -113,7 +115,10 @@ def pod(index: int, *tasks: Task, **changes: Any) -> Pod:
             index=index,
             reservation=reservation(index + 1, f"volume-{index}"),
             tasks=tasks or (task(),),
-            executor={"executor_id": {"value": f"executor-{index}"}},
+            executor={
+                "executor_id": {"value": f"executor-{index}"},
+                "labels": as_labels(release_labels()),
+            },
             deployed="config-1",
         ),
         **changes,

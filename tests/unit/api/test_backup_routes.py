@@ -172,3 +172,15 @@ def test_what_cannot_be_restored_never_reaches_the_engine(
     assert answer.status_code == code
     assert why in answer.json()["message"]
     assert source.commands == []
+
+
+def test_a_backup_that_requires_more_is_listed_and_never_reaches_the_engine() -> None:
+    source = Source()
+    later = replace(NIGHTLY, id="0000000f", requires=("teleport",), unsupported="it needs teleport")
+    client = client_of(source, Found((later, NIGHTLY)))
+    assert client.get("/v1/backups").json()["backups"][0]["requires"] == ["teleport"]
+    for command in ("restore", "restore?force=true", "verify"):
+        answer = client.post(f"/v1/backups/{later.id}/{command}")
+        assert (answer.status_code, "teleport" in answer.text) == (409, True)
+    assert "last good backup" in client.delete(f"/v1/backups/{NIGHTLY.id}").text
+    assert source.commands == []

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from holdfast.backup import on_agent
-from holdfast.backup.agent.restic import is_left_behind
+from holdfast.backup.agent.restic import is_left_behind, repository_of
 from holdfast.backup.program import program_text
 from holdfast.backup.records import NoCopy, RecordsArchive
 from holdfast.backup.repositories import NONE, Repositories, read_repositories
@@ -78,6 +78,7 @@ class Archive:
             "clone": [],
             "files": False,
             "unpacks": False,
+            "requires": [],
             "trial": None,
             "volumes": ["data"],
         }
@@ -561,3 +562,37 @@ def test_errors_of_restic_have_no_credentials(archive: Archive) -> None:
     assert find_backups(known, SERVICE, "").unreadable == {"archive": "refused: (not shown)"}
     with pytest.raises(NoCopy, match=r"refused: \(not shown\)"):
         RecordsArchive(known, "demo").times()
+
+
+def retag(archive: Archive, backup: Backup, *words: str) -> None:
+    """Change the tags of a backup, as if another release had made it."""
+    known = archive.repositories
+    place = repository_of(known.repositories[0].environment, "demo/db-0/nightly")
+    command = [known.restic, "tag", "--no-cache", *words, backup.id]
+    subprocess.run(command, env={**os.environ, **place}, check=True, capture_output=True)
+
+
+@pytest.mark.slow
+def test_a_backup_names_its_format_and_one_without_a_mark_is_restored(archive: Archive) -> None:
+    assert archive.run("echo data", requires=["fenced"]) == ""
+    (made,) = archive.backups()
+    assert (made.format, made.requires, made.unsupported) == (3, ("fenced",), "")
+    retag(archive, made, "--remove", "format=3,requires=fenced")
+    (old,) = archive.backups()
+    assert (old.format, old.requires, old.unsupported) == (2, (), "")
+    assert archive.run(snapshot=old.id, restore="cat > data/file") == ""
+    assert (archive.folder / "data/file").read_text() == "data\n"
+
+
+@pytest.mark.slow
+def test_a_backup_that_requires_more_is_neither_read_nor_removed(archive: Archive) -> None:
+    assert archive.run("echo later") == ""
+    retag(archive, archive.backups()[0], "--add", "requires=teleport")
+    (later,) = archive.backups()
+    assert f"backup {later.id} requires teleport" in later.unsupported
+    for work in ({"snapshot": later.id}, {"trial": later.id}, {"trial": ""}):
+        assert later.unsupported in archive.run(restore="touch read", **work)
+    assert not (archive.folder / "read").exists()
+    for _ in range(2):
+        assert archive.run("echo data", keep=[["last", 1]]) == ""
+    assert archive.backups()[1:] == (later,)

@@ -37,6 +37,7 @@ launches = st.builds(
     ).map(tuple),
     container=st.none() | st.dictionaries(names, texts),
     kill_signal=st.sampled_from(["SIGTERM", "SIGINT"]),
+    for_0_2_0=st.just(False),
 )
 
 
@@ -76,7 +77,16 @@ def encoded(changes: dict[str, Any]) -> str:
             "secrets: expected path, variable, file and base64",
         ),
         ({"certificates": [1]}, "certificates: expected name, form"),
-        ({"version": 3}, "executor reads versions 1 and 2"),
+        ({"version": 4}, "executor reads versions 1 to 3"),
+        ({"version": 3, "requires": ["exec", "teleport"]}, "it requires teleport, which this"),
+        ({"requires": "exec"}, "requires: expected a list of names"),
+        ({"teleport": False}, "it has the key teleport, which this release of Holdfast does not"),
+        ({"for_0_2_0": True}, "it has the key for_0_2_0,"),
+        ({"templates": [{"mode": 1}]}, "it has the key templates[0].mode,"),
+        ({"hook": {"user": "x"}}, "it has the key hook.user,"),
+        ({"rlimits": [{"x": 1}]}, "it has the key rlimits[0].x,"),
+        ({"secrets": [{"owner": "x"}]}, "it has the key secrets[0].owner,"),
+        ({"certificates": [{"bits": 1}]}, "it has the key certificates[0].bits,"),
         ({"version": 2}, "container: expected an object, found nothing"),
         ({"version": None}, "version None"),
         ({"command": 3}, "command: expected text, found int"),

@@ -27,9 +27,11 @@ def as_backup(
     servers: Mapping[str, str],
     program: str,
     others: Iterable[str] = (),
+    requires: Sequence[str] = (),
 ) -> TaskLaunch:
     """Return the launch of a backup of an instance of the `service`: `program` runs, and is told
-    what to do. `others` are the instances that have the same data.
+    what to do. `others` are the instances that have the same data, `requires` the features that
+    a reader of the backup must know.
 
     Its commands find the variables of the instance's other tasks, `servers`, in their environment.
     """
@@ -46,6 +48,7 @@ def as_backup(
         "others": [backup_folder(service, name, backup.name) for name in others],
         "instance": pod.name,
         "run": run,
+        "requires": list(requires),
         "trial": None,
         "verify": backup.verify,
         "volumes": volumes,

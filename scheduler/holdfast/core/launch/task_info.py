@@ -7,10 +7,12 @@ from dataclasses import dataclass, replace
 from holdfast.core.launch import secrets as confidential
 from holdfast.core.launch.backup import as_backup
 from holdfast.core.launch.containers import executor_container, task_container
+from holdfast.core.launch.executor_release import RELEASE_0_2_0, release_labels, release_of
 from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.mesos.operations import as_labels
+from holdfast.service.encode import backup_features
 from holdfast.service.model import (
     UNLIMITED,
     HealthCheckSpec,
@@ -165,6 +167,7 @@ def executor_info(
         "framework_id": {"value": framework_id},
         "name": f"{spec.type}-{index}",
         "source": service.name,
+        "labels": as_labels(release_labels()),
         "command": {
             "shell": True,
             "value": start_command(settings.executor_sha256),
@@ -302,6 +305,7 @@ def _data(
         else (),
         container=container,
         kill_signal=spec.kill_signal.value,
+        for_0_2_0=release_of(launch.pod.executor) == RELEASE_0_2_0,
     )
     if spec.backup is None or spec.name in launch.paused:
         return made
@@ -313,7 +317,10 @@ def _data(
     program = settings.backup_program
     names = (f"{launch.spec.type}-{index}" for index in range(launch.spec.count))
     others = [name for name in names if name != launch.pod.name] if spec.backup.member else []
-    return as_backup(made, spec, launch.service.name, launch.pod, servers, program, others)
+    requires = backup_features(launch.spec)
+    return as_backup(
+        made, spec, launch.service.name, launch.pod, servers, program, others, requires
+    )
 
 
 def _environment(

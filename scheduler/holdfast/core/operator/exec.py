@@ -2,8 +2,10 @@
 
 from collections.abc import Mapping
 
+from holdfast.core.launch.executor_release import lacks_in_words, release_of
 from holdfast.core.operator.volumes import CommandRefused
 from holdfast.core.records.ledger import Ledger
+from holdfast_executor.features import EXEC
 
 
 def admit_command(ledger: Ledger, name: str, programs: Mapping[str, str]) -> str:
@@ -14,6 +16,8 @@ def admit_command(ledger: Ledger, name: str, programs: Mapping[str, str]) -> str
     pod = ledger.pods.get(name)
     ((short, program),) = programs.items()
     task = pod.task(short) if pod is not None else None
-    if task is None or not task.live:
+    if pod is None or task is None or not task.live:
         raise CommandRefused(409, f"{short} of {name} does not run")
+    if lacking := release_of(pod.executor).lacks([EXEC]):
+        raise CommandRefused(409, f"nothing was run, because {lacks_in_words(pod, lacking)}")
     return f"{program} runs in {short} of {name}"

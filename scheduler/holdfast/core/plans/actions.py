@@ -3,7 +3,9 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from holdfast.core.launch.executor_release import lacks_in_words
 from holdfast.core.plans.derive import often
+from holdfast.core.plans.older_executor import Lack, executor_lack
 from holdfast.core.plans.step_status import Aim, is_delayed, is_done, is_under_way
 from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.failures import FailureKind
@@ -89,7 +91,12 @@ def next_move(work: Work, pod: Pod | None, former: PodSpec | None, now: float) -
         return _stop([t for t in pod.tasks if t.live and t.name in work.known], work.restart)
     if not open_:
         return None
-    in_the_way = _in_the_way(work, pod, former, open_)
+    lack = executor_lack(pod, former, work.spec, open_, work.aim.run, work.recovers)
+    open_ = [name for name in open_ if name not in lack.held]
+    if not open_:
+        held = ", ".join(lack.held)
+        return Wait(f"{held} cannot start, because {lacks_in_words(pod, lack.features)}")
+    in_the_way = _in_the_way(work, pod, former, open_, lack)
     if in_the_way:
         return in_the_way
     if any((task := pod.task(name)) and task.live for name in open_):
@@ -113,7 +120,7 @@ def _is_settled(work: Work, task: Task | None, name: str) -> bool:
 
 
 def _in_the_way(
-    work: Work, pod: Pod, former: PodSpec | None, open_: Iterable[str]
+    work: Work, pod: Pod, former: PodSpec | None, open_: Iterable[str], lack: Lack
 ) -> Stop | Wait | None:
     """Return the live tasks that must go before the open ones can be launched.
 
@@ -121,7 +128,8 @@ def _in_the_way(
     could leave data that nothing can use.
     """
     opened = list(open_)
-    if former is not None and pod.has_live_tasks and executor_changed(former, work.spec):
+    changed = former is not None and pod.has_live_tasks and executor_changed(former, work.spec)
+    if changed or lack.restarts:
         for task in pod.tasks:
             ends = work.spec.ends(task.name) and not (task.run or task.paused)
             if ends and task.name not in opened and is_under_way(task, work.aim):
@@ -129,7 +137,9 @@ def _in_the_way(
                     f"{task.name} is preparing data and must finish first. To stop it anyway, type"
                     f" `holdfast pod restart {pod.name}`"
                 )
-        return _stop([t for t in pod.tasks if t.live], NEW_CONFIGURATION)
+        text = f"its definition needs a later executor ({', '.join(lack.features)})"
+        cause = NEW_CONFIGURATION if changed else Cause(CauseCode.NEW_CONFIGURATION, text)
+        return _stop([t for t in pod.tasks if t.live], cause)
     has = {task.name for task in work.spec.tasks}
     gone = [t for t in pod.tasks if t.live and t.stopping is None and t.name not in has]
     if gone:

@@ -38,8 +38,8 @@ Value = str | None | _Nowhere
 def value_at(document: Mapping[str, Any], path: str) -> Value:
     """Return the value at a path such as `pods.node.tasks.server.env.NAME`, as text.
 
-    `document` is the service from `with_all_keys`. Return None if the value is optional and not set,
-    NOWHERE if the path does not exist.
+    `document` is the service from `with_all_keys`. Return None if the value is optional and not
+    set, NOWHERE if the path does not exist.
     """
     node: Any = document
     for key in path.removeprefix("scheduler.").split("."):

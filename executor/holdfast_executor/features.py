@@ -1,0 +1,50 @@
+"""The features of executors, which launches and messages can require.
+
+An executor outlives upgrades of the scheduler. Whatever an earlier one would skip, or do in another
+way, needs a name here. A name is never removed or reused.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Collection, Iterable, Mapping
+
+BASH = "bash"
+"""Commands run in bash and get LIBPROCESS_IP and HOLDFAST_VOLUMES. rlimits are capped at the
+agent's, and templates keep `{{names}}` that are not variables. Any definition may rely on this,
+except one that an executor without it runs already."""
+
+BESIDE = "beside"
+EXEC = "exec"
+KILL_SIGNAL = "kill-signal"
+REPORTS = "reports"
+UNRENDERED = "unrendered-configs"
+VOLUME_USE = "volume-use"
+
+OF_0_2_0 = frozenset({BASH, BESIDE, EXEC, KILL_SIGNAL, REPORTS, UNRENDERED, VOLUME_USE})
+"""What executors of 0.2.0 have. Those of 0.1.0 have none. Neither release reads `requires`."""
+
+FEATURES = OF_0_2_0
+"""What this executor has. Add new features here."""
+
+REQUIRES = "requires"
+
+
+def check_required(document: Mapping[str, Any]) -> None:
+    """Raise ValueError if the document requires a feature that this release lacks."""
+    required = document.get(REQUIRES, [])
+    if not isinstance(required, list) or not all(isinstance(name, str) for name in required):
+        raise ValueError(f"{REQUIRES}: expected a list of names")
+    _refuse("requires", set(required) - FEATURES)
+
+
+def check_keys(document: Mapping[str, Any], known: Iterable[str], where: str = "") -> None:
+    """Raise ValueError if the document has another key; `where` is its own path."""
+    unknown = set(document).difference(known)
+    _refuse("has the key", {f"{where}.{key}" if where else key for key in unknown})
+
+
+def _refuse(verb: str, names: Collection[str]) -> None:
+    if names:
+        raise ValueError(
+            f"it {verb} {', '.join(sorted(names))}, which this release of Holdfast does not know"
+        )

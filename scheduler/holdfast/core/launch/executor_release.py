@@ -1,0 +1,129 @@
+"""Tells the release of a running executor from its ExecutorInfo, and what it lacks for a task.
+
+The ExecutorInfo is stored with the instance, and Mesos keeps it, so it survives lost records.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+
+from holdfast import __version__
+from holdfast.core.records.pods import Json, Pod
+from holdfast.mesos.parse import parse_labels
+from holdfast.service.changes import pod_changed
+from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
+from holdfast_executor import features
+from holdfast_executor.contract import ConfigTemplate, TaskLaunch
+
+VERSION_LABEL, FEATURES_LABEL = "holdfast_version", "holdfast_features"
+
+_START_OF_0_1_0 = "exec python3 -SE holdfast-executor.pyz"
+_START_OF_0_2_0 = "exec python3 -IS -c "
+"""These releases set no labels, and start their executors with different commands."""
+
+
+@dataclass(frozen=True, slots=True)
+class ExecutorRelease:
+    """The version and the features of an executor."""
+
+    version: str
+    features: frozenset[str]
+
+    @property
+    def is_older(self) -> bool:
+        """Whether a restart would give the instance a later executor."""
+        return _numbers(self.version) < _numbers(__version__) or bool(self.lacks(features.FEATURES))
+
+    def lacks(self, required: Iterable[str]) -> list[str]:
+        """Return those of the features that it does not have."""
+        return sorted(set(required) - self.features)
+
+
+RELEASE_0_2_0 = ExecutorRelease("0.2.0", features.OF_0_2_0)
+
+
+def release_labels() -> dict[str, str]:
+    """Return the labels of an executor that this scheduler starts."""
+    return {VERSION_LABEL: __version__, FEATURES_LABEL: ",".join(sorted(features.FEATURES))}
+
+
+def release_of(executor: Json | None) -> ExecutorRelease:
+    """Return the release of an executor. Without evidence it has no features."""
+    info = executor or {}
+    labels = parse_labels(info.get("labels"))
+    if VERSION_LABEL in labels:
+        return _labelled(labels[VERSION_LABEL], labels.get(FEATURES_LABEL, ""))
+    command = info.get("command", {}).get("value", "")
+    if command.startswith(_START_OF_0_2_0):
+        return RELEASE_0_2_0
+    return ExecutorRelease("0.1.0" if command == _START_OF_0_1_0 else "unknown", frozenset())
+
+
+@lru_cache(maxsize=32)
+def _labelled(version: str, names: str) -> ExecutorRelease:
+    return ExecutorRelease(version, frozenset(filter(None, names.split(","))))
+
+
+def _numbers(version: str) -> tuple[int, ...]:
+    return tuple(int(part) for part in version.split(".") if part.isdecimal())
+
+
+def running_releases(pods: Mapping[str, Pod]) -> dict[str, ExecutorRelease]:
+    """Return the release of each executor that runs or may run, by instance."""
+    return {
+        name: release_of(pod.executor)
+        for name, pod in pods.items()
+        if not all(task.dead for task in pod.tasks)
+    }
+
+
+def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
+    """Return the features that a launch of the task can require."""
+    backs_up = task.backup is not None
+    owners = spec.tasks if backs_up else (task,)  # a restore gets the files of all tasks
+    configs = (config for owner in owners for config in owner.configs)
+    return TaskLaunch(
+        command=task.cmd,
+        environment={},
+        templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
+        kill_signal=task.kill_signal.value,
+        reports=backs_up,
+        beside=backs_up and spec.image is not None,
+    ).requires
+
+
+def lacks_for(pod: Pod, former: PodSpec | None, spec: PodSpec, task: str) -> list[str]:
+    """Return the features that the running executor lacks to launch a task of `spec`.
+
+    `former` is the pod as the live tasks were launched. A changed pod needs the features of all its
+    tasks: the update is the moment for a restart, and a later backup or recovery is not.
+    """
+    release = release_of(pod.executor)
+    if release.features >= features.FEATURES:
+        return []
+    if former is None or not pod_changed(former, spec):
+        return release.lacks(required_by(spec, spec.task(task)))
+    of_all = (name for each in spec.tasks for name in required_by(spec, each))
+    return release.lacks((features.BASH, *of_all))
+
+
+def lacks_in_words(pod: Pod, lacking: Iterable[str]) -> str:
+    """Return what the executor of an instance lacks, and the remedy."""
+    return (
+        f"the executor of {pod.name} (release {release_of(pod.executor).version}) lacks"
+        f" {', '.join(lacking)}. To start a new executor, type `holdfast pod restart {pod.name}`"
+    )
+
+
+def unmeasured(service: ServiceSpec, pods: Mapping[str, Pod]) -> Iterator[str]:
+    """Yield a note for each pod type with volumes whose `grow` cannot act."""
+    for spec in service.pods:
+        if not any(volume.grow for volume in spec.volumes):
+            continue
+        of_type = {name: pod for name, pod in pods.items() if pod.type == spec.type}
+        releases = running_releases(of_type)
+        names = sorted(name for name in releases if releases[name].lacks([features.VOLUME_USE]))
+        if names:
+            more = f". `holdfast version` lists {len(names) - 1} more" if names[1:] else ""
+            why = lacks_in_words(pods[names[0]], [features.VOLUME_USE])
+            yield f"volumes of {spec.type} are not measured, so `grow` does nothing: {why}{more}"
