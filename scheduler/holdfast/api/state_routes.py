@@ -222,12 +222,12 @@ async def _uploaded(request: Request) -> str:
         raise _bad(f"Content-Type is {kind!r}" if kind else "Content-Type is missing")
     try:
         content = await field_of(request, "file", 1)
-        if content is None:
-            raise _bad("the field `file` is missing")
     except HTTPException as error:
-        if error.status_code != 400 or error.detail.endswith("Nothing was changed."):
+        if error.status_code != 400:
             raise
         raise _bad(error.detail.rstrip(".")) from None
+    if content is None:
+        raise _bad("the field `file` is missing")
     if len(content) > FILE_BYTES:
         raise HTTPException(
             400,

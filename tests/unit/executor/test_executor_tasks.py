@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from holdfast_executor import templates
+from holdfast_executor.causes import PORT_IN_USE, Causes
 from holdfast_executor.confidential import Secret
 from holdfast_executor.contract import ConfigTemplate, Hook, RLimit, TaskLaunch
 from holdfast_executor.process import _set_limit, describe_exit
@@ -95,7 +96,9 @@ def test_who_uses_the_port_of_a_task_is_named(agent: FakeAgent, executor: Runnin
             "ranges": {"range": [{"begin": port, "end": port}]},
         }
         executor.launch("echo 'in use' >&2; exit 1", resources=[ports])
-        assert agent.status("TASK_FAILED")["message"] == (
+        status = agent.status("TASK_FAILED")
+        assert status["labels"] == Causes((PORT_IN_USE,)).labels()
+        assert status["message"] == (
             f"exit code 1: port {port} is used by {Path('/proc/self/comm').read_text().strip()}"
             f" (process {os.getpid()}): in use"
         )
@@ -396,6 +399,7 @@ def test_a_failing_hook_fails_all_tasks_that_wait_for_it(
     for task_id in ("t1", "t2"):
         status = agent.status("TASK_FAILED", task_id)
         assert status["message"] == "replace hook: exit code 1: no quorum"
+        assert status["labels"] == Causes().labels()
         assert agent.states(task_id) == ["TASK_STARTING", "TASK_FAILED"]
     assert executor.wait() == 0
     assert not (executor.sandbox / "trace").exists()
@@ -613,6 +617,7 @@ def test_an_unhealthy_task_is_killed(agent: FakeAgent, executor: RunningExecutor
     executor.launch("sleep 68", health_check=health)
     status = agent.status("TASK_KILLED")
     assert status["healthy"] is False
+    assert status["labels"] == {"labels": [{"key": "holdfast.causes", "value": "health_check"}]}
     assert status["message"].startswith("health check failed 2 times in a row: exit code 7: broken")
     reports = [s for s in agent.updates if s.get("reason", "").startswith("REASON_TASK_HEALTH")]
     assert [(s["state"], s["healthy"]) for s in reports] == [("TASK_RUNNING", False)] * 2

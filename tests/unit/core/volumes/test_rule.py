@@ -8,6 +8,8 @@ from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.plans.plan import Status
 from holdfast.core.volumes.rule import next_size
+from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.mesos.status_signs import Sign, Signs
 from holdfast.service.model import GrowthRule, ServiceSpec, VolumeSpec
 from holdfast_executor.volume_use import VolumeUse
 from tests.unit.core.made_up_offers import service
@@ -106,3 +108,17 @@ def test_no_instance_is_restarted_for_another_rule() -> None:
         world.start(with_rule(above=50, approve=True))
         world.until(lambda: world.status() is Status.COMPLETE)
     assert world.names_launched() == []
+
+
+@pytest.mark.parametrize(("full", "size"), [(("data",), 150), (("other",), 100), ((), 100)])
+def test_an_unmeasured_volume_grows_if_the_executor_names_it_as_full(full, size) -> None:
+    world = deployed()
+    world.behaviour["db-0-node"] = ()
+    task_id = world.task("db-0", "node").id
+    for agent in world.agents.values():
+        agent.tasks.pop(task_id, None)
+    signs = Signs(frozenset({Sign.DISK_FULL}), full_volumes=full)
+    status = TaskStatus(task_id, TaskState.FAILED, message="volume data is full", signs=signs)
+    world.step(ev.StatusReceived(status), after=10)
+    world.step(ev.Tick(), after=10)
+    assert max(100, world.core.ledger.ordered_size("db-0", "data")) == size

@@ -1,8 +1,13 @@
 """Volumes shrink by an explicit order alone, and only if their data fits."""
 
+from dataclasses import replace
+
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.plans.plan import Status
+from holdfast.core.volumes.grow import grow_volumes
+from holdfast.core.volumes.shrink import shrink_volumes
+from holdfast.service.model import VolumeSpec
 from holdfast_executor.volume_use import VolumeUse
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.test_volume_growth import deployed, sizes, with_size
@@ -111,3 +116,21 @@ def test_where_mesos_does_not_do_it_the_instance_starts_as_it_is() -> None:
     world.settle(30)
     assert size_of(world, "db-0") == 100
     assert len(world.running()) == 2
+
+
+def test_cancelling_the_growth_of_one_volume_leaves_the_restart_that_shrinks_another() -> None:
+    def two_volumes(log_mb):
+        (pod,) = service(count=1).pods
+        volumes = (VolumeSpec("data", 100), VolumeSpec("log", log_mb))
+        task = replace(pod.tasks[0], volumes=volumes)
+        return replace(service(count=1), pods=(replace(pod, tasks=(task,)),))
+
+    world = World(two_volumes(100)).settle()
+    world.start(two_volumes(40))
+    world.settle(after=30)
+    ledger = world.core.ledger
+    ledger.used = {volume.id: VolumeUse(1, 9e3, 5e3) for volume in world.volumes("db-0")}
+    grow_volumes(ledger, "db-0", "data", 250, world.now)
+    shrink_volumes(ledger, "db-0", "log", 50, world.now)
+    grow_volumes(ledger, "db-0", "data", 100, world.now)
+    assert str(ledger.pods["db-0"].restart) == "its volume log shrinks to 50 MB"

@@ -1,0 +1,95 @@
+"""Rewords every sentence in the scheduler's source while it is imported, and in stored records."""
+
+import ast
+import codecs
+import re
+import sys
+from importlib.machinery import PathFinder, SourceFileLoader
+
+from holdfast.service.hosted import split_path
+
+PACKAGES = ("core", "discovery", "engine", "notify", "rebuild")
+_PREFIXES = tuple(f"holdfast.{package}." for package in PACKAGES)
+
+_WORD = re.compile(r"\{[^{}]*\}|[%\\$]\w+|([A-Za-z]+)")
+"""A word is its first group; what `format`, `strftime`, a pattern or a shell fills in is none."""
+
+_NOT_MESSAGES = ("configs/", "definition", "files/", "plans/", "file-commands")
+"""Records with what the user wrote: definitions, files, and names of phases and steps."""
+
+_NOT_MESSAGE_KEYS = ("attributes", "definition", "executor", "last_status", "what")
+"""Keys with what the user or Mesos wrote; `what` is a command: the value of a Verb, and names."""
+
+_PAUSED_CHECK = "exit 1"
+"""The readiness check of a paused task: a command, by which simulated agents know such a task."""
+
+reworded_literals = []
+"""Every literal that was reworded in this process."""
+
+
+def is_sentence(value):
+    """Return whether it is a sentence or a part of one: it has a word beside a space."""
+    return isinstance(value, str) and re.search(r"[A-Za-z][,:;.]? | [A-Za-z]", value) is not None
+
+
+def reword(text, salt):
+    """Return the text with every word changed; another `salt` gives other words."""
+    return _WORD.sub(lambda m: f"{codecs.encode(m[1], 'rot13')}{salt}" if m[1] else m[0], text)
+
+
+def sentences(tree):
+    """Yield the literals of a module that are sentences; docstrings and enums' values are none."""
+    codes = {
+        id(statement.value)
+        for node in ast.walk(tree)
+        if isinstance(node, ast.ClassDef) and "Enum" in "".join(map(ast.unparse, node.bases))
+        for statement in node.body
+        if isinstance(statement, ast.Assign)
+    }
+    skipped = codes | {id(node.value) for node in ast.walk(tree) if isinstance(node, ast.Expr)}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Constant) and id(node) not in skipped and is_sentence(node.value):
+            yield node
+
+
+class _Loader(SourceFileLoader):
+    def get_code(self, fullname):
+        tree = ast.parse(self.get_source(fullname))
+        for node in list(sentences(tree)):
+            if node.value == _PAUSED_CHECK:
+                continue
+            reworded_literals.append(node.value)
+            # Each literal gets words of its own, so that no two can be compared with success.
+            node.value = reword(node.value, len(reworded_literals))
+        return compile(tree, self.path, "exec")
+
+
+class _Finder(PathFinder):
+    @classmethod
+    def find_spec(cls, fullname, path=None, target=None):
+        spec = super().find_spec(fullname, path, target) if fullname.startswith(_PREFIXES) else None
+        if spec is not None:
+            spec.loader = _Loader(fullname, spec.origin)
+        return spec
+
+
+def reword_source():
+    """Reword the modules of PACKAGES; none of them may be imported yet."""
+    assert not [name for name in sys.modules if name.startswith(_PREFIXES)]
+    sys.meta_path.insert(0, _Finder)
+
+
+def reword_records(records):
+    """Return the records as a release with other messages would have written them."""
+    return {
+        path: record if split_path(path)[1].startswith(_NOT_MESSAGES) else _reworded(record)
+        for path, record in records.items()
+    }
+
+
+def _reworded(value):
+    if isinstance(value, dict):
+        return {k: each if k in _NOT_MESSAGE_KEYS else _reworded(each) for k, each in value.items()}
+    if isinstance(value, list):
+        return [_reworded(each) for each in value]
+    return reword(value, "") if is_sentence(value) else value
