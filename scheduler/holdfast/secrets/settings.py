@@ -18,6 +18,9 @@ from holdfast.secrets.store import SecretStore
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Record, Store
 
+SHARED_SECRETS_PATH = "shared-secrets"
+"""The record with the paths of the secrets that many services had under release 0.1.0."""
+
 KEY_VARIABLE = "HOLDFAST_STATE_KEY"
 LEAST_KEY = 32
 """Minimum length of a state key in characters: 128 bits in hexadecimal."""
@@ -130,8 +133,10 @@ class SecretSettings:
         them after an update. A new authority is stored before it is used. Raises SettingsError and
         the store's errors.
         """
-        variables = None if many else environment
-        secrets = None if self.secret_references else SecretStore(self.secrets_dir, variables)
+        secrets = None
+        if not self.secret_references:
+            shared = stored.get(SHARED_SECRETS_PATH, {}).get("paths", ())
+            secrets = SecretStore(self.secrets_dir, environment, many, shared)
         try:
             signer = self._authority(name, stored.get(AUTHORITY_PATH), store, environment)
         except AuthorityError as error:

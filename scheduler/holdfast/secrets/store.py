@@ -4,7 +4,7 @@ variables.
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 PREFIX = "HOLDFAST_SECRET_"
@@ -24,22 +24,31 @@ class SecretStore:
     Nothing is cached: each launch gets the current content of a file.
     """
 
-    def __init__(self, directory: Path | None, environment: Mapping[str, str] | None) -> None:
-        """Without an `environment` only files are used: the secrets `a/b_c` and `a_b/c` of two
+    def __init__(
+        self,
+        directory: Path | None,
+        environment: Mapping[str, str],
+        many: bool = False,
+        shared: Collection[str] = (),
+    ) -> None:
+        """With `many` services only files are used: the secrets `a/b_c` and `a_b/c` of two
         services would have the same variable. Files at the top of the directory then belong to no
-        service.
+        service. Neither applies to the `shared` paths, which services got under release 0.1.0.
         """
         self._directory = directory
-        self._environment = environment or {}
-        self._files_only = environment is None
+        self._environment = environment
+        self._many = many
+        self._shared = frozenset(shared)
 
     def find(self, path: str) -> Path | str:
         """Return the file of a secret, or the name of its variable. Raises Unavailable."""
         variable = variable_of(path)
+        files_only = self._many and path not in self._shared
+        in_variable = not files_only and variable in self._environment
         if self._directory is None:
-            if variable in self._environment:
+            if in_variable:
                 return variable
-            if self._files_only:
+            if files_only:
                 raise Unavailable("the scheduler runs without --secrets-dir")
             raise Unavailable(
                 f"the scheduler has no variable {variable}, and --secrets-dir is not set"
@@ -47,7 +56,7 @@ class SecretStore:
         parts = [part for part in path.split("/") if part]
         if not parts or {".", ".."} & set(parts) or "\0" in path:
             raise Unavailable(f"{path!r} is not a valid path below {self._directory}")
-        if self._files_only and len(parts) < 2:
+        if files_only and len(parts) < 2:
             raise Unavailable(f"{path!r} names no file in the service's folder")
         file = self._directory.joinpath(*parts)
         try:
@@ -62,11 +71,11 @@ class SecretStore:
             if size > MOST_BYTES:
                 raise Unavailable(f"{file} has more than {MOST_BYTES} bytes")
             return file
-        if variable in self._environment:
+        if in_variable:
             return variable
         if not self._directory.is_dir():
             raise Unavailable(f"the directory {self._directory} does not exist (--secrets-dir)")
-        if self._files_only:
+        if files_only:
             raise Unavailable(f"the file {file} does not exist")
         raise Unavailable(f"neither the file {file} nor the scheduler's variable {variable} exists")
 

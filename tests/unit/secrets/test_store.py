@@ -19,8 +19,18 @@ def problem(store: SecretStore, path: str) -> str:
 def test_one_of_many_services_reads_no_file_at_the_top(tmp_path: Path, path: str) -> None:
     (tmp_path / "state.key").write_text("key")
     with pytest.raises(Unavailable):
-        SecretStore(tmp_path, None).read(path)
+        SecretStore(tmp_path, {}, many=True).read(path)
     assert SecretStore(tmp_path, {}).read("state.key") == b"key", "a single service has all"
+
+
+def test_many_services_keep_the_secrets_that_release_0_1_0_gave_them(tmp_path: Path) -> None:
+    (tmp_path / "top").write_text("file")
+    (tmp_path / "state.key").write_text("key")
+    variables = {"HOLDFAST_SECRET_A_B": "variable", "HOLDFAST_SECRET_A_C": "another"}
+    store = SecretStore(tmp_path, variables, many=True, shared=["top", "a/b"])
+    assert (store.read("top"), store.read("a/b")) == (b"file", b"variable")
+    assert "does not exist" in problem(store, "a/c")
+    assert "names no file" in problem(store, "state.key")
 
 
 def test_a_file_counts_before_a_variable(tmp_path: Path) -> None:
