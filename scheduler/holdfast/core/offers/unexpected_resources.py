@@ -9,7 +9,14 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from holdfast.core.offers.unmounts import UNMOUNT_SECONDS
-from holdfast.core.placement.owner import POD, RESOURCE_ID, SERVICE, foreign_owner, role_for
+from holdfast.core.placement.owner import (
+    POD,
+    RESERVATION,
+    RESOURCE_ID,
+    SERVICE,
+    foreign_owner,
+    role_for,
+)
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Retired
@@ -93,7 +100,8 @@ class UnexpectedResources:
     def unrecorded(self, pools: Iterable[AgentPool]) -> dict[str, UnknownResource]:
         """By pod instance a volume that the service made for it, and that no record ever gave up.
 
-        It is on offer now, or was before.
+        It is on offer now, or was before. Volumes of release 0.1.0, which lack the label
+        `reservation`, do not count: that release did not store what it gave up.
         """
         index, given_up = self._ledger.index, self._ledger.given_up
         found = [
@@ -117,7 +125,7 @@ class UnexpectedResources:
                 f" without it: `holdfast volumes forget {volume}`",
             )
             for labels, volume, hostname in found
-            if POD in labels and labels.get(RESOURCE_ID) not in given_up
+            if POD in labels and RESERVATION in labels and labels.get(RESOURCE_ID) not in given_up
         }
 
     def _is_evidence(self, left: Retired, pool: AgentPool) -> bool:

@@ -193,6 +193,21 @@ class _Difference:
         return message
 
 
+def marks_on_offer(
+    owner: Owner, name: str, held: Reservation, pool: AgentPool
+) -> dict[str, list[Json]]:
+    """Return the reservations of an instance by `resource_id`; those of its disks as offered.
+
+    Mesos adds to a disk only what has exactly its labels, and release 0.1.0 gave disks fewer.
+    """
+    marks = owner.reservations(name, held)
+    for volume in held.volumes:
+        if offered := pool.reserved.get(volume.resource_id):
+            disk = next((each for each in offered if each.persistence_id), offered[0])
+            marks[volume.resource_id] = disk.raw["reservations"]
+    return marks
+
+
 def reserved_disk(volume: Volume, marks: Mapping[str, list[Json]]) -> Json:
     """Return the reserved disk under a volume of a pod instance; `marks` are its reservations."""
     disk = operations.disk(volume.size_mb, volume.source, volume.provider_id)
@@ -243,7 +258,7 @@ def placement(
     What is missing is taken from `free`, a copy of what the pool has; a refusal leaves the pool as
     it was.
     """
-    marks = owner.reservations(name, wanted)
+    marks = marks_on_offer(owner, name, wanted, pool)
     difference = _Difference(owner.service.principal, pool, free, wanted, seen, marks)
     resources = difference.resources()
     if isinstance(resources, Refusal):

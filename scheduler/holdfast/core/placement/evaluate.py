@@ -14,6 +14,7 @@ from holdfast.core.placement.difference import (
     ReservedResources,
     choose_disks,
     made_on,
+    marks_on_offer,
     placement,
     reserved_disk,
     sized,
@@ -131,7 +132,7 @@ def grow(
     The volumes must be on offer. They can be used only once the agent offers them in their new
     size. A reserved disk beside a volume is left of an attempt of which Mesos dropped a part.
     """
-    marks = owner.reservations(name, held)
+    marks = marks_on_offer(owner, name, held, pool)
     free = pool.free(held.pre_reserved_role)
     result: list[Json] = []
     for volume, lack in _growing(pod, [sized(volume, pool) for volume in held.volumes]):
