@@ -34,6 +34,9 @@ class Feature(NamedTuple):
 
 DECLARED: Mapping[str, Feature] = {
     "fenced": Feature(3, ("ExternalVolumeSpec.fenced",)),
+    "read-by": Feature(
+        3, ("PodSpec.read_by", "ReadBy.FIRST_RELEASE", "ReadBy.FIRST_RELEASE_MULTI")
+    ),
 }
 """Declare each new feature here."""
 

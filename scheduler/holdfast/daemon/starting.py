@@ -12,7 +12,7 @@ import structlog
 
 from holdfast import __version__
 from holdfast.core import events as ev
-from holdfast.core.framework.scheduler import leaders
+from holdfast.core.framework.scheduler import LEADERS_PATH, leaders
 from holdfast.core.records.ledger import TARGET_PATH, config_path
 from holdfast.core.records.load import is_being_uninstalled
 from holdfast.core.updates.start import (
@@ -82,6 +82,7 @@ def check_uninstall(
     """Raise Fatal if the service is being uninstalled and this start does not ask for that.
 
     Also if it does but the scheduler never led the service, because an uninstall cannot be undone.
+    Release 0.1.0 did not store who led, so the first scheduler after it may uninstall.
     """
     begun = is_being_uninstalled(stored)
     if begun and not ordered:
@@ -91,7 +92,8 @@ def check_uninstall(
             "start it with SDK_UNINSTALL=true.",
             EXIT_UNINSTALLING,
         )
-    if ordered and not begun and scheduler not in leaders(stored):
+    is_first = LEADERS_PATH in stored and not leaders(stored)
+    if ordered and not begun and not is_first and scheduler not in leaders(stored):
         raise Fatal(
             f"SDK_UNINSTALL is set, but {scheduler} has never led {service}, so it may be meant "
             "for another service of that name. Nothing was changed; all data is kept. To "

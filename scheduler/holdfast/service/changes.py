@@ -135,6 +135,7 @@ def running_part(pod: PodSpec) -> PodSpec:
         min_serving_copies=None,
         min_ready_secs=0,
         shutdown_delay=0,
+        read_by=None,
         after_replace=(),
         replacement=None,
         disruption_check=None,

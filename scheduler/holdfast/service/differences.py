@@ -42,7 +42,7 @@ def _pod_differences(old: PodSpec, new: PodSpec) -> Iterator[str]:
     for field in fields(old):
         if field.name == "tasks":
             yield from task_differences(old, new)
-        elif getattr(old, field.name) != getattr(new, field.name):
+        elif field.name != "read_by" and getattr(old, field.name) != getattr(new, field.name):
             yield field_name(field.name)
 
 

@@ -506,6 +506,13 @@ class AfterReplaceSpec:
 MIN_READY_SECS: Final = 15
 
 
+class ReadBy(StrEnum):
+    """A release that read svc.yml differently; see `holdfast.service.earlier_reading`."""
+
+    FIRST_RELEASE = "0.1.0"
+    FIRST_RELEASE_MULTI = "0.1.0 --multi"
+
+
 @dataclass(frozen=True)  # without slots, because of its cached properties
 class PodSpec:
     """A pod type and the number of its instances.
@@ -517,7 +524,7 @@ class PodSpec:
     one may start with an empty volume while that many others serve. Without `replacement` failed
     instances wait for an operator. `disruption_check` is asked before the scheduler stops an
     instance on purpose. Clients are not led to it any more `shutdown_delay` seconds before it is
-    stopped.
+    stopped. `read_by` is set if the pod is as an earlier release read it.
     """
 
     type: str
@@ -547,6 +554,7 @@ class PodSpec:
     disruption_check: DisruptionCheck | None = None
     min_ready_secs: int = MIN_READY_SECS
     shutdown_delay: int = 0
+    read_by: ReadBy | None = None
 
     @property
     def uses_host_ports(self) -> bool:

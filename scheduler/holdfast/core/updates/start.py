@@ -11,6 +11,7 @@ from enum import Enum, auto
 from typing import Any
 from urllib.parse import quote
 
+from holdfast.service.earlier_reading import with_earlier_reading
 from holdfast.service.encode import config_id, from_json, to_json
 from holdfast.service.model import ServiceSpec
 
@@ -96,7 +97,11 @@ def meaning(
 
 
 def same(one: ServiceSpec, other: ServiceSpec) -> bool:
-    """Return whether both say the same, with all files they name; comments do not count."""
+    """Return whether both say the same, with all files they name.
+
+    Comments do not count, nor which release has read the files.
+    """
+    one, other = with_earlier_reading(one, other), with_earlier_reading(other, one)
     return one == other or config_id(one) == config_id(other)
 
 

@@ -12,6 +12,7 @@ from holdfast.core.updates.start import SchedulerStart, StartMeaning, meaning, s
 from holdfast.service.admission.admit import Source
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.differences import differences
+from holdfast.service.earlier_reading import with_earlier_reading
 from holdfast.service.encode import config_id
 from holdfast.service.model import ServiceSpec
 from holdfast.service.problems import Problem
@@ -77,6 +78,7 @@ def as_ordered(known: StoredService, definition: ServiceSpec) -> ServiceSpec:
     Region and group role stay: the scheduler's environment sets them, not the definition.
     """
     former = known.service
+    definition = with_earlier_reading(definition, former)
     return replace(definition, region=former.region, group_role=former.group_role)
 
 
@@ -154,7 +156,7 @@ def take_start(ledger: Ledger, start: SchedulerStart, leads: bool) -> StartResul
     last = ledger.starts.get(start.scheduler)
     if not leads and last is not None and start.since == last.since:
         return StartResult()  # it was judged already, when it came
-    what = meaning(start, last, ledger.service)
+    what = meaning(start, last or _unrecorded_start(ledger, start), ledger.service)
     if what is StartMeaning.UPDATE:
         return _ordered(ledger, start)
     if what is StartMeaning.UPGRADED:
@@ -173,10 +175,18 @@ def take_start(ledger: Ledger, start: SchedulerStart, leads: bool) -> StartResul
     return StartResult()
 
 
+def _unrecorded_start(ledger: Ledger, start: SchedulerStart) -> SchedulerStart | None:
+    """Release 0.1.0 stored no starts. The first scheduler after it counts as the one that led."""
+    if ledger.starts or all(pod.read_by is None for pod in ledger.service.pods):
+        return None
+    return SchedulerStart(start.scheduler, ledger.service)
+
+
 def _ordered(ledger: Ledger, start: SchedulerStart) -> StartResult:
-    name, changed = ledger.service.name, named(ledger.service, start.definition)
-    warnings = update_warnings(ledger.service, start.definition, ledger.deployed is not None)
-    refused = update(ledger, start.definition)
+    definition = with_earlier_reading(start.definition, ledger.service)
+    name, changed = ledger.service.name, named(ledger.service, definition)
+    warnings = update_warnings(ledger.service, definition, ledger.deployed is not None)
+    refused = update(ledger, definition)
     ledger.put_start(replace(start, refused=refused))
     if refused:
         text = _refusal(ledger, start, refused)
@@ -237,6 +247,6 @@ def other_definition(
 
 def named(old: ServiceSpec, new: ServiceSpec) -> str:
     """Name what differs, in short."""
-    names = list(differences(old, new))
+    names = list(differences(old, with_earlier_reading(new, old)))
     more = len(names) - MOST_NAMED
     return ", ".join(names[:MOST_NAMED]) + (f" and {more} more" if more > 0 else "")

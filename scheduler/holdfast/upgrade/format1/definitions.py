@@ -19,6 +19,7 @@ def config_uuid(config_id: str) -> str:
 
 def convert_definition(definition: Record, many: bool) -> None:
     """Add the keys of 0.2.0, each with the value that gives the behaviour of 0.1.0."""
+    definition["requires"] = ["read-by"]
     for plan in (definition["deploy"], *definition["plans"]):
         plan["parameters"] = []
         for phase in plan["phases"]:
@@ -27,6 +28,7 @@ def convert_definition(definition: Record, many: bool) -> None:
         endpoint |= {"role": None, "on_change": ""}
     for pod in definition["pods"]:
         pod |= {"min_serving_copies": None, "min_ready_secs": 0, "shutdown_delay": 0}
+        pod["read_by"] = "0.1.0 --multi" if many else "0.1.0"
         for volume in _volumes(pod):
             volume["grow"] = None
         for task in pod["tasks"]:
