@@ -11,6 +11,7 @@ import pytest
 
 from holdfast import releases
 from holdfast.core.records.load import BadRecord, open_ledger
+from holdfast.core.updates.start import SchedulerStart, start_from_json, start_to_json
 from holdfast.service.encode import UnknownSetting, config_id, from_json, to_json, with_all_keys
 from holdfast.service.model import (
     ExternalVolumeSpec,
@@ -139,3 +140,14 @@ def test_an_unknown_key_is_refused_at_any_depth(path):
         open_ledger(stored, service())
     assert f"has the key {'.'.join(map(str, (*path, 'teleport')))}," in str(refused.value)
     assert "a secret" not in str(refused.value)
+
+
+def test_a_start_requires_what_its_definition_does():
+    assert "requires" not in start_to_json(SchedulerStart("here", service()))
+    start = SchedulerStart("here", service(fenced=True))
+    record = start_to_json(start)
+    assert record["requires"] == ["fenced"]
+    assert start_from_json(record) == start
+    record["definition"]["pods"][0]["teleport"] = True
+    with pytest.raises(UnknownSetting):
+        start_from_json(record)

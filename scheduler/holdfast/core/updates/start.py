@@ -11,6 +11,7 @@ from enum import Enum, auto
 from typing import Any
 from urllib.parse import quote
 
+from holdfast.releases import REQUIRES
 from holdfast.service.earlier_reading import with_earlier_reading
 from holdfast.service.encode import config_id, from_json, to_json
 from holdfast.service.model import ServiceSpec
@@ -111,9 +112,11 @@ def start_path(scheduler: str) -> str:
 
 def start_to_json(start: SchedulerStart) -> dict[str, Any]:
     """Encode a start as its record; `start_from_json` is the inverse."""
+    definition = to_json(start.definition)
     return {
+        **({REQUIRES: definition[REQUIRES]} if REQUIRES in definition else {}),
         "scheduler": start.scheduler,
-        "definition": to_json(start.definition),
+        "definition": definition,
         "version": start.version,
         "since": start.since,
         "refused": list(start.refused),
