@@ -68,15 +68,12 @@ def keep_framework(scheduler, name, services, format_, out):
     out.mkdir(parents=True)
     backups = format_ >= definitions.FIRST_WITH_BACKUPS
     before = {key: service.tasks() for key, service in services.items()}
-    scheduler.stop()
-    copies = len(restic(scheduler, name, "snapshots", "--json")) if backups else 0
-    scheduler.start(scheduler.installation)
     if backups:
-        scheduler.wait(
-            "the records are copied",
-            lambda: len(restic(scheduler, name, "snapshots", "--json")) > copies,
-        )
-        save(out / "copy.json", restic(scheduler, name, "dump", "latest", "records.json"))
+        copy = scheduler.restart_until_copied(name)
+        save(out / "copy.json", restic(scheduler, name, "dump", copy, "records.json"))
+    else:
+        scheduler.stop()
+        scheduler.start(scheduler.installation)
     answers = {}
     for key, service in services.items():
         service.wait("the tasks are the same", lambda s=service, k=key: s.tasks() == before[k])

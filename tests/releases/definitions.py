@@ -62,19 +62,16 @@ def prepare(folder, format_, services=()):
     (folder / "server.sh").write_text(SERVER)
     # Format 1 has one folder of secrets for all services, later ones a folder for each.
     for service in services if services and format_ > 1 else [""]:
-        write_secret(folder, service)
+        key = service.strip("/").replace("/", "__")
+        _private(folder / "secrets" / key / "db" / "password", SECRET)
     _private(folder / "state.key", secrets.token_hex(32))
     options = ["--secrets-dir=secrets", "--state-key-file=state.key"]
     if format_ < FIRST_WITH_BACKUPS:
         return options
-    return [*options, write_repositories(folder)]
+    return [*options, _write_repositories(folder)]
 
 
-def write_secret(folder, service):
-    _private(folder / "secrets" / service.strip("/").replace("/", "__") / "db/password", SECRET)
-
-
-def write_repositories(folder):
+def _write_repositories(folder):
     """Write the file of repositories, with one for copies of the records; return the option."""
     _private(folder / "restic.env", f"RESTIC_PASSWORD={RESTIC_PASSWORD}\n")
     known = {

@@ -83,7 +83,8 @@ def disturb(service, cluster, format_):
     with service.relaunching("node-1-server"):
         empty = ["--yes-empty", "node-1"] if format_ > 1 else []
         service.holdfast("pod", "replace", "node-1", "--yes", *empty)
-    service.wait("node-1 is ready", lambda: service.instances()["node-1"]["state"] == "running")
+    (other,) = {"ring-0", "ring-1"} - {down}
+    service.wait(f"the restart of {other} waits", lambda: service.instances()[other]["reason"])
     service.holdfast("maintenance", "start", cluster.agents[CLOSED - 1].ip)
     service.wait_status("closed-0-server", "KILLED")
     service.holdfast("pod", "restart", "slow-0")

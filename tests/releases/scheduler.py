@@ -11,8 +11,9 @@ from kazoo.client import KazooClient
 
 from tests.cluster.running_service import wait_until
 
-PATIENCE = 60.0
+PATIENCE = 120.0
 SESSION_SECONDS = 20
+SNAPSHOT_DIGITS = 64
 TAPPED = Path(__file__).with_name("tapped.py")
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/bin", "LANG": "C.UTF-8"}
 """Nothing of the tester's own environment reaches a scheduler, and so its records."""
@@ -32,7 +33,7 @@ class Scheduler:
         self.variables = {"FRAMEWORK_ZOOKEEPER": cluster.zookeeper_address, **variables}
         self.calls_file = folder / f"calls-{port}.jsonl"
         self.installation = self.process = self.log_file = None
-        self._starts = 0
+        self._starts = self._earlier_calls = 0
 
     def __enter__(self):
         return self
@@ -52,6 +53,7 @@ class Scheduler:
         command += [f"--host={self.host}", f"--port={self.port}"]
         command += [f"--session-timeout={SESSION_SECONDS}"]
         self.calls_file.touch()
+        self._earlier_calls = len(self.calls())
         with self.log_file.open("wb") as log:
             self.process = subprocess.Popen(
                 command,
@@ -68,6 +70,16 @@ class Scheduler:
         self.process.send_signal(signal.SIGTERM)
         self.exit_code()
 
+    def restart_until_copied(self, framework):
+        """Restart it, and return the id of the copy of its records that it makes then."""
+        self.stop()
+        before = copies_of_records(self, framework)
+        self.start(self.installation)
+        new = self.wait(
+            "the records are copied", lambda: copies_of_records(self, framework) - before
+        )
+        return new.pop()
+
     def exit_code(self):
         try:
             return self.process.wait(PATIENCE)
@@ -81,6 +93,10 @@ class Scheduler:
     def calls(self):
         """Return the JSON that the schedulers at this address have sent, oldest first."""
         return [json.loads(line) for line in self.calls_file.read_text().split("\n")[:-1]]
+
+    def kinds_of_calls(self):
+        """Return the types of the calls that it has sent to Mesos since its last start."""
+        return {call["type"] for call in self.calls()[self._earlier_calls :]}
 
     def wait(self, what, true):
         """Return the first true result; fail at once if the scheduler ends."""
@@ -197,21 +213,39 @@ def operator_call(cluster, kind, **body):
     return answer.json() if answer.text else None
 
 
-def nodes(cluster, framework):
-    """Return the bytes of all persistent nodes below the framework's root, by relative path."""
+@contextmanager
+def _zookeeper(cluster):
     client = KazooClient(cluster.zookeeper_address)
     client.start(timeout=30)
+    try:
+        yield client
+    finally:
+        client.stop()
+        client.close()
 
-    def below(path):
+
+def candidates(cluster, framework):
+    """Return how many schedulers of the framework lead or wait as standbys."""
+    with _zookeeper(cluster) as client:
+        return len(client.get_children(f"/holdfast/{framework}/election"))
+
+
+def nodes(cluster, framework):
+    """Return the bytes of all persistent nodes below the framework's root, by relative path."""
+
+    def below(client, path):
         for name in sorted(client.get_children(path)):
             data, stat = client.get(f"{path}/{name}")
             if not stat.ephemeralOwner:
                 yield f"{path}/{name}", data or b""
-                yield from below(f"{path}/{name}")
+                yield from below(client, f"{path}/{name}")
 
-    try:
-        root = f"/holdfast/{framework}"
-        return {path.removeprefix(f"{root}/"): data for path, data in below(root)}
-    finally:
-        client.stop()
-        client.close()
+    root = f"/holdfast/{framework}"
+    with _zookeeper(cluster) as client:
+        return {path.removeprefix(f"{root}/"): data for path, data in below(client, root)}
+
+
+def copies_of_records(scheduler, framework):
+    """Return the ids of the copies of the records in the repository."""
+    files = (scheduler.folder / "safe" / framework / "records").glob("snapshots/*")
+    return {file.name[:8] for file in files if len(file.name) == SNAPSHOT_DIGITS}

@@ -1,0 +1,187 @@
+"""The present code opens what each release stored (tests/records), and goes on as that would."""
+
+import base64
+import json
+
+import pytest
+from cryptography import x509
+
+from holdfast import releases
+from holdfast.api.maintenance import maintenance_body
+from holdfast.api.pods import failures_body, instance_body, instance_names
+from holdfast.api.volumes import volumes_body
+from holdfast.backup.records import records_of_copy
+from holdfast.core import effects as ef
+from holdfast.core.events import Verb
+from holdfast.core.launch.secrets import AUTHORITY_PATH
+from holdfast.core.records.causes import CauseCode
+from holdfast.secrets.own import OwnAuthority
+from holdfast_executor.contract import TaskLaunch
+from tests.collecting import some
+from tests.releases.captured import RECORDS, SUMS, captures, checksums
+from tests.releases.definitions import FIRST_WITH_BACKUPS
+from tests.releases.reopened import Reopened, upgraded
+from tests.releases.table import RELEASES
+
+CAPTURES = captures()
+HOURS = 3 * 3600
+"""Longer than the timeout of the replacement policy in the captured definitions."""
+
+each_capture = pytest.mark.parametrize("capture", CAPTURES, ids=str)
+
+
+def main_service(capture):
+    return "store" if capture.kind == "single" else "/team/db"
+
+
+def answers(capture):
+    return capture.json("answers")[main_service(capture)]
+
+
+def task_id(capture, instance):
+    (task,) = (t for t in answers(capture)["instances"][instance]["tasks"] if "server" in t["name"])
+    return task["id"]
+
+
+def picked(items, *keys):
+    return sorted(([item.get(key) for key in keys] for item in items), key=str)
+
+
+def test_nobody_has_changed_what_the_releases_stored():
+    folders = [folder for folder in sorted(RECORDS.iterdir()) if folder.is_dir()]
+    found = [line for folder in folders for line in checksums(folder)]
+    assert sorted(found) == sorted((RECORDS / SUMS).read_text().splitlines(keepends=True)), (
+        "Users have these records as they were written. Undo the change of tests/records, and make"
+        " the code read them: scheduler/holdfast/upgrade converts earlier formats."
+    )
+
+
+def test_each_release_is_captured():
+    formats = {capture.version: capture.about["format"] for capture in CAPTURES}
+    expected = {release.version: release.format for release in RELEASES}
+    assert formats.items() >= expected.items(), "python -m tests.releases.capture VERSION"
+    assert set(formats.values()) >= set(range(1, releases.FORMAT))
+
+
+def assert_as_the_release_said(capture, scheduler):
+    said = capture.json("answers")
+    assert scheduler.services.keys() == said.keys()
+    for name, view in scheduler.services.items():
+        then = said[name]
+        assert sorted(instance_names(view)) == sorted(then["instances"])
+        for instance, before in then["instances"].items():
+            now = instance_body(view, instance)
+            assert (instance, now["agent"], now["zone"]) == (
+                instance,
+                before["agent"],
+                before["zone"],
+            )
+            keys = "name", "id", "status", "certificate_expires"
+            assert picked(now["tasks"], *keys) == picked(before["tasks"], *keys)
+            assert (instance, now["state"]) == (instance, before["state"])
+        keys = "id", "state", "pod", "agent", "path", "size", "reason", "since"
+        assert picked(volumes_body(view, scheduler.now), *keys) == picked(then["volumes"], *keys)
+        failures = failures_body(view)["failures"], then["failures"]["failures"]
+        assert picked(failures[0], "pod", "choice") == picked(failures[1], "pod", "choice")
+        upkeep = maintenance_body({"": view})
+        for part in ("hosts", "drained"):
+            keys = "host", "since", "pods"
+            assert picked(upkeep[part], *keys) == picked(then["maintenance"][part], *keys)
+
+
+def assert_nothing_is_touched(capture, scheduler):
+    assert scheduler.of(ef.Accept) == []
+    assert {kill.task_id for kill in scheduler.of(ef.Kill)} == {task_id(capture, "slow-0")}
+    assert scheduler.of(ef.Teardown | ef.Wipe) == []
+    assert scheduler.of(ef.Decline), "the offers have not reached the core"
+    assert not any(view.quarantined or view.refused for view in scheduler.services.values())
+
+
+@each_capture
+def test_tasks_volumes_and_states_are_those_that_the_release_showed(capture):
+    scheduler = Reopened(capture, upgraded(capture))
+    assert_as_the_release_said(capture, scheduler)
+    view = scheduler.services[main_service(capture)]
+    retired = {"node-1": CauseCode.OPERATOR_REPLACE}
+    if capture.about["format"] >= FIRST_WITH_BACKUPS:
+        retired["node-0"] = CauseCode.FROM_BACKUP
+    causes = {
+        "restart": {view.pods[name].restart.code for name in ("ring-0", "ring-1")},
+        "closed": view.pods["closed-0"].tasks[0].stopping.code,
+        "slow": view.pods["slow-0"].tasks[0].stopping.code,
+        "retired": {each.pod: each.reason.code for each in view.retired.values()},
+    }
+    assert causes == {
+        "restart": {CauseCode.PEER_REPLACED},
+        "closed": CauseCode.MAINTENANCE,
+        "slow": CauseCode.OPERATOR_RESTART,
+        "retired": retired,
+    }
+    assert view.paused == {"paused-0": {"server"}}
+    assert view.files == {"NOTE": "kept by the scheduler"}
+    assert view.orders["report"].parameters == {"TOPIC": "volumes"}
+    configs = [view.pods[name].tasks[0].config_id for name in ("web-0", "web-1")]
+    assert configs == [view.target_id, view.deployed]
+    assert view.target_id != view.deployed
+
+
+@each_capture
+def test_hours_of_offers_and_statuses_change_nothing_nor_does_the_next_start(capture):
+    scheduler = Reopened(capture, upgraded(capture))
+    scheduler.run(HOURS)
+    assert_nothing_is_touched(capture, scheduler)
+    assert_as_the_release_said(capture, scheduler)
+    following = Reopened(capture, scheduler.records)
+    assert_nothing_is_touched(capture, following)
+    assert_as_the_release_said(capture, following)
+
+
+@each_capture
+def test_an_instance_starts_on_its_own_volume_when_its_maintenance_ends(capture):
+    scheduler = Reopened(capture, upgraded(capture))
+    closed = answers(capture)["instances"]["closed-0"]
+    scheduler.command(main_service(capture), Verb.MAINTENANCE_END, closed["agent"])
+    (operation,) = scheduler.of(ef.Accept)[0].operations
+    (task,) = operation["launch"]["task_infos"]
+    disks = (each.get("disk", {}) for each in task["executor"]["resources"] + task["resources"])
+    volumes = [disk["persistence"]["id"] for disk in disks if "persistence" in disk]
+    assert (task["name"], volumes) == ("closed-0-server", [closed["volumes"][0]["id"]])
+
+
+@each_capture
+def test_the_update_goes_on_with_the_canary_that_waited(capture):
+    scheduler = Reopened(capture, upgraded(capture))
+    scheduler.command(main_service(capture), Verb.PLAN_CONTINUE, "deploy", phase="web")
+    killed = {kill.task_id for kill in scheduler.of(ef.Kill)}
+    assert killed == {task_id(capture, "slow-0"), task_id(capture, "web-1")}
+
+
+@pytest.mark.parametrize(
+    "capture", [each for each in CAPTURES if each.about["format"] >= FIRST_WITH_BACKUPS], ids=str
+)
+def test_the_copy_in_the_repository_opens_too(capture):
+    records = records_of_copy("latest", (capture.folder / "copy.json").read_bytes())
+    scheduler = Reopened(capture, records)
+    assert_nothing_is_touched(capture, scheduler)
+    assert_as_the_release_said(capture, scheduler)
+    view = scheduler.services[main_service(capture)]
+    assert sorted(view.backups["backup-copy"].made) == ["node-0", "node-1", "node-2"]
+
+
+@each_capture
+def test_the_authority_opens_and_is_the_one_that_signed_for_the_running_tasks(capture):
+    key = (capture.folder / "state.key").read_text()
+    own, anew = OwnAuthority.from_record("any", upgraded(capture)[AUTHORITY_PATH], [key])
+    assert not anew
+    launch = next(each for each in capture.json("launches") if each["name"] == "node-0-server")
+    secrets = json.loads(base64.b64decode(launch["data"]))["secrets"]
+    (content,) = (each["content"] for each in secrets if each["file"] == "server.crt")
+    certificate = x509.load_pem_x509_certificate(base64.b64decode(content))
+    certificate.verify_directly_issued_by(own.signs.roots[0])
+
+
+@each_capture
+def test_the_present_executor_reads_the_launches(capture):
+    for task in some(capture.json("launches"), "launches"):
+        sent = json.loads(base64.b64decode(task["data"]))
+        assert TaskLaunch.decode(task["data"]).command == sent["command"]
