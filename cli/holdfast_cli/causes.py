@@ -27,14 +27,14 @@ def told(cause: dict[str, Any]) -> str:
 
 def show(instance: dict[str, Any]) -> None:
     """Print the cause of an instance, unless the reason why it waits tells it already."""
-    cause = instance["cause"]
+    cause = instance.get("cause")
     if cause and cause["text"] not in (instance["reason"] or ""):
         click.echo(f"  Cause: {told(cause)}")
 
 
 def in_one_line(instance: dict[str, Any]) -> str:
     """Return why an instance does not run as it should, or did not within the last day."""
-    reason, cause = instance["reason"], instance["cause"]
+    reason, cause = instance["reason"], instance.get("cause")
     if reason or not cause or time.time() - cause["at"] > RECENT_SECONDS:
         return reason or ""
     return f"runs again; {told(cause)}" if cause["over"] else told(cause)

@@ -13,6 +13,7 @@ from urllib.parse import quote, urlsplit
 
 import click
 
+from holdfast import __version__
 from holdfast_cli.errors import (
     Failure,
     ManyServices,
@@ -89,6 +90,11 @@ class Reply:
     status: int
     text: str
     data: Any
+
+
+def reply_of(data: Any) -> Reply:
+    """Return a successful answer with this content, formatted as the API does."""
+    return Reply(200, json.dumps(data, indent=2, ensure_ascii=False), data)
 
 
 class Connection:
@@ -193,6 +199,7 @@ class Connection:
         with self._exchange("GET", path, query, headers=headers, stream=True) as response:
             accepted = response.headers.get("sec-websocket-accept", "").encode()
             if response.status_code != 101 or accepted != generate_accept_token(nonce):
+                self._substitute("GET", path)
                 self._understood("GET", response, ())
             # The scheduler sends nothing before we do, so that nothing is left in the response.
             connection = response.raw.connection
@@ -208,7 +215,20 @@ class Connection:
         body: Mapping[str, Any] | Sequence[str] | None = None,
     ) -> Reply:
         with self._exchange(method, path, query, body) as response:
-            return self._understood(method, response, good)
+            try:
+                return self._understood(method, response, good)
+            except (NotFound, Trouble) as error:
+                if response.status_code not in (404, 405) or isinstance(error, ManyServices):
+                    raise
+                if (reply := self._substitute(method, path)) is None:
+                    raise
+                return reply
+
+    def _substitute(self, method: str, path: tuple[str, ...]) -> Reply | None:
+        """Return the answer to a request that a scheduler of an earlier release does not know."""
+        from holdfast_cli.earlier_releases.schedulers import substitute
+
+        return substitute(self, method, path)
 
     @contextmanager
     def _exchange(
@@ -301,7 +321,7 @@ def open_session(url: str, access: Access) -> "Session":
     from holdfast import http_session
 
     session = http_session.open_session(access.trusted(url), http_session.proxies_for(url))
-    session.headers.update(access.headers)
+    session.headers.update({"User-Agent": f"holdfast/{__version__}", **access.headers})
     return session
 
 

@@ -19,6 +19,7 @@ import click
 from holdfast_cli import cosmos, dcos_cluster, dcos_commons
 from holdfast_cli.connection import DEFAULT_URL, Access, Connection, open_session, sendable
 from holdfast_cli.cosmos import Cosmos
+from holdfast_cli.earlier_releases.names import use_exact_keys
 from holdfast_cli.errors import Failure, Unreachable
 from holdfast_cli.exchanges import show_exchanges
 from holdfast_cli.main import PLAYGROUND
@@ -108,6 +109,7 @@ def command(noun: str, environment: Mapping[str, str]) -> click.Group:
     @click.pass_context
     def group(context: click.Context) -> None:
         accept_all_characters()
+        use_exact_keys(context)
         known = dcos_cluster.settings(environment, noun, _service_variable(noun))
         if known.get("DCOS_LOG_LEVEL", "").lower() in ("info", "debug"):  # `dcos -v` sets it
             show_exchanges()

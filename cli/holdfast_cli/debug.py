@@ -11,6 +11,7 @@ import click
 from holdfast_cli import output
 from holdfast_cli.completion import completes
 from holdfast_cli.connection import Connection, Reply
+from holdfast_cli.earlier_releases.names import configuration
 from holdfast_cli.output import Shown
 
 
@@ -39,7 +40,7 @@ def list_configurations(api: Connection) -> Shown:
     return api.get("configurations"), _lines
 
 
-_full = click.option("--full", is_flag=True, help="Use Holdfast's own format, with every key.")
+_full = click.option("--full", is_flag=True, help="Print only Holdfast's own format.")
 
 
 @config.command("show")
@@ -49,7 +50,7 @@ _full = click.option("--full", is_flag=True, help="Use Holdfast's own format, wi
 @output.reads
 def show_configuration(api: Connection, id: str, full: bool) -> Shown:
     """Print the configuration ID in JSON. Values that look secret are hidden."""
-    return api.get("definitions" if full else "configurations", id), output.show_document
+    return _configuration(api, id, full)
 
 
 @config.command("target")
@@ -58,7 +59,11 @@ def show_configuration(api: Connection, id: str, full: bool) -> Shown:
 @output.reads
 def show_target(api: Connection, full: bool) -> Shown:
     """Print the target configuration in JSON. Values that look secret are hidden."""
-    return api.get("definitions" if full else "configurations", "target"), output.show_document
+    return _configuration(api, "target", full)
+
+
+def _configuration(api: Connection, id: str, full: bool) -> Shown:
+    return api.get("definitions", id) if full else configuration(api, id), output.show_document
 
 
 @config.command("target_id")

@@ -128,6 +128,11 @@ class Given:
             raise Invalid("\n".join(str(problem) for problem in self.problems))
         return self.found.spec.name
 
+    @property
+    def without_merge(self) -> dict[str, Any]:
+        """The body for a service that keeps no stored variables, such as a new one."""
+        return {key: value for key, value in self.body.items() if key != "merge"}
+
 
 def given(
     api: Connection,

@@ -7,6 +7,8 @@ import click
 
 from holdfast_cli import definition, output, watched
 from holdfast_cli.connection import Connection, Reply
+from holdfast_cli.earlier_releases.names import service_update
+from holdfast_cli.earlier_releases.schedulers import require_later_release
 from holdfast_cli.errors import Refused
 from holdfast_cli.output import Shown
 
@@ -16,6 +18,9 @@ from holdfast_cli.output import Shown
 def service(context: click.Context) -> None:
     """Manage the services of a scheduler started with --multi."""
     context.obj = context.obj.of_scheduler()
+
+
+service.add_command(service_update)
 
 
 @service.command("list")
@@ -72,6 +77,8 @@ def add(
     """Add the service in SVC_YML and deploy it."""
     if moment and not source:
         raise click.UsageError("--time is for --from")
+    if source:
+        require_later_release(api, "--from")
     given = definition.given(api, svc_yml, env_file)
     name = given.name
     if name in _names(api):
@@ -80,7 +87,9 @@ def add(
         definition.show_problems(svc_yml, given.problems)
     asked = {"from": source, "time": moment}
     query = {key: value for key, value in asked.items() if value is not None}
-    return api.post("multi", definition.in_path(name), query=query or None, body=given.body)
+    return api.post(
+        "multi", definition.in_path(name), query=query or None, body=given.without_merge
+    )
 
 
 @service.command()

@@ -47,7 +47,7 @@ _COLOUR_OF = {word.upper(): colour for colour, words in _COLOURS.items() for wor
 SENTENCES = ("reason", "message")
 """Headings of columns that hold sentences."""
 
-FOR_ONE_SERVICE = ("as_json", "watch", "follow", "leader")
+FOR_ONE_SERVICE = ("as_json", "watch", "follow", "leader", "yes_without_quorum")
 """Options with which a command cannot be run for one service after the other."""
 
 _WIDE = 10_000

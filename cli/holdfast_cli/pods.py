@@ -1,6 +1,5 @@
 """`holdfast pod` and `holdfast explain`: show and control pod instances."""
 
-import json
 from collections.abc import Sequence
 from typing import Any
 
@@ -8,7 +7,8 @@ import click
 
 from holdfast_cli import causes, output, watched
 from holdfast_cli.completion import completes_instance
-from holdfast_cli.connection import Connection, Query, Reply
+from holdfast_cli.connection import Connection, Query, Reply, reply_of
+from holdfast_cli.earlier_releases.names import has_exact_keys, pod_status
 from holdfast_cli.output import Shown
 
 
@@ -30,21 +30,19 @@ def list_pods(api: Connection, every: bool) -> Shown:
 @pod.command("status")
 @click.argument("pod", required=False, shell_complete=completes_instance)
 @output.json_option
-@click.option(
-    "--full", is_flag=True, help="With --json: everything that the table shows, and more."
-)
+@click.option("--full", is_flag=True, help="With --json: also instances that were never launched.")
 @click.pass_obj
 @output.of_each_service
 def show_pods(api: Connection, pod: str | None, as_json: bool, full: bool) -> None:
     """Show where each pod instance runs, the status of its tasks, and why it does not run.
 
-    --json alone prints the same as dcos-commons: the state of each launched task.
+    --json alone lists the launched instances, as dcos-commons does.
     """
     if full and not as_json:
         raise click.UsageError("--full is for --json")
     one = () if pod is None else (pod,)
     if as_json and not full:
-        output.show_json(api.get("pod", *one, "status"))
+        output.show_json(pod_status(api, *one))
         return
     reply = api.get("instances", *one)
     if as_json:
@@ -204,15 +202,16 @@ def order(
 ) -> Reply:
     """Send a command for a pod instance.
 
-    With `--json`, stdout gets the answer of dcos-commons, the pod and its tasks, and stderr the
-    message for people.
+    With `--json`, stderr gets the message for people. `dcos holdfast` leaves it out of the JSON,
+    which then is that of dcos-commons.
     """
     reply = api.post("pod", pod, action, query={**(query or {}), "message": "true"}, body=body)
     if output.is_for_people():
         return reply
-    told = {key: value for key, value in reply.data.items() if key != "message"}
     click.echo(reply.data["message"], err=True)
-    return Reply(reply.status, json.dumps(told, indent=2, ensure_ascii=False), told)
+    if not has_exact_keys():
+        return reply
+    return reply_of({key: value for key, value in reply.data.items() if key != "message"})
 
 
 def _instance(api: Connection, pod: str, **_options: object) -> watched.Watched:
@@ -326,7 +325,7 @@ def _explain_all(body: dict[str, Any]) -> None:
 
 
 def _explain_one(explanation: dict[str, Any]) -> None:
-    cause = explanation["cause"]
+    cause = explanation.get("cause")
     well = "it is well, and failed lately" if cause and cause["over"] else "it waits for nothing"
     click.echo(f"{explanation['name']}: {explanation['reason'] or well}")
     causes.show(explanation)

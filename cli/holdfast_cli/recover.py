@@ -7,6 +7,8 @@ import click
 
 from holdfast_cli import causes, output, watched
 from holdfast_cli.connection import Connection
+from holdfast_cli.earlier_releases.names import without_quorum, without_quorum_option
+from holdfast_cli.earlier_releases.schedulers import with_losses
 from holdfast_cli.errors import Refused
 from holdfast_cli.pods import confirming_option, type_name
 
@@ -27,6 +29,7 @@ _WELL = ("running", "uninstalled")
     multiple=True,
     help="Confirm that unreachable tasks no longer write to external volumes of POD; repeatable.",
 )
+@without_quorum_option
 @watched.watch_option
 @watched.timeout_option
 @output.json_option
@@ -37,6 +40,7 @@ def recover(
     yes: bool,
     yes_empty: tuple[str, ...],
     yes_stopped: tuple[str, ...],
+    yes_without_quorum: str | None,
     as_json: bool,
     watch: bool,
     timeout: float | None,
@@ -51,9 +55,10 @@ def recover(
     if as_json and not yes:
         output.show_json(seen)
         return
+    body = with_losses(api, seen.data)
     if not as_json:
-        _show(seen.data)
-    actions = seen.data["actions"]
+        _show(body)
+    actions = body["actions"]
     if not actions and not as_json:
         return
     losses = {
@@ -67,8 +72,11 @@ def recover(
         )
     only_copies = {pod for pod, each in losses.items() if each["loss"]["only_copy"]}
     given = {*yes_empty} | ({*yes_stopped} - only_copies)
-    if yes:
-        _refuse_silence(losses, given)
+    at_once = without_quorum(body, yes_without_quorum)
+    if yes or at_once:
+        _refuse_silence(losses, given | at_once)
+        if not (yes or click.confirm("Do all of this?")):
+            output.leave()
         agreed = [each["action"] for each in actions]
         named = list(losses)
     else:
@@ -112,6 +120,8 @@ def _show(body: dict[str, Any]) -> None:
     if body["actions"]:
         rows = ((each["action"], each["why"]) for each in body["actions"])
         output.show_table(("command", "reason"), rows)
+    for danger in body.get("dangers", ()):
+        click.echo(f"Warning: {danger}.")
     if body["waiting"]:
         if body["actions"]:
             click.echo()

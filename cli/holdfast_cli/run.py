@@ -64,7 +64,7 @@ def run(context: click.Context, svc_yml: Path, options: tuple[str, ...], timeout
     else:
         if folder is not None and given.found is not None:
             _make_secrets(folder / key, given.found.spec)
-        output.show_message(api.post("multi", key, body=given.body))
+        output.show_message(api.post("multi", key, body=given.without_merge))
     watched.follow(watched.plan(api, "deploy", "service", key), timeout, False, ordered=True)
     _show_connection(api, key)
     if folder is not None:

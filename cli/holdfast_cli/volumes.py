@@ -55,7 +55,7 @@ def _table(found: list[dict[str, Any]]) -> None:
                 volume["path"] or "-",
                 output.megabytes(volume["size"]),
                 _used(volume),
-                _free(volume["disk"]),
+                _free(volume.get("disk")),
                 output.age(volume["age"]),
                 volume["reason"] or "",
             )
@@ -68,7 +68,7 @@ def _used(volume: dict[str, Any]) -> "Text":
     """Return how much of its size is used, in red if that is nearly all."""
     from rich.text import Text
 
-    if volume["used"] is None:
+    if volume.get("used") is None:
         return Text("-")
     share = volume["used"] / volume["size"]
     return Text(f"{volume['used']:.0f} MB ({share:.0%})", "red" if share >= FULL else "")

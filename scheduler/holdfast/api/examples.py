@@ -198,6 +198,7 @@ _EXAMPLES: dict[Any, Any] = {
         "service": "hello-world",
         "failures": [_VERDICT],
         "actions": [{"action": "pod replace hello-1", "why": _VERDICT["reason"], "loss": _LOSS}],
+        "dangers": [],
         "waiting": [
             {
                 "kind": "plan",

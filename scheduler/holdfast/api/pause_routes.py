@@ -16,7 +16,7 @@ from holdfast.api.answers import (
 )
 from holdfast.api.bodies import json_body, json_of, texts_in
 from holdfast.api.parameters import InWords, PodName, is_true
-from holdfast.api.pod_routes import ordered_body
+from holdfast.api.pod_routes import ordered_body, wants_message
 from holdfast.api.source import ServiceSource, ask
 from holdfast.core.events import Verb
 from holdfast.core.operator.pause import INSIST
@@ -38,7 +38,7 @@ def add_pause(router: APIRouter, source: ServiceSource, answer_seconds: float) -
         verb: Verb, name: str, request: Request, message: str | None, insisting: bool = False
     ) -> Response:
         need("pod instance", name, pods.instance_names(source.view))
-        in_words = is_true("message", message)
+        in_words = wants_message(request, message)
         given = await json_of(request, _bad, BODY_BYTES)
         tasks = [] if given is None else texts_in(given, _bad)
         if INSIST in tasks:

@@ -6,7 +6,7 @@ from typing import Annotated
 
 from fastapi import APIRouter, HTTPException, Query, Request, Response
 
-from holdfast.api import pods, shapes
+from holdfast.api import earlier_releases, pods, shapes
 from holdfast.api.answers import (
     BAD_REQUEST,
     NOT_FOUND,
@@ -18,6 +18,7 @@ from holdfast.api.answers import (
     need,
     ok,
 )
+from holdfast.api.earlier_releases import Details
 from holdfast.api.parameters import InWords, PodName, is_true
 from holdfast.api.pod_statuses import full_statuses, launched_statuses
 from holdfast.api.source import ServiceSource, ask
@@ -46,6 +47,13 @@ Force = Annotated[
     Query(description="true: ignore max-unavailable and the disruption check."),
 ]
 All = Annotated[str | None, Query(description="true: include instances that were never launched.")]
+
+
+def wants_message(request: Request, message: str | None) -> bool:
+    """Return whether the answer to a command for a pod instance includes its message."""
+    if message is None:
+        return earlier_releases.is_earlier_command_line(request)
+    return is_true("message", message)
 
 
 def ordered_body(name: str, tasks: list[str], answer: Answer, in_words: bool) -> Response:
@@ -77,6 +85,7 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
             )
 
     statuses, in_full = launched_statuses(), full_statuses()
+    detailed = earlier_releases.detailed_statuses()
     names = ok(list[str], example=["hello-0", "hello-1"])
 
     @router.get("/pod", tags=["pods"], responses={200: names, 400: BAD_REQUEST})
@@ -85,18 +94,22 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
         wanted = pods.instance_names if is_true("all", all) else pods.launched_names
         return as_json(wanted(source.view))
 
-    @router.get("/pod/status", tags=["pods"], responses={200: ok(shapes.PodStatusesBody)})
-    async def show_pods() -> Response:
-        """Show the tasks of each launched pod instance. `/v1/instances` has more details."""
-        return Response(statuses.content(source.view), media_type="application/json")
+    every: Responses = {200: ok(shapes.PodStatusesBody), 400: BAD_REQUEST}
 
-    one: Responses = {200: ok(shapes.PodStatusBody), 404: NOT_FOUND}
+    @router.get("/pod/status", tags=["pods"], responses=every)
+    async def show_pods(details: Details = None) -> Response:
+        """Show the tasks of each launched pod instance. `/v1/instances` has more details."""
+        chosen = detailed if is_true("details", details) else statuses
+        return Response(chosen.content(source.view), media_type="application/json")
+
+    one: Responses = {200: ok(shapes.PodStatusBody), 400: BAD_REQUEST, 404: NOT_FOUND}
 
     @router.get("/pod/{name}/status", tags=["pods"], responses=one)
-    async def show_pod(name: PodName) -> Response:
+    async def show_pod(name: PodName, details: Details = None) -> Response:
         """Show the tasks of one launched pod instance. `/v1/instances/{name}` has more details."""
         need_launched(name)
-        return as_json(pods.status_body(source.view, name))
+        body = earlier_releases.detailed_status if is_true("details", details) else pods.status_body
+        return as_json(body(source.view, name))
 
     @router.get("/instances", tags=["pods"], responses={200: ok(shapes.PodsBody)})
     async def show_instances(request: Request) -> Response:
@@ -124,6 +137,7 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
     async def order(
         verb: Verb,
         name: str,
+        request: Request,
         force: str | None,
         message: str | None,
         parameters: Mapping[str, str],
@@ -133,7 +147,7 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
             need_pod(name)
         if is_true("force", force):
             parameters = {**parameters, FORCE: "true"}
-        in_words = is_true("message", message)
+        in_words = wants_message(request, message)
         tasks = pods.task_names(source.view, name)
         answer = await ask(source, verb, name, answer_seconds, parameters=parameters or None)
         return ordered_body(name, tasks, answer, in_words)
@@ -148,18 +162,23 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
 
     @router.post("/pod/{name}/restart", tags=["pods"], responses=ordered)
     async def restart_pod(
-        name: PodName, force: Force = None, stopped: Stopped = None, message: InWords = None
+        name: PodName,
+        request: Request,
+        force: Force = None,
+        stopped: Stopped = None,
+        message: InWords = None,
     ) -> Response:
         """Restart the tasks of a pod instance on the same agent, with the same volumes.
 
         Refused if more than `max-unavailable` instances would be down, or if the disruption check
         of the pod does not allow it, unless `force` is true.
         """
-        return await order(Verb.POD_RESTART, name, force, message, named(None, stopped))
+        return await order(Verb.POD_RESTART, name, request, force, message, named(None, stopped))
 
     @router.post("/pod/{name}/replace", tags=["pods"], responses=ordered)
     async def replace_pod(
         name: PodName,
+        request: Request,
         force: Force = None,
         empty: Empty = None,
         stopped: Stopped = None,
@@ -175,7 +194,7 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
         replaced at once. If an unreachable task may still write to an external volume that is not
         fenced, the command is refused unless `stopped` or `empty` names the instance.
         """
-        return await order(Verb.POD_REPLACE, name, force, message, named(empty, stopped))
+        return await order(Verb.POD_REPLACE, name, request, force, message, named(empty, stopped))
 
     loss: Responses = {200: ok(shapes.LossBody), 404: NOT_FOUND}
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from fastapi import APIRouter, Request, Response
 from starlette.exceptions import HTTPException
 
-from holdfast.api import pods, shapes
+from holdfast.api import earlier_releases, pods, shapes
 from holdfast.api.answers import BAD_REQUEST, REFUSED, UNANSWERED, Responses, as_json, ok, said
 from holdfast.api.bodies import json_body, json_of, texts_in
 from holdfast.api.health import health, unfinished
@@ -38,6 +38,7 @@ def recover_body(view: View, now: float) -> shapes.RecoverBody:
     return {
         **pods.failures_body(view),
         "actions": [_action(view, action, now) for action in actions],
+        "dangers": list(earlier_releases.dangers(view, actions)),
         "waiting": [each for each in _waiting(view) if each["name"] not in mended],
         "recovered": pods.recovered(view, now),
         "status": healthy["status"],

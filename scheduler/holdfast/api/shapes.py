@@ -215,10 +215,12 @@ class RecoverBody(FailuresBody):
     """`waiting` lists problems that no command of `recover` fixes, `recovered` instances that
     failed within the last day and serve again. `status` and `message` are from the service's
     health. `retired_volumes` is the number of volumes kept after their pod instance left them,
-    `quarantined` the number of resources that are not in the records.
+    `quarantined` the number of resources that are not in the records. `dangers` warns if the
+    actions leave more than `max-unavailable` instances of a type without data.
     """
 
     actions: list[ActionBody]
+    dangers: list[str]
     waiting: list[WaitingBody]
     recovered: list[RecoveredBody]
     status: str

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
-from holdfast.core.effects import Accept, Decline, Effect, Kill, Log, Revive, Suppress
+from holdfast.core.effects import Accept, Decline, Effect, Kill, Log, Reconcile, Revive, Suppress
 
 SHORT_SECONDS = 60.0
 """A decline for longer says that nothing is wanted; a shorter one, that something else is."""
@@ -54,5 +54,7 @@ def tally(effects: Iterable[Effect]) -> Iterator[tuple[str, int]]:
                 yield "suppresses", 1
             case Kill():
                 yield "kills", 1
+            case Reconcile(tasks) if tasks:
+                yield "reconciles", 1
             case _:
                 pass

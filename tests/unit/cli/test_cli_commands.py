@@ -12,6 +12,7 @@ from holdfast.api.multi import create_multi_app
 from holdfast.core.events import Verb
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Status
+from holdfast.core.records.causes import reported
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import Cause
@@ -39,8 +40,8 @@ READS = {
     "plan show deploy": "plans/deploy",
     "plan status deploy": "plans/deploy",
     "pod list": "pod",
-    "pod status": "pod/status",
-    "pod status etcd-1": "pod/etcd-1/status",
+    "pod status": "pod/status?details=true",
+    "pod status etcd-1": "pod/etcd-1/status?details=true",
     "pod status --full": "instances",
     "pod status etcd-2 --full": "instances/etcd-2",
     "pod list --all": "pod?all=true",
@@ -54,8 +55,6 @@ READS = {
     "debug state properties": "state/properties",
     "debug state property file-VERSION": "state/properties/file-VERSION",
     "debug config list": "configurations",
-    "debug config show config-1": "configurations/config-1",
-    "debug config target": "configurations/target",
     "debug config target_id": "configurations/targetId",
     "config target-id": "configurations/targetId",
     "debug config show config-1 --full": "definitions/config-1",
@@ -136,7 +135,7 @@ def test_a_disaster_is_told_above_the_pods(run: Run, source: Source) -> None:
 def test_long_lines_are_not_folded_where_there_is_no_terminal(run: Run, source: Source) -> None:
     long = "x" * 300
     source.view = replace(
-        well(), pods={"etcd-0": pod(0, task(TaskState.FAILED, message=long, ready=False))}
+        well(), pods={"etcd-0": pod(0, task(TaskState.FAILED, message=reported(long), ready=False))}
     )
     assert any(long in line for line in run("pod", "status", "etcd-0").stdout.splitlines())
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 from fastapi.testclient import TestClient
+from structlog.testing import capture_logs
 
 from holdfast.api.credentials import CredentialsFile, digest_of
 from holdfast.api.multi import create_multi_app
@@ -140,6 +141,33 @@ def test_add_list_update_remove(run: Run, engine: Engine) -> None:
     removed = run("service", "remove", "/team/web", typed="/team/web\n")
     assert removed.exit_code == 0, removed.output
     assert "/team/web is being uninstalled" in removed.output
+
+
+def test_service_update_of_the_first_release(run: Run, engine: Engine, monkeypatch) -> None:
+    def command():
+        return engine.view.services["/team/web"].service.pods[0].tasks[0].cmd
+
+    assert run("service", "update", "svc.yml").exit_code == 4
+    assert run("service", "add", "svc.yml").exit_code == 0
+    with capture_logs():  # the engine would write to the same stdout
+        updated = run("service", "update", "svc.yml", "--env-file", "svc.env", "--json")
+    assert json.loads(updated.stdout).keys() == {"message"}
+    (note,) = updated.stderr.splitlines()
+    assert ("holdfast update start" in note, command()) == (True, "run slowly")
+    monkeypatch.setenv("MORE", "of the shell")
+    assert run("service", "update", "svc.yml").exit_code == 0
+    assert command().strip() == "run"
+
+
+def test_service_update_ends_no_backups(run: Run, engine: Engine) -> None:
+    backups = "backups: {nightly: {pod: node, to: archive, command: dump, restore: load}}\n"
+    Path("with.yml").write_text(SVC_YML + backups)
+    added = run("service", "add", "with.yml")
+    assert added.exit_code == 0, added.output
+    refused = run("service", "update", "svc.yml")
+    assert refused.exit_code == 5
+    assert "holdfast update start svc.yml --yes" in refused.stderr
+    assert engine.view.services["/team/web"].service.backups
 
 
 def test_orders_for_one_service_go_to_its_path(run: Run) -> None:

@@ -36,11 +36,11 @@ def test_the_answer_to_an_order_is_json_for_programs(
     result = run(*command.split(), "--json")
     assert result.exit_code == 0, result.output
     (given,) = source.commands
-    if "pod " in command:  # as dcos-commons has it
-        assert json.loads(result.stdout) == {"pod": "etcd-0", "tasks": ["etcd-0-member"]}
+    body = json.loads(result.stdout)
+    assert body.pop("message").startswith(given.verb)
+    if "pod " in command:
+        assert body == {"pod": "etcd-0", "tasks": ["etcd-0-member"]}
         assert result.stderr == f"{given.verb} etcd-0\n"
-    else:
-        assert json.loads(result.stdout)["message"].startswith(given.verb)
 
 
 @pytest.mark.parametrize(

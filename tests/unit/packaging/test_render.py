@@ -141,6 +141,20 @@ def test_the_scheduler_has_credentials_unless_told_otherwise(definition: dict[st
     assert "credentials" not in rendered(definition, {"security": {"unprotected": True}})["cmd"]
 
 
+@pytest.mark.parametrize("access", [{"unprotected": True}, {"credentials": "db/credentials"}])
+def test_the_principal_gets_its_secret_by_the_options_of_the_first_release(definition, access):
+    stored = rendered(definition, {"security": {**access, "secret": "db/principal"}})
+    assert stored["cmd"].endswith(" --principal-secret-file secrets/principal")
+    assert stored["secrets"]["principal"] == {"source": "db/principal"}
+    volumes = {each["secret"]: each["containerPath"] for each in stored["container"]["volumes"]}
+    assert volumes["principal"] == "secrets/principal"
+    assert volumes.keys() == stored["secrets"].keys() >= access.keys() - {"unprotected"}
+    fetched = rendered(definition, {"security": {**access, "secret_uri": "file:///secret"}})
+    assert fetched["cmd"].endswith(" --principal-secret-file secrets/principal")
+    (file,) = [each for each in fetched["fetch"] if each["uri"] == "file:///secret"]
+    assert file["destPath"] == "secrets/principal"
+
+
 def test_labels(definition: dict[str, Any]) -> None:
     labels = rendered(definition, {"service": {"name": "db"}})["labels"]
     assert labels["DCOS_SERVICE_NAME"] == labels["DCOS_PACKAGE_FRAMEWORK_NAME"] == "db"

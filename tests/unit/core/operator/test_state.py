@@ -77,6 +77,8 @@ def test_calls_are_counted_under_the_names_of_dcos_commons() -> None:
         ef.Decline(("o2", "o3"), 10.0),
         ef.Decline(("o4",), 3600.0),
         ef.Revive(),
+        ef.Reconcile(()),
+        ef.Reconcile((("task-1", None), ("task-2", None))),
     ]
     assert list(tally(effects)) == [
         ("operation.reserve", 1),
@@ -86,4 +88,5 @@ def test_calls_are_counted_under_the_names_of_dcos_commons() -> None:
         ("declines.long", 1),
         ("declines", 1),
         ("revives", 1),
+        ("reconciles", 1),
     ]

@@ -1,0 +1,95 @@
+"""Talks to a scheduler of 0.1.0, for operators who upgrade the command line first.
+
+That scheduler lacks some paths. Their answers are made from others, or the command
+ends with an error that names the release.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from holdfast_cli.connection import Connection, Reply, reply_of
+from holdfast_cli.errors import Trouble
+
+_ADDED = re.compile(
+    r"\w+ (instances|definitions|backups|usage|names)(/.*)?"
+    r"|GET (pod/[^/]+/replace|configurations/variables)"
+    r"|POST (configurations/check|volumes/.+/(restore|grow|shrink)|endpoints/[^/]+/leader/.+)"
+)
+"""The requests that 0.1.0 does not know."""
+
+
+class TooOld(Trouble):
+    """The scheduler's release cannot do what the command needs."""
+
+    def __init__(self, api: Connection, what: str = "this command") -> None:
+        super().__init__(
+            f"The scheduler at {api.url} runs Holdfast 0.1.0, which does not support {what}."
+            " Nothing was changed. Upgrade the scheduler, or use the command line of 0.1.0."
+        )
+
+
+def is_first_release(api: Connection) -> bool:
+    """Return whether the scheduler runs 0.1.0. All later releases have `/v1/caller`."""
+    return api.of_scheduler().get("caller", good=(200, 404)).status == 404
+
+
+def require_later_release(api: Connection, what: str) -> None:
+    """Raises TooOld for a scheduler of 0.1.0, which would ignore `what`."""
+    if is_first_release(api):
+        raise TooOld(api, what)
+
+
+def substitute(api: Connection, method: str, path: Sequence[str]) -> Reply | None:
+    """Return the answer to a request that got a 404 or 405 because the scheduler runs 0.1.0.
+
+    Returns None if it had another cause. Raises TooOld if there is no substitute.
+    """
+    below, rest = (path[:2], path[2:]) if path[0] == "service" else ((), path)
+    if not _ADDED.fullmatch(f"{method} {'/'.join(rest)}") or not is_first_release(api):
+        return None
+    match method, *rest:
+        case ["GET", "instances"]:
+            return api.get(*below, "pod", "status")
+        case ["GET", "instances", pod]:
+            return api.get(*below, "pod", pod, "status")
+        case ["GET", "definitions", id]:
+            return api.get(*below, "configurations", id)
+        case ["GET", "pod", pod, "replace"]:
+            return reply_of(_loss(api.get(*below, "pod", pod, "status").data))
+        case ["GET", "configurations", "variables"]:
+            return reply_of({})
+    raise TooOld(api)
+
+
+def with_losses(api: Connection, body: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the answer of `/v1/recover` with the `loss` of each replacement.
+
+    0.1.0 does not tell it, and replaces without a confirmation by name.
+    """
+
+    def complete(action: dict[str, Any]) -> dict[str, Any]:
+        command, _, pod = action["action"].rpartition(" ")
+        if command != "pod replace" or "loss" in action:
+            return action
+        return {**action, "loss": api.get("pod", pod, "replace").data}
+
+    return {"recovered": [], **body, "actions": [complete(each) for each in body["actions"]]}
+
+
+def _loss(instance: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what a replacement loses. A svc.yml of 0.1.0 cannot say that others have copies."""
+    pod, volumes = instance["name"], [volume["id"] for volume in instance["volumes"]]
+    message = f"{pod} starts on any agent that fits."
+    if volumes:
+        message = (
+            f"{pod} starts with an EMPTY volume. Its data, {', '.join(volumes)}, stays on agent"
+            f" {instance['agent']}. It may be the only copy."
+        )
+    return {
+        "pod": pod,
+        "away": None,
+        "only_copy": bool(volumes),
+        "may_still_write": [],
+        "message": message,
+    }

@@ -1,0 +1,81 @@
+"""The keys of 0.1.0, for clients that ask for them and for earlier command lines."""
+
+from dataclasses import replace
+
+import pytest
+
+from holdfast.core.plans.plan import Status
+from holdfast.core.recovery.decision import Choice, RecoveryDecision
+from holdfast.core.recovery.failure import Cause
+from tests.unit.api.pictures import NOW, SERVICE, Source, plan, well
+from tests.unit.api.serving import client_of
+
+EARLIER = {"user-agent": "python-requests/2.32.3", "accept": "application/json"}
+OTHERS = [
+    {**EARLIER, "accept": "*/*"},
+    {**EARLIER, "authorization": "token=of-dcos"},
+    {**EARLIER, "user-agent": "Go-http-client/1.1"},
+    {**EARLIER, "user-agent": "holdfast/0.3.0"},
+]
+
+
+def lost(*names):
+    """Return a view in which the agents of these instances are unreachable."""
+    asked = {
+        n: RecoveryDecision(n, Choice.ASK, "away", NOW, cause=Cause.UNREACHABLE) for n in names
+    }
+    return replace(well(), verdicts=asked)
+
+
+def states(body):
+    return {each["name"]: each["state"] for each in body["pods"][0]["instances"]}
+
+
+def test_details_add_keys_but_no_instances():
+    api = client_of(Source(replace(well(), disaster="much is lost")))
+    body = api.get("/v1/pod/status?details=true").json()
+    assert states(body) == {"etcd-0": "running", "etcd-1": "running"}
+    assert (body["left_out"], body["disaster"]) == (["etcd-2"], "much is lost")
+    one = api.get("/v1/pod/etcd-0/status?details=true").json()
+    assert one == body["pods"][0]["instances"][0] == api.get("/v1/instances/etcd-0").json()
+    assert api.get("/v1/pod/etcd-2/status?details=true").status_code == 404
+
+
+def test_an_earlier_command_line_gets_all_instances_and_messages():
+    api = client_of(Source())
+    assert states(api.get("/v1/pod/status", headers=EARLIER).json())["etcd-2"] == "unplaced"
+    assert api.get("/v1/pod/etcd-2/status", headers=EARLIER).json()["state"] == "unplaced"
+    assert api.get("/v1/pod/nobody-0/status", headers=EARLIER).status_code == 404
+    for verb in ("restart", "replace", "pause", "resume"):
+        assert verb in api.post(f"/v1/pod/etcd-0/{verb}", headers=EARLIER).json()["message"]
+
+
+@pytest.mark.parametrize("headers", OTHERS)
+def test_other_clients_get_the_keys_of_dcos_commons(headers):
+    api = client_of(Source())
+    assert api.get("/v1/pod/status", headers=headers).json().keys() == {"service", "pods"}
+    assert api.get("/v1/pod/etcd-0/status", headers=headers).json().keys() == {"name", "tasks"}
+    assert api.post("/v1/pod/etcd-0/restart", headers=headers).json().keys() == {"pod", "tasks"}
+
+
+@pytest.mark.parametrize(
+    ("status", "running_for", "phases"),
+    [(Status.STARTING, 60, 1), (Status.COMPLETE, 1, 1), (Status.COMPLETE, 60, 0)],
+)
+def test_an_earlier_command_line_sees_a_recovery_until_it_is_over(status, running_for, phases):
+    view = replace(well(), at=NOW + running_for, plans=(plan("recovery", status),))
+    api = client_of(Source(view))
+    assert len(api.get("/v1/plans/recovery", headers=EARLIER).json()["phases"]) == phases
+    assert len(api.get("/v1/plans/recovery").json()["phases"]) == 1
+
+
+def test_dangers_name_instances_beyond_max_unavailable():
+    def dangers(view):
+        return client_of(Source(view)).get("/v1/recover").json()["dangers"]
+
+    both = lost("etcd-0", "etcd-1")
+    (danger,) = dangers(both)
+    assert danger.startswith("etcd-0, etcd-1 would be without data")
+    assert dangers(lost("etcd-0")) == []
+    tolerant = replace(SERVICE, pods=(replace(SERVICE.pods[0], max_unavailable=2),))
+    assert dangers(replace(both, service=tolerant)) == []
