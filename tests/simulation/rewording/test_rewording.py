@@ -105,19 +105,11 @@ def test_a_conversion_that_does_not_know_a_sentence_is_found(monkeypatch):
 SEARCHES = {"startswith", "endswith", "search", "match", "fullmatch", "findall", "find", "index"}
 SEARCHES |= {"count", "split", "partition", "rpartition"}
 
-NOT_MESSAGES = {
-    "CONTINUE_PLAN": "the name of a command",
-    "REPLACE_POD": "the name of a command",
-    "_FAILED": "the text of the fetcher of Mesos",
-    "_NAME": "the pattern for names of variables",
-    "Not Found": "the text of Starlette",
-}
-
 
 def constants(tree):
     """Return the names of a module's constants that have a sentence, or a Cause."""
     assignments = (node for node in tree.body if isinstance(node, ast.Assign))
-    return {ast.unparse(node.targets[0]) for node in assignments if any(sentences(node.value))}
+    return {ast.unparse(node.targets[0]) for node in assignments if any(sentences(node))}
 
 
 def comparisons(tree, constants_of):
@@ -138,7 +130,7 @@ def comparisons(tree, constants_of):
             continue
         used = {literal.value for part in parts for literal in sentences(part)}
         used |= names & {getattr(each, "id", "") for part in parts for each in ast.walk(part)}
-        if used - NOT_MESSAGES.keys():
+        if used:
             yield f"line {node.lineno}: {ast.unparse(node)}"
 
 
@@ -155,7 +147,9 @@ def test_no_module_compares_with_a_sentence():
         for module, tree in trees.items()
         for where in comparisons(tree, constants_of)
     ]
-    assert not found, "compare a code (holdfast.core.records.causes), not words"
+    assert not found, (
+        "compare a code of records/causes.py, or add what is no message to NOT_MESSAGES"
+    )
 
 
 @pytest.mark.parametrize(

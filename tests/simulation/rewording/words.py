@@ -14,14 +14,23 @@ _PREFIXES = tuple(f"holdfast.{package}." for package in PACKAGES)
 _WORD = re.compile(r"\{[^{}]*\}|[%\\$]\w+|([A-Za-z]+)")
 """A word is its first group; what `format`, `strftime`, a pattern or a shell fills in is none."""
 
-_NOT_MESSAGES = ("configs/", "definition", "files/", "plans/", "file-commands")
+_USERS_RECORDS = ("configs/", "definition", "files/", "plans/", "file-commands")
 """Records with what the user wrote: definitions, files, and names of phases and steps."""
 
 _NOT_MESSAGE_KEYS = ("attributes", "definition", "executor", "last_status", "what")
 """Keys with what the user or Mesos wrote; `what` is a command: the value of a Verb, and names."""
 
-_PAUSED_CHECK = "exit 1"
-"""The readiness check of a paused task: a command, by which simulated agents know such a task."""
+NOT_MESSAGES = {
+    "CONTINUE_PLAN": "the name of a command",
+    "REPLACE_POD": "the name of a command",
+    "_FAILED": "the text of the fetcher of Mesos",
+    "_NAME": "the pattern for names of variables",
+    "_START_OF_0_1_0": "the shell command of a released executor",
+    "_START_OF_0_2_0": "the shell command of a released executor",
+    "exit 1": "the readiness check of a paused task",
+    "Not Found": "the text of Starlette",
+}
+"""Names of constants, and literals, that look like sentences, each with what it is instead."""
 
 reworded_literals = []
 """Every literal that was reworded in this process."""
@@ -39,25 +48,23 @@ def reword(text, salt):
 
 def sentences(tree):
     """Yield the literals of a module that are sentences; docstrings and enums' values are none."""
-    codes = {
-        id(statement.value)
-        for node in ast.walk(tree)
-        if isinstance(node, ast.ClassDef) and "Enum" in "".join(map(ast.unparse, node.bases))
-        for statement in node.body
-        if isinstance(statement, ast.Assign)
-    }
-    skipped = codes | {id(node.value) for node in ast.walk(tree) if isinstance(node, ast.Expr)}
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Constant) and id(node) not in skipped and is_sentence(node.value):
-            yield node
+    match tree:
+        case ast.Expr(value=ast.Constant()):
+            return
+        case ast.Assign(targets=[ast.Name(id=name)]) if name in NOT_MESSAGES:
+            return
+        case ast.Constant(value=value) if is_sentence(value) and value not in NOT_MESSAGES:
+            yield tree
+    is_enum = isinstance(tree, ast.ClassDef) and "Enum" in "".join(map(ast.unparse, tree.bases))
+    for child in ast.iter_child_nodes(tree):
+        if not (is_enum and isinstance(child, ast.Assign)):
+            yield from sentences(child)
 
 
 class _Loader(SourceFileLoader):
     def get_code(self, fullname):
         tree = ast.parse(self.get_source(fullname))
         for node in list(sentences(tree)):
-            if node.value == _PAUSED_CHECK:
-                continue
             reworded_literals.append(node.value)
             # Each literal gets words of its own, so that no two can be compared with success.
             node.value = reword(node.value, len(reworded_literals))
@@ -82,7 +89,7 @@ def reword_source():
 def reword_records(records):
     """Return the records as a release with other messages would have written them."""
     return {
-        path: record if split_path(path)[1].startswith(_NOT_MESSAGES) else _reworded(record)
+        path: record if split_path(path)[1].startswith(_USERS_RECORDS) else _reworded(record)
         for path, record in records.items()
     }
 
