@@ -328,6 +328,11 @@ class TestElection:
         assert second.epoch == first.epoch + 1
         assert second.load() == {"framework": {"id": "f"}}
 
+    def test_a_leader_of_release_0_1_0_has_a_plain_address(self, schedulers, operator, service):
+        queue = f"{service_root(service)}/election"
+        operator.create(f"{queue}/a-", b"old:8080", ephemeral=True, sequence=True, makepath=True)
+        assert schedulers.open(service).leader_hint() == "old:8080"
+
     def test_standby_stops_when_told(self, schedulers: Schedulers, service: str) -> None:
         schedulers.leader(service)
         stop = threading.Event()

@@ -16,6 +16,9 @@ STEPS: Mapping[int, Callable[[Records], dict[str, Record]]] = {1: to_format_2, 2
 _ONLY_IN_FORMAT_1 = ("target", "deployed", "configs", "pods", "retired", "journal", "services")
 """From format 2 on, the path of a service's record begins with its name."""
 
+_LEFT_IN_FORMAT_1 = 4
+"""The length of an entry for what an uninstall leaves. Format 2 adds its owner."""
+
 
 def format_of(schema: int, records: Records) -> int:
     """Return the format of records whose node `schema` has that number.
@@ -41,6 +44,8 @@ def _format_of_record(path: str, record: Record) -> int | None:
     folder = path.partition("/")[0]
     if path == "framework":
         return 2 if "former" in record else 1
+    if path == "uninstalling" and record.get("left"):  # it can be the only record
+        return 1 if len(record["left"][0]) == _LEFT_IN_FORMAT_1 else 2
     if folder in _ONLY_IN_FORMAT_1:
         return 1
     if path == "leaders" or folder.endswith((":definition", ":starts")):

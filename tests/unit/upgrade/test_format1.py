@@ -13,6 +13,7 @@ from holdfast.state.memory import MemoryStore
 from holdfast.upgrade.errors import CannotUpgrade
 from holdfast.upgrade.format1 import to_format_2
 from holdfast.upgrade.format2 import to_format_3
+from holdfast.upgrade.formats import format_of
 from tests.unit.core.world import SETTINGS, scheduler_of
 from tests.unit.upgrade.first_release import SVC_YML, read, records
 
@@ -166,6 +167,12 @@ def test_an_uninstall_that_has_deleted_the_definition_ends():
     store = MemoryStore()
     store.commit(list(to_format_3(to_format_2(stored)).items()))
     assert scheduler_of(read(), store, 0.0, uninstall=True).deregisters
+
+
+@pytest.mark.parametrize("kind", [{}, {"many": True}])
+def test_the_last_record_of_an_uninstall_tells_the_format(kind):
+    stored = {"uninstalling": UNINSTALLING | kind | {"left": [["v", "volume", 1, "h"]]}}
+    assert (format_of(1, stored), format_of(1, to_format_2(stored))) == (1, 2)
 
 
 @pytest.mark.parametrize(
