@@ -147,9 +147,7 @@ def test_no_module_compares_with_a_sentence():
         for module, tree in trees.items()
         for where in comparisons(tree, constants_of)
     ]
-    assert not found, (
-        "compare a code of records/causes.py, or add what is no message to NOT_MESSAGES"
-    )
+    assert not found, "compare a code of causes.py, or add what is no message to NOT_MESSAGES"
 
 
 @pytest.mark.parametrize(
