@@ -203,7 +203,8 @@ def stored(ledger: Ledger, framework_id: str = "framework") -> dict[str, dict[st
     """The records as the store has them."""
     ledger.framework = FrameworkIds(framework_id)
     _write_all(ledger)
-    return {path: dict(data) for path, data in new_records(ledger) if data is not None}
+    writes = new_records(ledger.framework, [ledger])
+    return {path: dict(data) for path, data in writes if data is not None}
 
 
 def scheduler_of(spec: ServiceSpec, records: Mapping[str, Any] | None = None) -> FrameworkScheduler:

@@ -53,6 +53,8 @@ from holdfast.core.updates.start import SchedulerStart, StartMeaning, same
 from holdfast.daemon import first_start
 from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import Resource
+from holdfast.rebuild import framework as rebuilding
+from holdfast.rebuild import holdings, present
 from holdfast.service.changes import pod_changed
 from holdfast.service.model import Constraint, PodSpec, ServiceSpec
 from tests.simulation.faults import Fault
@@ -405,6 +407,13 @@ def hands_over_at_once(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(guard, "still_written", lambda spec, services: None)
 
 
+def rebuilds_by_labels_alone(patch: pytest.MonkeyPatch) -> None:
+    """A volume that does not name its reservation is taken for retired, and nothing checks that."""
+    patch.setattr(holdings.Holding, "with_volumes", lambda self, others: self)
+    patch.setattr(present.Evidence, "_refuse_lacking", lambda self, chosen: None)
+    patch.setattr(rebuilding, "refuse_volumes_in_use", lambda *others: None)
+
+
 PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
     (sends_before_it_stores, {"I9"}, 0, None),
     (lets_a_stale_scheduler_write, {"I1"}, 10, None),
@@ -451,6 +460,7 @@ PLANTED: list[tuple[Plant, set[str], int, str | None]] = [
     (takes_every_driver_to_fence, {"I2"}, 1, "external"),
     (takes_the_end_of_a_task_for_an_unmount, {"I2"}, 35, "external"),
     (hands_over_at_once, {"I2"}, 0, "handover"),
+    (rebuilds_by_labels_alone, {"REBUILD"}, 0, None),
 ]
 """Each bug with what sees it, the first seed where it is seen, and the service if it needs one."""
 

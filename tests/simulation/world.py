@@ -35,7 +35,7 @@ from tests.simulation.agent import ABROAD, Agent
 from tests.simulation.clock import Clock
 from tests.simulation.disruption_judge import Coordinator
 from tests.simulation.judge import Judge
-from tests.simulation.lost_records import refusal
+from tests.simulation.lost_records import refusal, wrongly_rebuilt
 from tests.simulation.machine import VERSION, Task, Updates, Worn
 from tests.simulation.mesos import Master
 from tests.simulation.scheduler import OWN, Records, Scheduler
@@ -157,10 +157,17 @@ class World:
         if not self.newest.alive or self.uninstalling:
             return
         self.log("the records are lost")
+        self.try_rebuild()
         self.newest.die()
         self._backup = dict(self.records.raw)
         self.records.raw.clear()
         self.clock.after(seconds, self._restore_records)
+
+    def try_rebuild(self) -> None:
+        """Judge what `--rebuild` would make of the cluster as it is."""
+        launched = self.records.recorded_tasks
+        for text in wrongly_rebuilt(self.master, self.newest.ledger, launched, (NEIGHBOUR,)):
+            self.judge.violate("REBUILD", text)
 
     def _restore_records(self) -> None:
         anew = self.records.raw or is_done(self)  # it began anew or ended, as nothing was there
@@ -469,6 +476,7 @@ class World:
         """Whatever must be so once all is whole, silent, and started anew."""
         for text in (*self._promises.broken(self.newest.ledger.orders), *self._missing()):
             self.judge.violate("I9", f"after a restart of the scheduler: {text}")
+        self.try_rebuild()
         self.judge.plans.ended(self.newest.view)
         self.judge.replacements.ended(self.newest.view)
         self.judge.losses.ended()

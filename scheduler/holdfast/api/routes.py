@@ -33,6 +33,7 @@ from holdfast.api.endpoint_routes import add_endpoints, add_leader, add_names, a
 from holdfast.api.event_routes import add_events
 from holdfast.api.exec_routes import add_exec, add_sessions
 from holdfast.api.health import health
+from holdfast.api.held_volumes import refuse_held
 from holdfast.api.log_routes import add_logs
 from holdfast.api.maintenance import add_maintenance
 from holdfast.api.metric_routes import add_metrics
@@ -109,7 +110,7 @@ def api_router(
     add_pause(router, source, answer_seconds)
     add_maintenance(router, alone(source), answer_seconds)
     add_certificates(router, source, answer_seconds)
-    _add_volumes(router, source, answer_seconds)
+    _add_volumes(router, source, ask_master, answer_seconds)
     add_retired(router, source, answer_seconds)
     add_backups(router, source, find_backups, ask_master, answer_seconds)
     add_backup_upkeep(router, source, find_backups, answer_seconds)
@@ -140,7 +141,9 @@ def api_router(
     return whole
 
 
-def _add_volumes(router: APIRouter, source: ServiceSource, answer_seconds: float) -> None:
+def _add_volumes(
+    router: APIRouter, source: ServiceSource, ask_master: AskMaster, answer_seconds: float
+) -> None:
     def known() -> dict[str, shapes.VolumeBody]:
         return {volume["id"]: volume for volume in volumes.volumes_body(source.view, time.time())}
 
@@ -175,6 +178,7 @@ def _add_volumes(router: APIRouter, source: ServiceSource, answer_seconds: float
         A volume that belongs to another service also needs its name in `owner`.
         """
         need("volume", id, known().keys())
+        await refuse_held(source, ask_master, id)
         parameters = {OWNER: owner} if owner else None
         answer = await ask(source, Verb.VOLUMES_DESTROY, id, answer_seconds, parameters=parameters)
         return as_json(answer.body, answer.status)

@@ -30,6 +30,7 @@ from holdfast.core.records.pods import BackupSource
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.daemon import gc_tuning
 from holdfast.daemon.first_start import FirstStart, await_presence
+from holdfast.daemon.idle_options import idle_options, refuse_incomplete
 from holdfast.daemon.lost_records import LostRecords, copies_remedy, restored_records
 from holdfast.daemon.options import Options
 from holdfast.daemon.settings import Settings
@@ -109,12 +110,13 @@ class Leader:
         """
         options, stop = self.options, self.ending.stop
         stored: Mapping[str, Record] = self.records.load()
+        made_by = None
         if options.restore_records is not None and not stored and not options.uninstall:
             copied = restored_records(
                 self._archive, options.restore_records, self.access, self.detector
             )
             self.records.commit(sorted(copied.items()))
-            stored = self.records.load()
+            stored, made_by = self.records.load(), "--restore-records"
         first = None
         if not is_being_uninstalled(stored) and not stored.get(FRAMEWORK_PATH, {}).get("id"):
             first = FirstStart(
@@ -123,19 +125,21 @@ class Leader:
                 *(options.mesos.ignore_framework, options.uninstall),
                 remedy=lambda: copies_remedy(self._archive),
             )
-        if first is not None and self.start is not None and not stored and not options.uninstall:
-            lost = LostRecords(
-                *(self.start.definition, self.access, self.detector),
-                *(options.mesos.ignore_framework, options.rebuild_lost),
-            )
+        if first is not None and not options.uninstall:
+            if not stored or options.rebuild is not None:
+                refuse_incomplete(options)
+            service = self.start.definition if self.start else None
+            lost = LostRecords(self.framework, service, options, self.access, self.detector)
             if options.rebuild is None:
                 first = replace(first, remedy=lambda: copies_remedy(self._archive) + lost.remedy())
             else:
                 await_presence(replace(first, rebuilds=True), self.access, self.detector, stop)
                 if stop.is_set():
                     return stored, None
-                self.records.commit(lost.records(options.rebuild))
-                stored, first = self.records.load(), None
+                self.records.commit(lost.records(stored))
+                stored, first, made_by = self.records.load(), None, "--rebuild"
+        for line in idle_options(options, self.framework, bool(stored), made_by):
+            log.warning(line)
         if (
             first is not None and options.uninstall
         ):  # before anybody reads that the uninstall is complete

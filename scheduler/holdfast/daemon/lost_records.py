@@ -1,23 +1,28 @@
-"""Makes the lost records of a service again, or tells an operator that it could."""
+"""Makes the lost records of a framework again, or tells an operator that it could."""
 
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import structlog
 
 from holdfast.backup.records import LATEST, NoCopy, RecordsArchive
-from holdfast.core.framework.load import new_records
+from holdfast.core.framework.config import Framework
+from holdfast.core.framework.scheduler import MULTI_PATH
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.load import Record
 from holdfast.daemon.first_start import LEADER_SECONDS
+from holdfast.daemon.options import Options
+from holdfast.daemon.service_folders import SVC_YML, VARIABLES, read_services
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_RECORDS, Fatal
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory, ask_operator
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
 from holdfast.mesos.presence import ask_presence
-from holdfast.rebuild.cluster import parse_cluster
-from holdfast.rebuild.records import CannotRebuild, Rebuilt, rebuild
+from holdfast.rebuild.choices import CannotRebuild, Choices
+from holdfast.rebuild.cluster import Cluster, parse_cluster
+from holdfast.rebuild.framework import Rebuilt, rebuild, rebuild_many
+from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
 
 log = structlog.get_logger("holdfast")
@@ -25,25 +30,27 @@ log = structlog.get_logger("holdfast")
 
 @dataclass(frozen=True, slots=True)
 class LostRecords:
-    """Those of a service that Mesos has and ZooKeeper has not.
+    """Those of a framework that Mesos has and ZooKeeper has not.
 
-    `ignored` are the ids of frameworks that are somebody else's; `lost` are instances that are to
-    begin anew.
+    `service` is its only service; None for a framework with many.
     """
 
-    service: ServiceSpec
+    framework: Framework
+    service: ServiceSpec | None
+    options: Options
     access: Access
     detector: LeaderDetector
-    ignored: Collection[str]
-    lost: Collection[str]
 
-    def records(self, name: str) -> Sequence[tuple[str, Record | None]]:
-        """Return them, to be stored. An operator has confirmed it by the service's name.
+    def records(self, stored: Mapping[str, Record]) -> Sequence[tuple[str, Record | None]]:
+        """Return the writes that make them. Raises Fatal when something cannot be told for sure.
 
-        Raises Fatal when that is another one, or when something cannot be told for sure.
+        `stored` has no id of a framework: its services never ran with it, or it is a part of
+        records whose writing was interrupted. It is replaced.
         """
-        if name != self.service.name:
-            text = f"--rebuild {name}: the service in svc.yml is called {self.service.name}"
+        name = self.options.rebuild
+        if name != self.framework.name:
+            what = "the service in svc.yml" if self.service else "the framework of --multi"
+            text = f"--rebuild {name}: {what} is called {self.framework.name}"
             raise Fatal(f"{text}. Nothing was changed", EXIT_BAD_INPUT)
         try:
             made = self._made()
@@ -52,32 +59,55 @@ class LostRecords:
             raise Fatal(text, EXIT_RECORDS) from error
         for line in made.lines:
             log.info(f"found {line}")
-        return new_records(made.ledger)
+        outdated = [path for path in stored if split_path(path)[0] or path == MULTI_PATH]
+        return [*((path, None) for path in outdated), *made.writes]
 
     def remedy(self) -> str:
         """Return whether they can be made again, and how, for whoever reads why it is refused."""
+        option = f"--rebuild {self.framework.name}"
+        if self.service is None:
+            return (
+                "\nIf they are lost, they can be made again from what Mesos tells and the svc.yml"
+                f" of each service: {option} --rebuild-services FOLDER"
+            )
         try:
             lines = self._made().lines
         except (CannotRebuild, MasterAddressError, NoInventory) as error:
-            return f"\nIf they are lost, they cannot be made again now: {error}."
+            return f"\nIf they are lost, {option} cannot make them again as it is: {error}."
         listed = "".join(f"\n  {line}" for line in lines)
         return (
             "\nIf they are lost, they can be made again from what Mesos tells. No task is"
-            f" restarted, and no volume is given up: --rebuild {self.service.name}{listed}"
+            f" restarted, and no volume is given up: {option}{listed}"
         )
 
     def _made(self) -> Rebuilt:
+        options = self.options
+        choices = Choices(options.mesos.ignore_framework, options.rebuild_lost, options.rebuild_use)
+        if self.service is not None:
+            return rebuild(self.service, self._cluster(), time.time(), choices)
+        if options.rebuild_services is None:
+            raise CannotRebuild(
+                "Mesos does not know the definitions of the services. Add --rebuild-services"
+                f" FOLDER, with a folder in it for each service that has its {SVC_YML}, its"
+                f" templates, and its variables in {VARIABLES}. Or return to a copy of the records,"
+                f" if there is one: --restore-records {LATEST}"
+            )
+        services = read_services(
+            options.rebuild_services, self.framework, lambda problem: log.warning(str(problem))
+        )
+        return rebuild_many(self.framework.name, services, self._cluster(), time.time(), choices)
+
+    def _cluster(self) -> Cluster:
         master = self.detector.detect(None, LEADER_SECONDS)
         if master is None:
             raise CannotRebuild("no Mesos master was found")
         with self.access.session() as session:
             state = ask_operator(session, master.url, "GET_STATE")
         try:
-            cluster = parse_cluster(state)
+            return parse_cluster(state)
         except (KeyError, TypeError, ValueError) as error:
             why = f"the answer of {master.url} is not understood: {error!r}"
             raise NoInventory(why) from error
-        return rebuild(self.service, cluster, time.time(), self.ignored, self.lost)
 
 
 def restored_records(

@@ -123,13 +123,25 @@ class _Command(click.Command):
 @click.option(
     "--rebuild",
     metavar="NAME",
-    help="If the records of service NAME are lost, make them again from what Mesos tells.",
+    help="If the records of service or framework NAME are lost, make them of what Mesos tells.",
 )
 @click.option(
     "--rebuild-lost",
     metavar="POD",
     multiple=True,
     help="With --rebuild: this instance is lost for good, and starts with EMPTY volumes.",
+)
+@click.option(
+    "--rebuild-use",
+    metavar="VOLUME",
+    multiple=True,
+    help="With --rebuild: its instance continues with this volume, where Mesos does not tell.",
+)
+@click.option(
+    "--rebuild-services",
+    metavar="FOLDER",
+    type=click.Path(path_type=Path),
+    help="With --rebuild and --multi: has a folder for each service, with svc.yml and service.env.",
 )
 @click.option("--backup-repositories", type=FILE, help="Where the backups of svc.yml go.")
 @click.option(

@@ -43,6 +43,8 @@ class Options:
     from_time: str | None
     rebuild: str | None
     rebuild_lost: tuple[str, ...]
+    rebuild_use: tuple[str, ...]
+    rebuild_services: Path | None
     roll_back: bool
     uninstall: bool
 

@@ -33,7 +33,10 @@ class NoInventory(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Running:
-    """A task or an executor; `since` is in seconds since the epoch, if known."""
+    """A task or an executor; `since` is in seconds since the epoch, if known.
+
+    `volumes` are the ids of the persistent volumes that it holds.
+    """
 
     kind: str
     id: str
@@ -42,6 +45,7 @@ class Running:
     hostname: str
     roles: frozenset[str]
     since: float | None = None
+    volumes: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +147,7 @@ def _running(state: Json, hosts: dict[str, str]) -> Iterator[Running]:
 
 def _one(kind: str, id_: str, body: Any, hosts: dict[str, str], since: float | None) -> Running:
     agent_id = body["agent_id"]["value"]
-    resources = map(parse_resource, body.get("resources", []))
+    resources = [parse_resource(each) for each in body.get("resources", [])]
     return Running(
         kind=kind,
         id=id_,
@@ -152,4 +156,5 @@ def _one(kind: str, id_: str, body: Any, hosts: dict[str, str], since: float | N
         hostname=hosts.get(agent_id, agent_id),
         roles=frozenset(resource.role for resource in resources if resource.role),
         since=since,
+        volumes=frozenset(each.persistence_id for each in resources if each.persistence_id),
     )

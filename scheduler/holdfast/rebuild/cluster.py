@@ -3,10 +3,13 @@
 https://mesos.apache.org/documentation/latest/operator-http-api/#get_state
 """
 
-from collections.abc import Iterator, Mapping
+import math
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from holdfast.mesos.messages import Json, Resource, TaskStatus
+from holdfast.core.placement.owner import RESOURCE_ID
+from holdfast.core.records.pods import DEAD, UNCERTAIN
+from holdfast.mesos.messages import Json, Resource, TaskState, TaskStatus
 from holdfast.mesos.parse import (
     parse_attributes,
     parse_domain,
@@ -27,7 +30,11 @@ class SeenFramework:
 
 @dataclass(frozen=True, slots=True)
 class SeenAgent:
-    """An agent, and what is reserved on it dynamically, for whichever role."""
+    """An agent, and what is reserved on it dynamically, for whichever role.
+
+    `in_use` are the ids of the volumes that something holds, also something that the principal is
+    not allowed to see.
+    """
 
     id: str
     hostname: str
@@ -36,24 +43,62 @@ class SeenAgent:
     zone: str | None
     attributes: Mapping[str, tuple[str, ...]]
     reserved: tuple[Resource, ...]
+    in_use: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True)
 class SeenTask:
     """A task with its last status. `ports` are the numbers in its DiscoveryInfo, by name.
 
-    `first` and `last` are the times of its statuses, in seconds since the epoch.
+    `first` and `last` are the times of its statuses, in seconds since the epoch; 0 without any.
+    `reservations` are the ids of the reservations that its cpus, memory and ports are part of.
     """
 
     id: str
     name: str
     framework_id: str
     agent_id: str
+    executor_id: str
+    reservations: frozenset[str]
+    state: TaskState
     labels: Mapping[str, str]
     ports: Mapping[str, int]
     status: TaskStatus | None
     first: float
     last: float
+
+    @property
+    def lives(self) -> bool:
+        """Whether it is not known to have ended."""
+        return self.state not in DEAD
+
+    @property
+    def is_active(self) -> bool:
+        """Whether it runs, or is about to, on an agent in reach."""
+        return self.lives and self.state not in UNCERTAIN
+
+    @property
+    def launched(self) -> float:
+        """When it was launched: after all others if it has yet to report; 0 if it is not known."""
+        return self.first or (math.inf if self.state is TaskState.STAGING else 0.0)
+
+
+@dataclass(frozen=True, slots=True)
+class SeenExecutor:
+    """A running executor of whichever framework. `info` is its ExecutorInfo.
+
+    For ours, `service` and `name` are those of its service and its pod instance. `volumes` are the
+    ids of the volumes that it holds, `reservations` as in `SeenTask`.
+    """
+
+    id: str
+    name: str
+    service: str
+    framework_id: str
+    agent_id: str
+    reservations: frozenset[str]
+    volumes: frozenset[str]
+    info: Json
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,8 +106,8 @@ class Cluster:
     """All of it at one moment.
 
     `tasks` run, or are about to; `ended` are those that the master still remembers, `unreachable`
-    those on agents that it does not reach. `executors` are the ExecutorInfos of running ones.
-    `silent` are agents, by hostname, that have yet to come back to this master.
+    those on agents that it does not reach. `silent` are agents, by hostname, that have yet to come
+    back to this master.
     """
 
     frameworks: tuple[SeenFramework, ...]
@@ -70,8 +115,12 @@ class Cluster:
     tasks: tuple[SeenTask, ...]
     ended: tuple[SeenTask, ...]
     unreachable: tuple[SeenTask, ...]
-    executors: tuple[Json, ...]
+    executors: tuple[SeenExecutor, ...]
     silent: tuple[str, ...]
+
+    def hostname(self, agent_id: str) -> str:
+        """Return the hostname of an agent; its id if the master does not list it."""
+        return next((agent.hostname for agent in self.agents if agent.id == agent_id), agent_id)
 
 
 def parse_cluster(state: Json) -> Cluster:
@@ -85,7 +134,7 @@ def parse_cluster(state: Json) -> Cluster:
         ended=tuple(_task(one) for one in tasks.get("completed_tasks", ())),
         unreachable=tuple(_task(one) for one in tasks.get("unreachable_tasks", ())),
         executors=tuple(
-            one["executor_info"] for one in state.get("get_executors", {}).get("executors", ())
+            _executor(one) for one in state.get("get_executors", {}).get("executors", ())
         ),
         silent=tuple(sorted(one["hostname"] for one in agents.get("recovered_agents", ()))),
     )
@@ -110,6 +159,7 @@ def _agent(message: Json) -> SeenAgent:
         zone=zone,
         attributes=parse_attributes(info.get("attributes", ())),
         reserved=tuple(each for each in resources if each.role and not each.is_static),
+        in_use=_volumes(message.get("allocated_resources", ())),
     )
 
 
@@ -122,9 +172,36 @@ def _task(message: Json) -> SeenTask:
         name=message["name"],
         framework_id=message["framework_id"]["value"],
         agent_id=message["agent_id"]["value"],
+        executor_id=message.get("executor_id", {}).get("value", ""),
+        reservations=_reservations(message.get("resources", ())),
+        state=TaskState(message["state"]),
         labels=parse_labels(message.get("labels")),
         ports={one["name"]: one["number"] for one in ports if "name" in one},
         status=parse_task_status(statuses[-1]) if statuses else None,
         first=min(times, default=0.0),
         last=max(times, default=0.0),
     )
+
+
+def _executor(message: Json) -> SeenExecutor:
+    info = message["executor_info"]
+    return SeenExecutor(
+        id=info["executor_id"]["value"],
+        name=info.get("name", ""),
+        service=info.get("source", ""),
+        framework_id=info["framework_id"]["value"],
+        agent_id=message["agent_id"]["value"],
+        reservations=_reservations(info.get("resources", ())),
+        volumes=_volumes(info.get("resources", ())),
+        info=info,
+    )
+
+
+def _reservations(messages: Iterable[Json]) -> frozenset[str]:
+    resources = (each for each in map(parse_resource, messages) if each.name != "disk")
+    return frozenset(each.labels[RESOURCE_ID] for each in resources if RESOURCE_ID in each.labels)
+
+
+def _volumes(messages: Iterable[Json]) -> frozenset[str]:
+    resources = map(parse_resource, messages)
+    return frozenset(each.persistence_id for each in resources if each.persistence_id)

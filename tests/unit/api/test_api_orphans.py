@@ -276,3 +276,24 @@ def test_a_master_that_does_not_tell(source: Source) -> None:
         assert answer.status_code == 503
         assert "no answer in time" in answer.json()["message"]
     assert not source.commands
+
+
+@pytest.mark.parametrize(("holder", "status"), [("unknown", 409), ("leaving", 200)])
+def test_a_volume_that_mesos_says_is_held_is_not_destroyed(holder, status):
+    """Unless it is held by the instance that has just left it, which is being stopped."""
+    ((id_, left),) = VIEW.retired.items()
+    (volume,) = left.reservation.volumes
+    former = replace(left.former, executor={"executor_id": {"value": "leaving"}})
+    source = Source(replace(VIEW, retired={id_: replace(left, former=former)}))
+    info = {
+        "executor_id": {"value": holder},
+        "framework_id": {"value": OURS},
+        "resources": [reserved("r", OURS, volume=volume.id)],
+    }
+    executors = [{"executor_info": info, "agent_id": {"value": "agent-7"}}]
+    told = {**STATE, "get_executors": {"executors": executors}}
+    client = client_of(source, ask_master=lambda roles: parse_state(told, frozenset(roles)))
+    answer = client.delete(f"/v1/volumes/{volume.id}")
+    assert answer.status_code == status
+    assert len(source.commands) == (status == 200)
+    assert ("executor unknown on host-7" in answer.text) == (status == 409)

@@ -1,149 +1,18 @@
 """The records that are made of what Mesos tells are those that were lost."""
 
-from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from holdfast.core.events import Verb
-from holdfast.core.framework.load import new_records
 from holdfast.core.plans.plan import Status
 from holdfast.core.records.pods import Pod
-from holdfast.mesos.messages import TaskState
-from holdfast.rebuild.cluster import Cluster, parse_cluster
-from holdfast.rebuild.records import CannotRebuild, rebuild
-from holdfast.service.load import load
+from holdfast.rebuild.choices import CannotRebuild, Choices
+from holdfast.rebuild.cluster import parse_cluster
+from holdfast.rebuild.framework import rebuild
 from holdfast.service.model import ExternalVolumeSpec, ServiceSpec
-from holdfast.state.memory import MemoryStore
-from tests.unit.core.world import ENDS, Agent, Running, World
-
-SVC_YML = """
-name: db
-scheduler: {user: root, principal: db-principal, zookeeper: 'zk:2181'}
-pods:
-  db:
-    count: 2
-    placement: 'hostname:UNIQUE'
-    min-ready-secs: 0
-    resource-sets:
-      main:
-        cpus: 0.5
-        memory: 128
-        ports: {client: {port: 0, env-key: PORT_CLIENT}}
-        volume: {path: data, type: ROOT, size: 100}
-    tasks:
-      format: {goal: ONCE, cmd: format data, resource-set: main}
-      server: {goal: RUNNING, cmd: serve data, resource-set: main}
-      helper: {goal: RUNNING, essential: false, cmd: help, cpus: 0.1, memory: 32}
-plans:
-  deploy:
-    phases:
-      db: {pod: db, steps: [default: [[format], [server, helper]]]}
-"""
-
-
-class Watched(World):
-    """A cluster whose master can be asked, and remembers what has ended."""
-
-    def __init__(self, spec: ServiceSpec, agents: int) -> None:
-        self.ended: list[dict[str, Any]] = []
-        super().__init__(spec, agents)
-
-    def _report(self, agent: Agent, running: Running, state: TaskState) -> None:
-        super()._report(agent, running, state)
-        if running.info["task_id"]["value"] not in agent.tasks:
-            self.ended.append(self._task(agent, running))
-
-    def _task(self, agent: Agent, running: Running) -> dict[str, Any]:
-        info = running.info
-        told = ("name", "task_id", "agent_id", "labels", "discovery")
-        status = {"task_id": info["task_id"], "state": running.state.value, "timestamp": self.now}
-        return {
-            **{key: info[key] for key in told if key in info},
-            "framework_id": {"value": "framework"},
-            "statuses": [status],
-        }
-
-    def told(self, connected: bool = False) -> Cluster:
-        """What the master answers."""
-        info = {"id": {"value": "framework"}, "name": "db"}
-        return parse_cluster(
-            {
-                "get_frameworks": {
-                    "frameworks": [{"framework_info": info, "connected": connected}]
-                },
-                "get_agents": {
-                    "agents": [self._agent(each) for each in self.agents.values() if each.reachable]
-                },
-                "get_tasks": {
-                    "tasks": [task for each in self._reached(True) for task in each],
-                    "unreachable_tasks": [task for each in self._reached(False) for task in each],
-                    "completed_tasks": self.ended,
-                },
-                "get_executors": {"executors": list(self._executors())},
-            }
-        )
-
-    def _agent(self, agent: Agent) -> dict[str, Any]:
-        offered = agent.offer("any", 0)
-        return {
-            "agent_info": {
-                "id": {"value": offered.agent_id},
-                "hostname": offered.hostname,
-                "domain": {
-                    "fault_domain": {
-                        "region": {"name": offered.region},
-                        "zone": {"name": offered.zone},
-                    }
-                },
-            },
-            "pid": f"slave(1)@{offered.ip}:5051",
-            "total_resources": list(agent.reserved.values()),
-        }
-
-    def _reached(self, reached: bool) -> Iterator[list[dict[str, Any]]]:
-        for agent in self.agents.values():
-            if agent.reachable is reached:
-                yield [self._task(agent, running) for running in agent.tasks.values()]
-
-    def _executors(self) -> Iterator[dict[str, Any]]:
-        for agent in self.agents.values():
-            for info in agent.executors().values() if agent.reachable else ():
-                allocated = [
-                    {**resource, "allocation_info": {"role": "db-role"}}
-                    for resource in info["resources"]
-                ]
-                yield {"executor_info": {**info, "resources": allocated}}
-
-
-@pytest.fixture
-def spec(tmp_path: Path) -> ServiceSpec:
-    return read(tmp_path, SVC_YML)
-
-
-def read(folder: Path, text: str) -> ServiceSpec:
-    (folder / "svc.yml").write_text(text)
-    return load(folder / "svc.yml", {})
-
-
-def deployed(spec: ServiceSpec, agents: int = 3) -> Watched:
-    world = Watched(spec, agents)
-    world.behaviour["format"] = ENDS
-    world.until(lambda: world.status() is Status.COMPLETE)
-    world.settle()
-    return world
-
-
-def rebuilt(world: Watched, spec: ServiceSpec, **choices: Any) -> list[str]:
-    """Lose the records, make them again, and go on with these. Returns what an operator is told."""
-    made = rebuild(spec, world.told(), world.now, **choices)
-    world.store = MemoryStore()
-    world.store.commit(new_records(made.ledger))
-    world.forget()
-    world.start(spec)
-    return list(made.lines)
+from tests.unit.rebuild.watched import SVC_YML, deployed, read, rebuilt
 
 
 def timeless(pod: Pod) -> Pod:
@@ -253,8 +122,10 @@ def test_another_svc_yml_stops_nothing(
 
 def test_while_a_scheduler_is_connected_nothing_is_lost(spec: ServiceSpec) -> None:
     world = deployed(spec)
+    state = world.state()
+    state["get_frameworks"]["frameworks"][0]["connected"] = True
     with pytest.raises(CannotRebuild, match="is connected"):
-        rebuild(spec, world.told(connected=True), world.now)
+        rebuild(spec, parse_cluster(state), world.now)
 
 
 @pytest.mark.parametrize("count", [2, 1])
@@ -266,4 +137,5 @@ def test_an_unreachable_writer_of_an_external_volume_must_be_named(spec, count) 
     spec = replace(spec, pods=(replace(spec.pod("db"), count=count, external_volumes=(volume,)),))
     with pytest.raises(CannotRebuild, match=r"db-1 may still run .* --rebuild-lost db-1"):
         rebuild(spec, world.told(), world.now)
-    assert set(rebuild(spec, world.told(), world.now, lost=["db-1"]).ledger.pods) == {"db-0"}
+    made = rebuild(spec, world.told(), world.now, Choices(lost=["db-1"]))
+    assert set(made.services["db"].ledger.pods) == {"db-0"}

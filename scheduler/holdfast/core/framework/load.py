@@ -1,6 +1,6 @@
 """Opens the services of a framework from its records."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from holdfast.core.framework.config import Framework
@@ -70,11 +70,18 @@ def open_services(
         yield ledger, hosted, of_it
 
 
-def new_records(ledger: Ledger) -> list[tuple[str, Record | None]]:
-    """Return what is to be stored of a new ledger, that of the only service of its framework."""
-    writes = ledger.take_writes()
-    name, ids = ledger.service.name, framework_ids_to_json(ledger.framework)
-    return [(FRAMEWORK_PATH, ids), *((record_path(name, path), data) for path, data in writes)]
+def new_records(ids: FrameworkIds, ledgers: Iterable[Ledger]) -> list[tuple[str, Record | None]]:
+    """Return what is to be stored of the new ledgers of a framework.
+
+    Its id comes last. Many records take several transactions, and without the id no scheduler takes
+    a part of them for all.
+    """
+    writes: list[tuple[str, Record | None]] = [
+        (record_path(ledger.service.name, path), data)
+        for ledger in ledgers
+        for path, data in ledger.take_writes()
+    ]
+    return [*writes, (FRAMEWORK_PATH, framework_ids_to_json(ids))]
 
 
 def last_records(stored: Stored) -> dict[str, Record | None]:

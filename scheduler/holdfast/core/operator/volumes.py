@@ -177,7 +177,7 @@ def destroy_volume(
     A quarantined reservation without a volume is given back in the same way. What is foreign is
     left alone unless the order names its `owner`.
     """
-    user = ledger.index.volumes.get(volume_id)
+    user = ledger.index.volumes.get(volume_id) or _held_by_executor(ledger, volume_id)
     if user is not None:
         raise CommandRefused(
             409,
@@ -204,6 +204,17 @@ def destroy_volume(
     if item is not None and item.kind != "volume":
         return f"{volume_id}{whose} will be unreserved when its agent offers it"
     return f"volume {volume_id}{whose} will be destroyed when its agent offers it"
+
+
+def _held_by_executor(ledger: Ledger, volume_id: str) -> str | None:
+    """Return the instance whose executor may run and holds the volume, whatever its reservation
+    says: `--rebuild` of release 0.2.0 stored such volumes as retired."""
+    for pod in ledger.pods.values():
+        if pod.executor is not None and not all(task.dead for task in pod.tasks):
+            disks = (resource.get("disk", {}) for resource in pod.executor.get("resources", ()))
+            if any(disk.get("persistence", {}).get("id") == volume_id for disk in disks):
+                return pod.name
+    return None
 
 
 def _not_of(name: str, named: str | None, foreign: str | None, service: str) -> str:

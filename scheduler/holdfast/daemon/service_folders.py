@@ -1,0 +1,68 @@
+"""Reads the definitions of a framework's services from the folder of `--rebuild-services`."""
+
+from pathlib import Path
+
+from holdfast.core.framework.config import Framework
+from holdfast.core.placement.owner import roles
+from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal
+from holdfast.service.admission.admit import Source, require_admission
+from holdfast.service.env_file import EnvFileError, read_env_file, without_login
+from holdfast.service.hosted import Hosted
+from holdfast.service.instance_names import task_prefix
+from holdfast.service.load import Warn, loads, open_file
+from holdfast.service.model import ServiceSpec
+from holdfast.service.problems import ServiceError
+
+SVC_YML, VARIABLES = "svc.yml", "service.env"
+
+
+def read_services(
+    folder: Path, framework: Framework, warn: Warn
+) -> list[tuple[Hosted, ServiceSpec]]:
+    """Return the service in each folder of `folder`, as `holdfast service add` would store it.
+
+    Raises Fatal if one cannot be read, or if two cannot be told apart in Mesos.
+    """
+    try:
+        folders = sorted(p for p in folder.iterdir() if p.is_dir() and not p.name.startswith("."))
+        if (folder / SVC_YML).exists():
+            raise _bad(folder, f"expected a folder for each service, found {SVC_YML} itself")
+        services = {each: _service(each, framework, warn) for each in folders}
+    except OSError as error:
+        raise _bad(folder, f"{error.filename} cannot be read: {error.strerror}") from error
+    except (EnvFileError, ServiceError) as error:
+        raise _bad(folder, str(error)) from error
+    taken: dict[str, Path] = {}
+    for each, (_, spec) in services.items():
+        for name in (task_prefix(spec.name), *roles(spec)):
+            if taken.setdefault(name, each) != each:
+                why = f"{taken[name]} and {each} have the same service, or share a role; remove one"
+                raise _bad(folder, why)
+    return list(services.values())
+
+
+def _service(folder: Path, framework: Framework, warn: Warn) -> tuple[Hosted, ServiceSpec]:
+    text, read_file = open_file(folder / SVC_YML)
+    given = read_env_file(folder / VARIABLES) if (folder / VARIABLES).exists() else {}
+    variables = {
+        "FRAMEWORK_ZOOKEEPER": framework.zookeeper,
+        "FRAMEWORK_PRINCIPAL": framework.principal,
+        "FRAMEWORK_USER": framework.user,
+        **without_login(given)[0],
+    }
+    files: dict[str, str] = {}
+
+    def read_template(name: str) -> str:
+        files[name] = read_file(name)
+        return files[name]
+
+    source = str(folder / SVC_YML)
+    read = loads(text, source=source, read_template=read_template, environment=variables, warn=warn)
+    hosted = Hosted(read.name, text, variables, files)
+    spec = hosted.spec(framework.principal, region=framework.region)
+    require_admission(spec, None, Source.FILE, framework.policy)
+    return hosted, spec
+
+
+def _bad(folder: Path, why: str) -> Fatal:
+    return Fatal(f"--rebuild-services {folder}: {why}\nNothing was changed", EXIT_BAD_INPUT)

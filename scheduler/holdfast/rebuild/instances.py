@@ -1,0 +1,85 @@
+"""Sorts what Mesos has of a service by pod instance. What fits no instance is refused."""
+
+import re
+from collections.abc import Collection
+from dataclasses import dataclass, field
+
+from holdfast.core.placement.owner import FRAMEWORK_ID, POD, RESOURCE_ID, SERVICE, roles
+from holdfast.mesos.messages import Resource
+from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild
+from holdfast.rebuild.cluster import Cluster, SeenAgent, SeenExecutor, SeenTask
+from holdfast.service.model import ServiceSpec
+
+CONFIG = "target_configuration"
+"""The label of a task with the id of its configuration."""
+
+_INSTANCE = re.compile(r".+-[0-9]+")
+_NOT_OURS = "If that framework is somebody else's, leave it out: --ignore-framework"
+
+
+@dataclass(slots=True)
+class Instance:
+    """What Mesos has under the name of one pod instance.
+
+    `tasks` are those on agents in reach, ended ones first; `away` those on unreachable agents.
+    """
+
+    name: str
+    reserved: list[tuple[SeenAgent, Resource]] = field(default_factory=list)
+    tasks: list[SeenTask] = field(default_factory=list)
+    away: list[SeenTask] = field(default_factory=list)
+    executors: list[SeenExecutor] = field(default_factory=list)
+
+    def short_name(self, task: SeenTask) -> str:
+        """Return the name that the task has in svc.yml."""
+        return task.name.removeprefix(f"{self.name}-")
+
+
+def find_instances(
+    service: ServiceSpec, cluster: Cluster, ids: Collection[str]
+) -> dict[str, Instance]:
+    """Return the instances that svc.yml asks for or of which Mesos has something, by name.
+
+    `ids` are those that the framework may have had. Raises CannotRebuild.
+    """
+    wanted = {f"{pod.type}-{index}" for pod, index in service.instances()}
+    found = {name: Instance(name) for name in wanted}
+
+    def instance(name: str, what: str, framework: str) -> Instance:
+        if not _INSTANCE.fullmatch(name):
+            raise CannotRebuild(
+                f"{what} of framework {framework} lacks labels that Holdfast gives it, so its pod"
+                f" instance is not known. {_NOT_OURS} {framework}"
+            )
+        return found.setdefault(name, Instance(name))
+
+    own_roles = roles(service)
+    for agent in cluster.agents:
+        for resource in agent.reserved:
+            labels = resource.labels
+            if labels.get(SERVICE) != service.name or labels.get(FRAMEWORK_ID) not in ids:
+                continue
+            name = labels.get(POD, "") if RESOURCE_ID in labels else ""
+            if resource.role in own_roles:
+                what = f"a reservation on {agent.hostname}"
+                instance(name, what, labels[FRAMEWORK_ID]).reserved.append((agent, resource))
+            elif name in wanted:
+                raise CannotRebuild(
+                    f"{name} has resources of the role {resource.role} on {agent.hostname}, but"
+                    f" this svc.yml uses {', '.join(own_roles)}. {RIGHT_FILE}, and"
+                    f" MESOS_ALLOCATION_ROLE if it was set. {_NOT_OURS} {labels[FRAMEWORK_ID]}"
+                )
+    for tasks, away in (
+        (cluster.ended, False),
+        (cluster.tasks, False),
+        (cluster.unreachable, True),
+    ):
+        for task in tasks:
+            if task.framework_id in ids and task.labels.get(SERVICE) == service.name:
+                name = task.labels.get(POD, "") if CONFIG in task.labels else ""
+                owner = instance(name, f"the task {task.id}", task.framework_id)
+                (owner.away if away else owner.tasks).append(task)
+    for each in cluster.executors:
+        if each.framework_id in ids and each.service == service.name:
+            instance(each.name, f"the executor {each.id}", each.framework_id).executors.append(each)
+    return dict(sorted(found.items()))

@@ -1,0 +1,249 @@
+"""Decides what the lost records of one service are to be, from what the master tells and svc.yml.
+
+All or nothing: a pod instance without a record would be started a second time, on empty volumes.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from holdfast.core.placement.owner import role_for
+from holdfast.core.plans.derive import DEPLOY
+from holdfast.core.plans.overrides import PlanOverrides
+from holdfast.core.records.framework_ids import FrameworkIds
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod, Reservation
+from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
+from holdfast.rebuild.cluster import Cluster
+from holdfast.rebuild.configs import Definition, add_configs, definition_of
+from holdfast.rebuild.holdings import Holding, holdings_of, left_behind
+from holdfast.rebuild.instances import Instance, find_instances
+from holdfast.rebuild.pod import Launches, last_launches, pod_record, retired_record, unconfirmed
+from holdfast.rebuild.present import Evidence, what_to_add
+from holdfast.service.encode import config_id
+from holdfast.service.external_volumes import writable_volumes
+from holdfast.service.instance_names import type_and_index, type_of
+from holdfast.service.model import ServiceSpec
+
+
+@dataclass(frozen=True, slots=True)
+class RebuiltService:
+    """The records of a service, not stored yet, and what an operator should know of them."""
+
+    ledger: Ledger
+    notes: tuple[str, ...]
+
+    @property
+    def lines(self) -> tuple[str, ...]:
+        """What there are records of, a line for each instance and each volume left behind."""
+        instances = [_instance_line(pod) for _, pod in sorted(self.ledger.pods.items())]
+        left = [
+            f"left behind by {one.pod} on {one.reservation.hostname}: {_volumes(one.reservation)}"
+            for one in self.ledger.retired.values()
+        ]
+        return (*instances, *sorted(left), *self.notes)
+
+
+def _instance_line(pod: Pod) -> str:
+    assert pod.reservation is not None, "what holds nothing is not found"
+    running = ", ".join(task.name for task in pod.tasks if task.live) or "nothing"
+    line = f"{pod.name} on {pod.reservation.hostname}: {running} runs; {_volumes(pod.reservation)}"
+    paused = ", ".join(task.name for task in pod.tasks if task.paused)
+    return f"{line}; paused: {paused}" if paused else line
+
+
+def _volumes(held: Reservation) -> str:
+    told = ", ".join(f"{volume.path} ({volume.size_mb:.0f} MB)" for volume in held.volumes)
+    return f"volumes: {told}" if told else "no volumes"
+
+
+class FoundService:
+    """What Mesos has of a service, with the reservation that each instance continues with."""
+
+    def __init__(
+        self, service: ServiceSpec, cluster: Cluster, ids: Collection[str], choices: Choices
+    ) -> None:
+        """`ids` are those that its framework may have had. Raises CannotRebuild."""
+        self._service, self._cluster, self._choices = service, cluster, choices
+        self._wanted = [f"{pod.type}-{index}" for pod, index in service.instances()]
+        self.instances = find_instances(service, cluster, ids)
+        self.holdings = {name: holdings_of(each) for name, each in self.instances.items()}
+        self.present: dict[str, Holding] = {}
+        self._refuse_unknown()
+        problems = []
+        for name in self._wanted:
+            try:
+                self._choose(name)
+            except CannotRebuild as error:
+                if not (isinstance(error, Undecided) and name in choices.lost):
+                    problems.append(str(error))
+        if problems:
+            raise CannotRebuild(".\n".join(problems))
+        self._refuse_missing()
+
+    def _choose(self, name: str) -> None:
+        service, spec = self._service, self._service.pod(type_of(name))
+        instance, holdings = self.instances[name], self.holdings[name]
+        held = Evidence(instance, spec, holdings, self._cluster, self._choices).present()
+        if held is None:
+            return
+        role, principal = held.resources[0].role, held.resources[0].principal
+        if role != role_for(service, spec.pre_reserved_role):
+            raise CannotRebuild(
+                f"{name} has the role {role}, but `pre-reserved-role` in this svc.yml gives it"
+                f" another. {RIGHT_FILE}"
+            )
+        if principal not in (None, service.principal):
+            raise CannotRebuild(
+                f"{name} was reserved by the principal {principal}, not by {service.principal}."
+                " Start the scheduler with that principal"
+            )
+        self.present[name] = held
+
+    # -- refusals -----------------------------------------------------------------------------
+
+    def _refuse_unknown(self) -> None:
+        """What is not in svc.yml would be decommissioned, as if somebody had removed it."""
+        lost = self._choices.lost
+        if unknown := sorted(set(lost) - self.instances.keys()):
+            raise CannotRebuild(
+                f"{self._choices.to_lose(unknown)}: {self._service.name} has no such instance"
+            )
+        surplus = {name: each for name, each in self.instances.items() if name not in self._wanted}
+        running = [
+            name
+            for name, each in surplus.items()
+            if each.executors or any(task.is_active for task in each.tasks)
+        ]
+        if running:
+            raise CannotRebuild(
+                f"{', '.join(running)} run, but this svc.yml does not have them, so that they would"
+                f" be stopped. {RIGHT_FILE}"
+            )
+        stopped = [
+            name
+            for name, each in surplus.items()
+            if name not in lost
+            and not self._may_write(each)
+            and (each.away or any(holding.is_whole for holding in self.holdings[name]))
+        ]
+        if stopped:
+            raise CannotRebuild(
+                f"{', '.join(stopped)} are stopped or unreachable, and this svc.yml does not have"
+                f" them. {RIGHT_FILE}. Only if they were removed on purpose, add"
+                f" {self._choices.to_lose(stopped)}: their volumes are kept"
+            )
+
+    def _refuse_missing(self) -> None:
+        """An instance of which nothing is told may be on an agent that is away, with its data."""
+        choices, lost = self._choices, self._choices.lost
+        writers = {n for n, each in self.instances.items() if each.away and self._may_write(each)}
+        if there := [name for name in lost if name in self.present and name not in writers]:
+            raise CannotRebuild(f"{', '.join(there)} are there: leave out --rebuild-lost for them")
+        missing = [name for name in self._wanted if name not in self.present and name not in lost]
+        writers |= {name for name in missing if self._may_write(self.instances[name])}
+        if unstopped := sorted(writers - set(lost)):
+            raise CannotRebuild(
+                f"{', '.join(unstopped)} may still run on an unreachable agent and write to an"
+                " external volume that is not fenced: a second writer could destroy the data. Wait"
+                " until the agents are back. Only if you have made sure that these tasks have"
+                " stopped, and instances that Mesos does not show may start with EMPTY persistent"
+                f" volumes: {choices.to_lose(sorted({*unstopped, *missing}))}"
+            )
+        if missing:
+            away = (task for name in missing for task in self.instances[name].away)
+            hosts = sorted({task.labels.get("offer_hostname", task.agent_id) for task in away})
+            where = f" The agents {', '.join(hosts)} are unreachable." if hosts else ""
+            left = "".join(
+                f".\n{name} has left volumes behind, which may be older."
+                f" {what_to_add(name, self.holdings[name], choices)}"
+                for name in missing
+                if self.holdings[name]
+            )
+            raise CannotRebuild(
+                f"Mesos does not show {', '.join(missing)}.{where} Wait until their agents are"
+                " back. Only if they are lost for good, and are to start with EMPTY volumes:"
+                f" {choices.to_lose(missing)}{left}"
+            )
+
+    def _may_write(self, instance: Instance) -> bool:
+        """Return whether it does not run in sight, and has a volume that is not fenced."""
+        wanted = instance.name in self._wanted
+        if any(task.is_active for task in instance.tasks) or not (wanted or instance.away):
+            return False
+        type_, index = type_and_index(instance.name)
+        return any(
+            not volume.fenced
+            for spec in self._service.pods
+            if spec.type == type_
+            for volume in writable_volumes(self._service.name, spec, index).values()
+        )
+
+    # -- the records --------------------------------------------------------------------------
+
+    def records(self, ids: FrameworkIds, now: float) -> RebuiltService:
+        """Return the records. `now` is in seconds since the epoch. Raises CannotRebuild."""
+        service, target = self._service, config_id(self._service)
+        ledger = Ledger(service, target, {target: service}, framework=ids)
+        ledger.store_target()
+        launches = {
+            name: last_launches(self.instances[name], service.pod(type_of(name)), held)
+            for name, held in sorted(self.present.items())
+        }
+        tasks = ((type_of(name), task) for name, seen in launches.items() for task in seen.values())
+        add_configs(ledger, ((type_, task) for type_, task in tasks if task.lives))
+        notes: list[str] = []
+        for name, seen in launches.items():
+            pod = pod_record(ledger, self.instances[name], self.present[name], seen)
+            ledger.put_pod(
+                replace(pod, deployed=target) if ledger.is_deployed(pod, target) else pod
+            )
+            if paused := frozenset(task.name for task in pod.tasks if task.paused):
+                ledger.put_paused(name, paused)
+            notes += unconfirmed(ledger, pod, seen)
+        for name in self.instances:
+            notes += self._retire(ledger, name, now)
+        if away := [task.id for each in self.instances.values() for task in each.away]:
+            ledger.give_up(away)  # should they come back, others have taken their place
+        if differences := list(_differences(ledger, launches)):
+            ledger.put_orders(PlanOverrides(DEPLOY, interrupted=True, about=target))
+            notes.append(
+                f"{'. '.join(differences)}. Nothing is restarted: the plan deploy is paused."
+                " `holdfast plan resume deploy` restarts them with this svc.yml, on their volumes"
+            )
+        elif all(name in ledger.pods and ledger.pods[name].deployed for name in self._wanted):
+            ledger.set_deployed()
+        return RebuiltService(ledger, tuple(notes))
+
+    def _retire(self, ledger: Ledger, name: str, now: float) -> list[str]:
+        """Record what the instance has left behind; return notes on it."""
+        notes = []
+        left = list(left_behind(self.holdings[name], self.present.get(name)))
+        for each in left:
+            if each.framework_id in ledger.framework.all:
+                ledger.put_retired(retired_record(self._service, name, each, now))
+            else:
+                notes.append(
+                    f"what framework {each.framework_id} reserved for {name} on"
+                    f" {each.agent.hostname} is kept as foreign: nothing shows that it was this one"
+                )
+        if len({path for each in left if each.loose for path in each.paths}) > 1:
+            notes.append(
+                f"Mesos does not tell which of the volumes that {name} has left behind belong"
+                " together: `holdfast volumes restore` gives back only the one that you name"
+            )
+        return list(dict.fromkeys(notes))
+
+
+def _differences(ledger: Ledger, launches: Mapping[str, Launches]) -> Iterator[str]:
+    """Yield which instances were, or may have been, launched with something else than svc.yml."""
+    found: dict[Definition, dict[str, None]] = {each: {} for each in Definition}
+    for name, seen in launches.items():
+        spec = ledger.service.pod(type_of(name))
+        for task_name, task in seen.items():
+            definition = definition_of(task, ledger, spec.type)
+            if task.lives or not spec.ends(task_name):
+                found[definition][name] = None
+    if names := found[Definition.OTHER]:
+        yield f"Another definition than this svc.yml has launched {', '.join(names)}"
+    if names := found[Definition.UNKNOWN]:
+        yield f"Mesos does not tell whether this svc.yml has launched {', '.join(names)}"
