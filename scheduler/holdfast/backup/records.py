@@ -15,7 +15,7 @@ from holdfast.backup.repositories import Repositories
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.service.instance_names import service_key
 from holdfast.state.format import OldestReader, check_features, read_schema
-from holdfast.state.store import Record, SchemaMismatch, StoreError
+from holdfast.state.store import Record, SchemaMismatch, StoreError, Writes
 from holdfast.upgrade.errors import CannotUpgrade
 from holdfast.upgrade.formats import converted, format_of
 
@@ -104,6 +104,16 @@ def records_of_copy(id_: str, raw: str | bytes) -> dict[str, Record]:
         raise NoCopy(str(error).partition(" Nothing was changed")[0].rstrip(".")) from error
     except (orjson.JSONDecodeError, KeyError, TypeError, AttributeError) as error:
         raise NoCopy(f"copy {id_} is damaged ({error!r}); name an earlier one") from error
+
+
+def replacing(stored: Mapping[str, Record], copy: Mapping[str, Record]) -> Writes:
+    """Return the writes that put a copy in place of the stored records.
+
+    The id of the framework comes last. Many records take several transactions, and without the id
+    no scheduler takes a part of them for all.
+    """
+    paths = sorted(stored.keys() | copy.keys(), key=lambda path: (path == FRAMEWORK_PATH, path))
+    return [(path, copy.get(path)) for path in paths]
 
 
 def keep_copies(
