@@ -2,11 +2,12 @@
 
 import os
 import platform
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 import psutil
+
+from holdfast import __version__
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,11 +54,11 @@ def table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
 
 
 def machine() -> str:
-    """When and where: date, cores, memory, kernel, Python, and how busy the machine was before."""
+    """Return the version of Holdfast, the hardware, the kernel, Python and the load."""
     memory = psutil.virtual_memory().total / 2**30
     load = os.getloadavg()[0]
     return (
-        f"{time.strftime('%Y-%m-%d %H:%M', time.gmtime())} UTC, {os.cpu_count()} cores "
+        f"Holdfast {__version__}, {os.cpu_count()} cores "
         f"({_processor()}), {memory:.0f} GB of memory, Linux {platform.release()}, "
         f"Python {platform.python_version()}, load {load:.1f} at the start"
     )
