@@ -14,6 +14,7 @@ ROOT = Path(__file__).parent.parent
 
 
 SERVICE = re.compile(r"\]\(\.\./services/([\w-]+)/README\.md")
+SIBLING = re.compile(r"\]\(\.\./([\w-]+)/README\.md")
 
 
 def on_page_markdown(markdown: str, **_page: Any) -> str:
@@ -28,6 +29,6 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     files.append(File.generated(config, "changelog.md", content=changelog))
     files.append(File.generated(config, "openapi.json", content=json.dumps(document(), indent=1)))
     for page in sorted(ROOT.glob("services/*/README.md")):
-        text = page.read_text().replace("](../../docs/", "](../")
+        text = SIBLING.sub(r"](\1.md", page.read_text()).replace("](../../docs/", "](../")
         files.append(File.generated(config, f"services/{page.parent.name}.md", content=text))
     return files
