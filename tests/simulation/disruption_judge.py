@@ -3,9 +3,9 @@
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
+from holdfast.core.disruption.disruption_check import VALID_SECONDS
 from holdfast.core.effects import AskDisruption
 from holdfast.core.events import DisruptionAnswered
-from holdfast.core.maintenance.disruption_check import VALID_SECONDS
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.pods import Pod, Retired

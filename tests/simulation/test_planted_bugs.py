@@ -14,8 +14,8 @@ import pytest
 from holdfast.core import core
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.disruption import disruption_check
 from holdfast.core.framework import guard
-from holdfast.core.maintenance import disruption_check
 from holdfast.core.offers import evaluator, headroom, offered_agents, unexpected_resources
 from holdfast.core.offers.failed_calls import FailedCalls
 from holdfast.core.offers.offered_agents import OfferedAgents

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from holdfast.core.maintenance.disruption_budget import BudgetExceeded, too_many, wanted
+from holdfast.core.disruption.disruption_budget import BudgetExceeded, too_many, wanted
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of

@@ -13,9 +13,9 @@ from holdfast import __version__
 from holdfast.api.pods import PodState, instance_names, pod_state
 from holdfast.api.process_status import Vitals
 from holdfast.api.volumes import VolumeState, volumes_body
+from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.secrets import certificate_expiry
-from holdfast.core.maintenance.disruption_budget import wanted
 from holdfast.core.plans.plan import Plan, Status
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.recovery.decision import Choice

@@ -6,9 +6,9 @@ the whole service is deployed and none of the instance's tasks is on its way to 
 
 from datetime import UTC, datetime
 
+from holdfast.core.disruption.disruption_budget import too_many
+from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.launch.secrets import VALIDITY_SECONDS, Signer, Stage
-from holdfast.core.maintenance.disruption_budget import too_many
-from holdfast.core.maintenance.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.operator.volumes import CommandRefused, restart_pod
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.coordinator import PlanCoordinator

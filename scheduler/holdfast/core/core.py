@@ -10,6 +10,8 @@ from dataclasses import replace
 from holdfast.core import events as ev
 from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
+from holdfast.core.disruption.disruption_check import DisruptionChecks
+from holdfast.core.disruption.inverse_offers import InverseOffers
 from holdfast.core.effects import (
     Accept,
     Decline,
@@ -22,8 +24,6 @@ from holdfast.core.effects import (
     Write,
 )
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.maintenance.disruption_check import DisruptionChecks
-from holdfast.core.maintenance.inverse_offers import InverseOffers
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.evaluator import OfferEvaluator, launched_tasks
 from holdfast.core.offers.failed_calls import FailedCalls

@@ -4,10 +4,10 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from holdfast.core.disruption.cordon import closed
 from holdfast.core.effects import Accept, Call, Decline
 from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.maintenance.cordon import closed
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import OfferedAgents

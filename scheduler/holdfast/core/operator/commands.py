@@ -4,11 +4,11 @@ from collections.abc import Callable, Iterable
 
 from holdfast.core.backups.order import delete_backup, verify_backup
 from holdfast.core.certificate_renewal import rotate
+from holdfast.core.disruption.cordon import end_maintenance, start_maintenance
+from holdfast.core.disruption.disruption_budget import too_many
+from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.effects import Effect, Journalled, Log, Reply, RotateAuthority
 from holdfast.core.events import Command, Verb
-from holdfast.core.maintenance.cordon import end_maintenance, start_maintenance
-from holdfast.core.maintenance.disruption_budget import too_many
-from holdfast.core.maintenance.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.operator.backups import ALL, OWN, restore_all, restore_pod, source_in

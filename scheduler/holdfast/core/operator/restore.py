@@ -8,7 +8,7 @@ is stopped only once the agent has offered the volume, and room for the instance
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 
-from holdfast.core.maintenance.cordon import closed
+from holdfast.core.disruption.cordon import closed
 from holdfast.core.operator.volumes import (
     REPLACE,
     CommandRefused,

@@ -14,9 +14,9 @@ from heapq import heapify
 from immutables import Map
 from sortedcontainers import SortedDict, SortedSet
 
+from holdfast.core.disruption.cordon import rest_reason
+from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.launch.secrets import Shortage
-from holdfast.core.maintenance.cordon import rest_reason
-from holdfast.core.maintenance.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.offers.unreachable_agents import UnreachableAgents

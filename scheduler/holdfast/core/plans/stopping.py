@@ -3,7 +3,7 @@
 from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
 
-from holdfast.core.maintenance.disruption_check import DisruptionAction, DisruptionChecks
+from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.offers.requirement import Reason
 from holdfast.core.operator.volumes import what_is_kept
 from holdfast.core.outbox import Outbox

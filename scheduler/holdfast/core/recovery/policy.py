@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 
-from holdfast.core.maintenance.disruption_check import DisruptionAction, DisruptionChecks
+from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.offers.requirement import Reason
 from holdfast.core.offers.unreachable_agents import UnreachableAgents, away_since
 from holdfast.core.operator.volumes import ORDERED, replace_pod

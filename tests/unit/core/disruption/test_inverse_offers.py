@@ -6,8 +6,8 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.maintenance.cordon import HORIZON_SECONDS
-from holdfast.core.maintenance.inverse_offers import WITHDRAWN_SECONDS
+from holdfast.core.disruption.cordon import HORIZON_SECONDS
+from holdfast.core.disruption.inverse_offers import WITHDRAWN_SECONDS
 from holdfast.core.records.maintenance import LEAD_SECONDS
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.recovery.failure import Cause

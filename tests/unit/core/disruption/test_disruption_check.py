@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.maintenance.disruption_check import (
+from holdfast.core.disruption.disruption_check import (
     AGAIN_SECONDS,
     MOST_SECONDS,
     PATIENCE_SECONDS,

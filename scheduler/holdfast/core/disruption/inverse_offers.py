@@ -8,9 +8,9 @@ data would stay; an instance on an agent that goes down waits for its return.
 from collections.abc import Iterable
 from dataclasses import replace
 
+from holdfast.core.disruption.disruption_budget import Down, too_many
+from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.effects import AcceptInverse, Call, DeclineInverse
-from holdfast.core.maintenance.disruption_budget import Down, too_many
-from holdfast.core.maintenance.disruption_check import DisruptionAction, DisruptionChecks
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
