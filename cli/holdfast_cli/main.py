@@ -1,16 +1,12 @@
 """The `holdfast` command. Loads only click before a command needs more."""
 
-import os
-
 import click
-from click.core import ParameterSource
 
-from holdfast import __version__
 from holdfast_cli.access import access
 from holdfast_cli.backup import backup, restore
 from holdfast_cli.certificates import certificates
 from holdfast_cli.completion import completion
-from holdfast_cli.connection import DEFAULT_URL, Connection, access_for
+from holdfast_cli.connection import DEFAULT_URL
 from holdfast_cli.dcos_commons import our_name
 from holdfast_cli.debug import config, debug, former, state
 from holdfast_cli.dns import dns
@@ -22,6 +18,7 @@ from holdfast_cli.logs import logs
 from holdfast_cli.maintenance import maintenance
 from holdfast_cli.many import service
 from holdfast_cli.notify import notify
+from holdfast_cli.options import connection_of
 from holdfast_cli.orphans import orphans
 from holdfast_cli.pausing import debug_pod, pause, resume
 from holdfast_cli.plans import plan
@@ -34,6 +31,7 @@ from holdfast_cli.top import top
 from holdfast_cli.uninstall import uninstall
 from holdfast_cli.update import update
 from holdfast_cli.validate import validate
+from holdfast_cli.version import ARGUMENTS, print_versions, version
 from holdfast_cli.volumes import volumes
 
 PLAYGROUND = "playground"
@@ -41,6 +39,10 @@ PLAYGROUND = "playground"
 
 class _Root(click.Group):
     """Loads the playground only when it is called, not for help."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        ctx.meta[ARGUMENTS] = tuple(args)
+        return super().parse_args(ctx, args)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -84,16 +86,16 @@ def _playground() -> click.Command:
     help="PEM file of the authority that signed the API's certificate.",
 )
 @click.option("-v", "--verbose", is_flag=True, help="Log each HTTP request, without secrets.")
-@click.version_option(__version__, prog_name="holdfast")
+@click.option(
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=print_versions,
+    help="Show the version and exit. With a URL, also those of scheduler and executors.",
+)
 @click.pass_context
-def main(
-    context: click.Context,
-    url: str,
-    token: str | None,
-    user: str | None,
-    ca: str | None,
-    verbose: bool,
-) -> None:
+def main(context: click.Context, /, verbose: bool, **_connection: str | None) -> None:
     """Operate a stateful service on Apache Mesos.
 
     Every command that asks the scheduler takes --json. Exit codes: 0 done, 1 not done, 2 wrong
@@ -105,21 +107,7 @@ def main(
     if verbose:
         show_exchanges()
     if context.invoked_subcommand != PLAYGROUND:
-        given = [name for name in ("token", "user") if _is_typed(context, name)]
-        if len(given) > 1:
-            raise click.UsageError("give either --token or --user")
-        if given == ["user"]:
-            token = None  # the one of HOLDFAST_TOKEN is somebody else's
-        if not (token or user) and url != DEFAULT_URL:
-            from holdfast import local_clusters
-
-            token = local_clusters.variables(url, os.environ).get("HOLDFAST_TOKEN")
-        context.obj = Connection(url, access_for(url, token, user, ca, os.environ))
-
-
-def _is_typed(context: click.Context, option: str) -> bool:
-    """Return whether the option is on the command line, and not from a variable."""
-    return context.get_parameter_source(option) is ParameterSource.COMMANDLINE
+        context.obj = connection_of(context)
 
 
 for _command in (
@@ -132,6 +120,7 @@ for _command in (
 for _command in (pause, resume):
     pod.add_command(_command)
 debug.add_command(debug_pod)
+main.add_command(version)
 main.add_command(
     click.Group(PLAYGROUND, help="Run a real Mesos cluster and ZooKeeper on this machine.")
 )

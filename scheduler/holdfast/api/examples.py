@@ -83,6 +83,9 @@ _LOSS = {
 _BACKUP: shapes.BackupBody = {
     "id": "00853ee9",
     "name": "nightly",
+    "format": 3,
+    "requires": [],
+    "unsupported": "",
     "instance": "hello-0",
     "at": 1700000000.0,
     "repository": "archive",

@@ -58,6 +58,7 @@ from holdfast.api.source import ServiceSource, Views, alone, ask
 from holdfast.api.state_routes import add_state
 from holdfast.api.uninstall_routes import add_retired, add_uninstall
 from holdfast.api.usage_routes import add_usage
+from holdfast.api.version_routes import add_version
 from holdfast.backup.choice import FindBackups
 from holdfast.core.events import Verb
 from holdfast.core.operator.volumes import FORCE, OWNER
@@ -130,6 +131,7 @@ def api_router(
     add_events(router, source)
     _add_health(router, source)
     add_metrics(router, alone(source), vitals)
+    add_version(router, alone(source).views)
     add_templates(router, source)
     add_artifacts(router, artifacts)
     add_service_endpoints(router, source, leaders)

@@ -379,7 +379,9 @@ class OwnerBody(TypedDict, total=False):
 class BackupBody(TypedDict):
     """`name` is the name in `backups` of svc.yml. `at` is its start, in seconds since the epoch.
     `verified` tells whether it could be restored on trial, null if nobody has tried. `run` is the
-    same for the backups of all instances that one run of the plan has made.
+    same for the backups of all instances that one run of the plan has made. A reader must know its
+    `format` (null if its mark is damaged) and the features that it `requires`. `unsupported` says
+    why this scheduler cannot restore it, and is empty if it can.
     """
 
     id: str
@@ -389,6 +391,9 @@ class BackupBody(TypedDict):
     repository: str
     verified: bool | None
     run: int
+    format: int | None
+    requires: list[str]
+    unsupported: str
 
 
 class SizedBackupBody(BackupBody):

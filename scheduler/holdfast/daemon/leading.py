@@ -14,6 +14,7 @@ import structlog
 from holdfast.api.codahale import metrics_body
 from holdfast.api.server import AddressError, ApiServer
 from holdfast.api.shapes import MetricsBody
+from holdfast.api.version_routes import version_body
 from holdfast.backup.choice import CannotRestore, first_sources
 from holdfast.backup.program import program_text
 from holdfast.backup.records import RecordsArchive, keep_copies
@@ -347,6 +348,13 @@ class Leader:
             raise Fatal(str(error), EXIT_API) from error
         self.records.store_conversion()
         log.info("leading", service=self.framework.name, api=self._url, epoch=self.store.epoch)
+        versions = version_body(engine.view.services.values())
+        if versions["older"]:
+            counts = ", ".join(f"{n} of {version}" for version, n in versions["executors"].items())
+            log.info(
+                "instances keep older executors until they restart; `holdfast version` lists them",
+                executors=counts,
+            )
         if self.settings.package.name:
             log.info("installed by a package", **asdict(self.settings.package))
         self.prepared.leaders.answers_to(engine.post)

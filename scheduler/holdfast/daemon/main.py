@@ -11,7 +11,7 @@ from typing import Any
 import click
 import structlog
 
-from holdfast import local_clusters
+from holdfast import __version__, local_clusters
 from holdfast.api.credentials import BadCredentials
 from holdfast.api.process_status import Vitals
 from holdfast.api.server import ApiServer
@@ -164,6 +164,7 @@ class _Command(click.Command):
     is_flag=True,
     help="Convert the records back for the release before the last upgrade, and exit.",
 )
+@click.version_option(__version__, prog_name="holdfast-scheduler", allow_from_autoenv=False)
 def main(**given: Any) -> None:
     """Run the scheduler of the service in SVC_YML, rendered with this environment.
 
@@ -178,6 +179,7 @@ def main(**given: Any) -> None:
     environment it uninstalls the service instead, its data included, for good.
     """
     log_to_stderr()
+    log.info("the Holdfast scheduler starts", version=__version__)
     close_memory()
     for warning in warnings(given, os.environ):
         log.warning(warning)

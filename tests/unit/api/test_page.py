@@ -11,6 +11,7 @@ from selenium.webdriver import Chrome
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
+from holdfast import __version__
 from holdfast.api.app import create_app
 from holdfast.api.credentials import CredentialsFile
 from holdfast.api.multi import create_multi_app
@@ -21,6 +22,7 @@ from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.view import Explanation
 from holdfast.engine.event_log import Kind
 from tests.chromium import Page, driving
+from tests.older_executors import as_of
 from tests.unit.api.agents import ToldAgents
 from tests.unit.api.many import FRAMEWORK, ManySource
 from tests.unit.api.page_views import PANIC, large, output, troubled, usage
@@ -207,7 +209,7 @@ def test_each_of_many_services_has_its_page(browser: Chrome) -> None:
         page.button("Restart").click()
         page.button("Close").click()
         browser.find_element(By.LINK_TEXT, "All services").click()
-        page.see("1 service")
+        page.see("1 service", f"Scheduler {__version__}. Executors:")
     assert [(given.verb, given.target) for given in source.commands] == [
         (Verb.POD_RESTART, "etcd-0")
     ]
@@ -249,7 +251,11 @@ def test_what_is_well_is_calm(page: Page, source: Source) -> None:
     assert "Not running" not in text
     assert page.buttons() == []
     source.view = well()
-    page.see("Not running 1")
+    page.see("Not running 1", f"Scheduler {__version__}. Executors: 2 of {__version__}.")
+    executor = {"executor_id": {"value": "executor-1"}, "command": {}}
+    older = replace(source.view.pods["etcd-1"], executor=as_of("0.1.0", executor))
+    source.view = replace(source.view, pods={**source.view.pods, "etcd-1": older})
+    page.see("Older executor until the next restart, in 1 instance: etcd-1 (0.1.0).")
 
 
 @pytest.mark.slow

@@ -19,5 +19,5 @@ def admit_command(ledger: Ledger, name: str, programs: Mapping[str, str]) -> str
     if pod is None or task is None or not task.live:
         raise CommandRefused(409, f"{short} of {name} does not run")
     if lacking := release_of(pod.executor).lacks([EXEC]):
-        raise CommandRefused(409, f"nothing was run, because {lacks_in_words(pod, lacking)}")
+        raise CommandRefused(409, lacks_in_words(pod, lacking))
     return f"{program} runs in {short} of {name}"

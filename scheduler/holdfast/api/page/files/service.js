@@ -3,6 +3,7 @@ import { html, nothing, render } from "./lit/lit-html.js";
 import { HERE, ask, keep } from "./api.js";
 import { moment, state } from "./words.js";
 import { dialog } from "./orders.js";
+import { versions } from "./versions.js";
 import * as endpoints from "./endpoints.js";
 import * as events from "./events.js";
 import * as instance from "./instance.js";
@@ -15,7 +16,7 @@ const VIEWS = { "": overview, instance, plans, volumes, endpoints, events };
 const TABS = { "": "Instances", plans: "Plans", volumes: "Volumes", endpoints: "Endpoints", events: "Events" };
 
 // `choices` are what the reader has opened, filtered and typed: they outlive what is loaded anew.
-const page = { caller: null, health: null, problem: null, at: null, choices: {}, loaded: {}, choose, draw };
+const page = { caller: null, health: null, version: null, problem: null, at: null, choices: {}, loaded: {}, choose, draw };
 
 function place() {
   const [name = "", argument = ""] = location.hash.replace(/^#\/?/, "").split("/").map(decodeURIComponent);
@@ -26,9 +27,9 @@ async function load() {
   const { name, argument } = place();
   try {
     page.caller ??= await ask("caller");
-    const [health, loaded] = await Promise.all([ask("health"), VIEWS[name].load(argument, page)]);
+    const [health, version, loaded] = await Promise.all([ask("health"), ask("version"), VIEWS[name].load(argument, page)]);
     page.loaded[name] = { argument, ...loaded };
-    Object.assign(page, { health, problem: null, at: Date.now() / 1000 });
+    Object.assign(page, { health, version, problem: null, at: Date.now() / 1000 });
   } catch (problem) {
     page.problem = problem;
   }
@@ -51,7 +52,7 @@ function draw() {
       <main id="main" tabindex="-1">
         ${loaded ? VIEWS[name].show(loaded, page) : page.problem ? nothing : html`<p class="quiet">Loading</p>`}
       </main>
-      ${dialog(page)}
+      ${versions(page.version)} ${dialog(page)}
     `,
     document.body,
   );

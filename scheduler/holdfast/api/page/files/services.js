@@ -1,14 +1,15 @@
 // All services of a framework, those with problems first; each has a page of its own.
 import { html, nothing, render } from "./lit/lit-html.js";
 import { ask, keep } from "./api.js";
+import { versions } from "./versions.js";
 import { count, moment, state, worstFirst } from "./words.js";
 
-const page = { services: [], problem: null, at: null };
+const page = { services: [], version: null, problem: null, at: null };
 
 async function load() {
   try {
-    const services = await ask("multi");
-    Object.assign(page, { services, problem: null, at: Date.now() / 1000 });
+    const [services, version] = await Promise.all([ask("multi"), ask("version")]);
+    Object.assign(page, { services, version, problem: null, at: Date.now() / 1000 });
   } catch (problem) {
     page.problem = problem;
   }
@@ -26,7 +27,8 @@ function draw() {
           <thead><tr><th>Service</th><th>State</th><th>Message</th></tr></thead>
           <tbody>${worstFirst(services, (one) => one.state).map(row)}</tbody>
         </table>
-      </main>`,
+      </main>
+      ${versions(page.version, true)}`,
     document.body,
   );
 }

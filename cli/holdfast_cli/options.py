@@ -1,0 +1,28 @@
+"""Makes the connection to the scheduler from the options of the `holdfast` command."""
+
+import os
+
+import click
+from click.core import ParameterSource
+
+from holdfast_cli.connection import DEFAULT_URL, Connection, access_for
+
+
+def connection_of(context: click.Context) -> Connection:
+    """Return the scheduler that the root command's options name. Raises click.UsageError."""
+    url, token, user, ca = (context.params[name] for name in ("url", "token", "user", "ca"))
+    given = [name for name in ("token", "user") if _is_typed(context, name)]
+    if len(given) > 1:
+        raise click.UsageError("give either --token or --user")
+    if given == ["user"]:
+        token = None  # the one of HOLDFAST_TOKEN is somebody else's
+    if not (token or user) and url != DEFAULT_URL:
+        from holdfast import local_clusters
+
+        token = local_clusters.variables(url, os.environ).get("HOLDFAST_TOKEN")
+    return Connection(url, access_for(url, token, user, ca, os.environ))
+
+
+def _is_typed(context: click.Context, option: str) -> bool:
+    """Return whether the option is on the command line, and not from a variable."""
+    return context.get_parameter_source(option) is ParameterSource.COMMANDLINE
