@@ -25,7 +25,10 @@ nav:
   - Holdfast: index.md
   - Begin:
       - Quick start: quickstart.md
+      - Write your own service: tutorial.md
       - Concepts: concepts.md
+      - Machines and states: states.md
+      - Coming from Kubernetes or Nomad: glossary.md
       - Limits: limits.md
   - Ready-made services:
       - Writes during failures: availability.md
@@ -48,9 +51,11 @@ nav:
       - Frameworks for pymesos: pymesos.md
   - Run it:
       - Installing: installing.md
+      - Production checklist: production-checklist.md
       - Upgrading: upgrading.md
       - Running the scheduler: operations.md
       - Handbook: handbook.md
+      - Runbooks: runbooks.md
       - Backups: backups.md
       - Notifications: notifications.md
       - Load balancers and monitoring: endpoints.md

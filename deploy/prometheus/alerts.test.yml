@@ -34,6 +34,7 @@ tests:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 52m, exp_samples: []}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 2h, exp_samples: []}
   - name: Everything is wrong
+    external_labels: {holdfast_runbooks: 'https://docs.example/holdfast/runbooks.html'}
     interval: 30s
     input_series:
       - {series: 'up{job="holdfast",instance="a"}', values: '1x40 0x100'}
@@ -103,6 +104,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, service: db, pod_instance: node-0, path: data, agent: a}
             exp_annotations:
+              runbook_url: https://docs.example/holdfast/runbooks.html#holdfastvolumefilling
               summary: "The volume data of node-0 of db is full in 10h 36m 40s"
               description: Set a larger `size` in svc.yml. The volume grows with its data.
       - eval_time: 10m
@@ -110,6 +112,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, service: db, pod_instance: node-0, task: server}
             exp_annotations:
+              runbook_url: https://docs.example/holdfast/runbooks.html#holdfastcertificateends
               summary: "The certificate of node-0's server of db ends in 2d 0h 50m 0s"
               description: "`holdfast pod restart node-0` gives it a new one."
   - name: No scheduler was ever scraped
@@ -122,6 +125,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: holdfast}
             exp_annotations:
+              runbook_url: docs/runbooks.md#holdfastnoscheduler
               summary: No Holdfast scheduler answers
               description: Tasks run on, and nothing is repaired. Look at the logs of the schedulers.
   - name: Of several services in one job, one has no scheduler any more
@@ -149,5 +153,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: holdfast, service: db}
             exp_annotations:
+              runbook_url: docs/runbooks.md#holdfastnoscheduler
               summary: No Holdfast scheduler of db answers
               description: Tasks run on, and nothing is repaired. Look at the logs of the schedulers.

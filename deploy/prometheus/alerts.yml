@@ -1,6 +1,7 @@
 # Alerts of Holdfast for Prometheus: `rule_files` of its configuration names this file. They count on
 # the job's name: `job_name: holdfast`, with all schedulers as targets, of any number of services, and
-# standbys too.
+# standbys too. Set the external label `holdfast_runbooks` to the address of your copy of docs/runbooks.md:
+# each `runbook_url` then leads to its section there.
 groups:
   - name: holdfast-scheduler
     rules:
@@ -20,12 +21,14 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastnoscheduler'
           summary: "No Holdfast scheduler{{ with $labels.service }} of {{ . }}{{ end }} answers"
           description: Tasks run on, and nothing is repaired. Look at the logs of the schedulers.
       - alert: HoldfastRestarts
         expr: changes(process_start_time_seconds{job="holdfast"}[15m]) > 2
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastrestarts'
           summary: "The scheduler {{ $labels.instance }} has started {{ $value }} times in 15 minutes"
           description: Its log says why it ended; a lost ZooKeeper or a refused subscription, mostly.
       - alert: HoldfastZooKeeperLost
@@ -33,6 +36,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastzookeeperlost'
           summary: "{{ $labels.instance }} does not reach the ZooKeeper of its records"
           description: It stands still, and ends after a session's time. Tasks run on.
       - alert: HoldfastNotSubscribed
@@ -40,6 +44,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastnotsubscribed'
           summary: "{{ $labels.service }} is not subscribed to a Mesos master"
           description: Tasks run on, and nothing is repaired. Is there a leading master?
       - alert: HoldfastNotificationsWait
@@ -47,6 +52,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastnotificationswait'
           summary: "{{ $value }} notifications cannot be sent to {{ $labels.route }}"
           description: "The scheduler's log says why. `holdfast notify test` tries the route."
   - name: holdfast-service
@@ -56,6 +62,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastinstancedown'
           summary: "{{ $value }} of {{ $labels.service }}'s {{ $labels.pod }} do not serve"
           description: "`holdfast explain` says what they wait for."
       - alert: HoldfastInstanceStalled
@@ -64,6 +71,7 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastinstancestalled'
           summary: "{{ $value }} instances of {{ $labels.service }} cannot start, or do not get ready"
           description: "`holdfast health` says what hinders them."
       - alert: HoldfastBudgetExhausted
@@ -72,6 +80,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastbudgetexhausted'
           summary: "More of {{ $labels.service }}'s {{ $labels.pod }} are down than max-unavailable allows"
           description: "{{ $value }} do not serve. Plans stop until they do."
       - alert: HoldfastOperatorAsked
@@ -79,13 +88,15 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastoperatorasked'
           summary: "{{ $value }} failed instances of {{ $labels.service }} wait for an operator"
-          description: "`holdfast failures` shows them; `holdfast recover` mends what is broken."
+          description: "`holdfast pod status` shows them; `holdfast recover` shows how to fix them."
       - alert: HoldfastLeaderDisputed
         expr: holdfast_leader_claims_withheld > 0
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastleaderdisputed'
           summary: "The leader of {{ $labels.service }}'s endpoint {{ $labels.endpoint }} is disputed"
           description: "Two instances may take writes, or none gets them. `holdfast health` says what to do."
       - alert: HoldfastCommandWaits
@@ -93,38 +104,44 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastcommandwaits'
           summary: "{{ $value }} commands of {{ $labels.service }} wait for permission"
           description: "Updates or load balancers depend on them. `holdfast health` shows the option to add."
       - alert: HoldfastDisaster
         expr: holdfast_disaster == 1
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastdisaster'
           summary: "{{ $labels.service }} has lost so much at once that nothing is replaced by itself"
-          description: "`holdfast failures` says what is lost. Volumes are kept."
+          description: "`holdfast pod status` shows what is lost. Volumes are kept."
       - alert: HoldfastQuarantine
         expr: holdfast_quarantined > 0
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastquarantine'
           summary: "{{ $value }} resources reserved for {{ $labels.service }} are explained by no record"
-          description: "They are kept. `holdfast orphans list` shows them, `holdfast volumes list` their data."
+          description: "They are kept. `holdfast orphans` shows them, `holdfast volumes list` their data."
       - alert: HoldfastPlanFailed
         expr: holdfast_plan == -1
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastplanfailed'
           summary: "The plan {{ $labels.plan }} of {{ $labels.service }} has errors"
           description: "`holdfast plan show {{ $labels.plan }}` has them. What was deployed before stays."
       - alert: HoldfastBackupLate
         expr: holdfast_backups_late > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastbackuplate'
           summary: "{{ $value }} backups of {{ $labels.service }} are overdue"
           description: "`holdfast health` names them, and the command that tells why."
       - alert: HoldfastBackupBroken
         expr: holdfast_backup_trials_failed > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastbackupbroken'
           summary: "{{ $value }} instances of {{ $labels.service }} could not restore a backup on trial"
           description: "`holdfast health` tells why."
       - alert: HoldfastPlanStuck
@@ -135,6 +152,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastplanstuck'
           summary: "The plan {{ $labels.plan }} of {{ $labels.service }} is not done after an hour"
           description: "`holdfast plan show {{ $labels.plan }}` shows the step it is at, and why."
   - name: holdfast-volumes
@@ -149,6 +167,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastvolumefilling'
           summary: >-
             The volume {{ $labels.path }} of {{ $labels.pod_instance }} of {{ $labels.service }} is full in
             {{ $value | humanizeDuration }}
@@ -158,6 +177,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastvolumefull'
           summary: >-
             The volume {{ $labels.path }} of {{ $labels.pod_instance }} of {{ $labels.service }} is
             {{ $value | humanizePercentage }} full
@@ -168,6 +188,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastagentdiskfull'
           summary: "A disk with volumes on agent {{ $labels.agent }} has {{ $value | humanizePercentage }} left"
           description: >-
             Writes of all instances on it are about to fail. `holdfast volumes list` shows which use more
@@ -178,6 +199,7 @@ groups:
         expr: holdfast_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastcertificateends'
           summary: >-
             The certificate of {{ $labels.pod_instance }}'s {{ $labels.task }} of {{ $labels.service }}
             ends in {{ $value | humanizeDuration }}
@@ -188,6 +210,7 @@ groups:
           or holdfast_api_certificate_expiry_timestamp_seconds - time() < 3 * 86400
         labels: {severity: critical}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastcertificateendssoon'
           summary: >-
             A certificate of {{ or $labels.pod_instance "the API" }} ends in
             {{ $value | humanizeDuration }}
@@ -196,6 +219,7 @@ groups:
         expr: holdfast_certificate_authority_expiry_timestamp_seconds - time() < 90 * 86400
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastauthorityends'
           summary: >-
             The authority that signs the certificates of {{ $labels.service }} ends in
             {{ $value | humanizeDuration }}
@@ -204,5 +228,6 @@ groups:
         expr: holdfast_api_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
+          runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#holdfastapicertificateends'
           summary: "The certificate of the API at {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
           description: Give the scheduler another, and start it again. Tasks run on.

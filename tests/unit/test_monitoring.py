@@ -89,7 +89,7 @@ def test_states_and_plans_they_name_exist() -> None:
 def test_every_alert_says_what_it_means() -> None:
     for rule in alerts():
         assert rule["labels"]["severity"] in ("critical", "warning"), rule["alert"]
-        assert rule["annotations"].keys() == {"summary", "description"}, rule["alert"]
+        assert rule["annotations"].keys() == {"summary", "description", "runbook_url"}, rule
 
 
 def test_every_alert_has_a_test() -> None:

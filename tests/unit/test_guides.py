@@ -1,0 +1,146 @@
+"""The runbooks, the production checklist, the glossary and the pictures agree with the code."""
+
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+from xml.etree import ElementTree
+
+import click
+import pytest
+
+from holdfast.api.pods import PodState
+from holdfast.api.volumes import VolumeState
+from holdfast.daemon.main import main as scheduler
+from holdfast_cli.main import main
+from tests import collecting
+from tests.unit.cli.test_cli_docs import COMMANDS
+from tests.unit.test_monitoring import DASHBOARD, alerts
+
+DOCS = Path(__file__).parents[2] / "docs"
+GUIDES = ["runbooks.md", "production-checklist.md", "glossary.md", "states.md"]
+FENCED = re.compile(r"(?ms)^```(\w*)\n(.*?)^```$")
+OTHER_PROGRAMS = {
+    "curl",
+    "diff",
+    "grep",
+    "journalctl",
+    "nc",
+    "openssl",
+    "promtool",
+    "restic",
+    "sed",
+    "systemctl",
+}
+SHELL = {".", "echo", "export", "set"}
+RUNBOOKS = (DOCS / "runbooks.md").read_text()
+SECTIONS = collecting.matches(r"(?ms)^### (\S+)\n(.*?)(?=^##|\Z)", RUNBOOKS)
+
+
+def scripts(page: str) -> list[str]:
+    return [code for kind, code in FENCED.findall(page) if kind == "sh"]
+
+
+def commands(page: str) -> Iterator[list[str]]:
+    """Yield the words of each command in the page's blocks."""
+    for script in scripts(page):
+        for line in script.replace("\\\n", "").splitlines():
+            yield from (shlex.split(part) for part in re.split(r" (?:&&|\|) ", line.lstrip("(")))
+
+
+def mentions(page: str) -> list[list[str]]:
+    """Return the words of each piece of code in the page's text."""
+    return [code.split() for code in re.findall(r"`([^`]+)`", FENCED.sub("", page))]
+
+
+def parse(words: list[str], whole: bool) -> None:
+    """Raise UsageError unless `holdfast` has this command. If not `whole` it may lack arguments."""
+    command: click.Command = main
+    rest = words[1 : words.index("--") if "--" in words else None]
+    while isinstance(command, click.Group):
+        context = click.Context(command, allow_interspersed_args=False)
+        _, rest, _ = command.make_parser(context).parse_args(rest)
+        _, command, rest = command.resolve_command(context, rest)
+    context = click.Context(command, **command.context_settings)
+    values, extra, _ = command.make_parser(context).parse_args(rest)
+    lacking = [
+        each.name
+        for each in command.params
+        if whole and each.required and not isinstance(values.get(each.name), str | tuple | list)
+    ]
+    if extra or lacking:
+        raise click.UsageError(f"{words}: too many {extra}, missing {lacking}")
+
+
+def test_each_alert_has_a_runbook_and_each_runbook_an_alert() -> None:
+    assert sorted(name for name, _ in SECTIONS) == sorted(rule["alert"] for rule in alerts())
+
+
+def test_each_alert_links_to_its_own_section() -> None:
+    page = '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}'
+    assert "holdfast_runbooks:" in RUNBOOKS
+    for rule in alerts():
+        assert rule["annotations"]["runbook_url"] == f"{page}#{rule['alert'].lower()}"
+
+
+def test_each_runbook_has_its_four_parts_and_a_command() -> None:
+    for name, text in SECTIONS:
+        parts = re.findall(r"(?m)^\*\*(.+?)\.\*\*", text)
+        assert parts == ["Meaning", "Check", "Fix", "Risk to data"], name
+        assert scripts(text.partition("**Fix.**")[0]), name
+
+
+@pytest.mark.parametrize("name", ["runbooks.md", "production-checklist.md"])
+def test_commands_to_paste_exist(name: str) -> None:
+    for words in collecting.some(list(commands((DOCS / name).read_text())), "commands"):
+        if words[0] == "holdfast":
+            parse(words, whole=True)
+        else:
+            assert words[0] in OTHER_PROGRAMS | SHELL, words
+
+
+@pytest.mark.parametrize("name", ["runbooks.md", "production-checklist.md", "tutorial.md"])
+def test_commands_fit_into_80_columns(name: str) -> None:
+    lines = collecting.matches(r".+", "".join(scripts((DOCS / name).read_text())))
+    assert [line for line in lines if len(line) > 80] == []
+
+
+@pytest.mark.parametrize("name", [*GUIDES, "tutorial.md"])
+def test_commands_and_options_in_the_text_exist(name: str) -> None:
+    options = {
+        option
+        for command in (scheduler, *COMMANDS.values())
+        for parameter in command.params
+        for option in parameter.opts
+    }
+    for words in collecting.some(mentions((DOCS / name).read_text()), "code"):
+        if words[0] == "holdfast" and words[1:]:
+            parse(words, whole=False)
+        elif words[0].startswith("--"):
+            assert words[0] in options
+
+
+def test_commands_in_the_alerts_and_the_dashboard_exist() -> None:
+    text = " ".join(rule["annotations"]["description"] for rule in alerts()) + DASHBOARD.read_text()
+    for words in collecting.some(mentions(re.sub(r"\{\{.*?\}\}", "NAME", text)), "code"):
+        if words[0] == "holdfast":
+            parse(words, whole=False)
+
+
+@pytest.mark.parametrize(
+    "wrong", ["pod reboot a", "pod restart a --now", "pod restart", "health a", "--uri a health"]
+)
+def test_a_wrong_command_is_found(wrong: str) -> None:
+    with pytest.raises(click.UsageError):
+        parse(["holdfast", *wrong.split()], whole=True)
+
+
+@pytest.mark.parametrize(
+    ("picture", "states"), [("instance-states.svg", PodState), ("volume-states.svg", VolumeState)]
+)
+def test_a_picture_and_its_table_have_exactly_the_states_of_the_code(picture, states) -> None:
+    drawn = ElementTree.parse(DOCS / picture).iterfind(".//*[@class='state']")
+    assert sorted(each.text for each in drawn) == sorted(states)
+    sections = (DOCS / "states.md").read_text().split("\n## ")
+    (section,) = (each for each in sections if f"({picture})" in each)
+    assert sorted(re.findall(r"(?m)^\| `(.+?)` \|", section)) == sorted(states)
