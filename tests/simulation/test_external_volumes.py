@@ -9,7 +9,7 @@ from holdfast.api.pods import explained, loss_body
 from holdfast.core.events import Verb
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.operator.backups import BACKUP, SNAPSHOT
-from holdfast.core.recovery import writers
+from holdfast.core.records import writers
 from holdfast.core.recovery.proposal import proposal
 from holdfast.notify.alerts import Level, alerts, reason
 from holdfast.notify.subjects import Subject

@@ -40,10 +40,10 @@ from holdfast.core.plans import (
 from holdfast.core.plans import claims as jobs
 from holdfast.core.plans.actions import Stop
 from holdfast.core.plans.overrides import Canary
-from holdfast.core.records import ledger
+from holdfast.core.records import ledger, writers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired, Seen, Volume
-from holdfast.core.recovery import decision, policy, writers
+from holdfast.core.recovery import decision, policy
 from holdfast.core.tasks import reconciler as reconcile
 from holdfast.core.tasks import tracker
 from holdfast.core.tasks.reconciler import Reconciler

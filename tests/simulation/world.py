@@ -19,8 +19,8 @@ from holdfast.core.plans.plan import Plan, Status
 from holdfast.core.plans.step_status import planned_tasks
 from holdfast.core.records.ledger import TARGET_PATH
 from holdfast.core.records.pods import Reservation, Retired
+from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.proposal import REPLACE_POD
-from holdfast.core.recovery.writers import unreachable_writers
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.volumes.grow import PATH, SIZE
 from holdfast.core.volumes.named import held_by

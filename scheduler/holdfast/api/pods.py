@@ -26,8 +26,8 @@ from holdfast.core.operator.pause import shown
 from holdfast.core.plans.step_status import any_plan_tasks, serves, vital_tasks
 from holdfast.core.records.failures import FORGOTTEN_SECONDS
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.decision import RecoveryDecision
-from holdfast.core.recovery.writers import unreachable_writers
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of

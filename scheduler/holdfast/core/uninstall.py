@@ -23,7 +23,7 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DestroyIntent, Mount, Pod, Retired
 from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
-from holdfast.core.recovery.writers import (
+from holdfast.core.records.writers import (
     Records,
     Writer,
     awaits_unmount,

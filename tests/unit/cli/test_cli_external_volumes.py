@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.api import pods
-from holdfast.core.recovery.writers import Writer
+from holdfast.core.records.writers import Writer
 
 
 @pytest.fixture(autouse=True)

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from holdfast.core.records.pods import Pod, Retired, Task
-from holdfast.core.recovery.writers import (
+from holdfast.core.records.writers import (
     Records,
     has_external_volumes,
     unfenced_volumes,

@@ -21,7 +21,7 @@ from holdfast.core.placement.owner import Owner, role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey, pools
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation
-from holdfast.core.recovery.writers import possible_writers
+from holdfast.core.records.writers import possible_writers
 from holdfast.core.volumes.grow import wait_to_grow
 from holdfast.core.volumes.shrink import Shrinking
 from holdfast.mesos.messages import Offer

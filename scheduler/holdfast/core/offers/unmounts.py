@@ -14,7 +14,7 @@ from holdfast.core.placement.evaluate import has_volumes, missing_parts
 from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Mount, Pod, Retired, Task
-from holdfast.core.recovery.writers import awaits_unmount, has_external_volumes
+from holdfast.core.records.writers import awaits_unmount, has_external_volumes
 from holdfast.core.tasks.status import ended_by_agent
 from holdfast.mesos.messages import Offer, TaskState
 

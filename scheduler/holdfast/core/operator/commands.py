@@ -33,10 +33,10 @@ from holdfast.core.operator.writers import STOPPED, confirm_stopped, refuse_unco
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
 from holdfast.core.plans.derive import RECOVERY, all_plans
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, REPLACE_POD, proposal
 from holdfast.core.recovery.recover import chosen, recover
-from holdfast.core.recovery.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.grow import PATH, SIZE, grow_volumes
 from holdfast.core.volumes.rule import GrowthRules

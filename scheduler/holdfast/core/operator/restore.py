@@ -23,8 +23,8 @@ from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.causes import VACANT, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired, Task
+from holdfast.core.records.writers import may_write
 from holdfast.core.recovery.replace import owe_restarts
-from holdfast.core.recovery.writers import may_write
 from holdfast.mesos.messages import Offer, TaskState
 
 RESTORING = Cause(CauseCode.VOLUME_RESTORED, "its instance was replaced, and is restored")

@@ -15,7 +15,7 @@ from holdfast.core.records.pods import (
     Retired,
     Task,
 )
-from holdfast.core.recovery.writers import unreachable_writers
+from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.view import Quarantined
 
 REPLACE = "replace"

@@ -6,7 +6,7 @@ from dataclasses import replace
 from holdfast.core.operator.volumes import CommandRefused
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.recovery.writers import Writer, what_to_do
+from holdfast.core.records.writers import Writer, what_to_do
 
 STOPPED = "stopped"
 """The parameter of a command: the instances, one a line, that may start because the unreachable

@@ -52,7 +52,7 @@ from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.recovery.writers import possible_writers, what_to_do
+from holdfast.core.records.writers import possible_writers, what_to_do
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec, Strategy
 

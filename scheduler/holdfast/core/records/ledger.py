@@ -34,7 +34,7 @@ from holdfast.core.records.uninstall import (
     holding_to_json,
     uninstalling_to_json,
 )
-from holdfast.core.recovery.writers import unfenced_volumes
+from holdfast.core.records.writers import unfenced_volumes
 from holdfast.core.tasks.unrecorded import ROLL_CALL, Unrecorded, newest
 from holdfast.core.updates.start import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.mesos.messages import TaskState

@@ -15,6 +15,7 @@ from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replacements import ReplacementHistory
+from holdfast.core.records.writers import unreachable_writers, waiting_instances, what_to_do
 from holdfast.core.recovery.copies import has_copy
 from holdfast.core.recovery.decision import (
     Choice,
@@ -25,7 +26,6 @@ from holdfast.core.recovery.decision import (
 )
 from holdfast.core.recovery.disaster import disaster
 from holdfast.core.recovery.failure import Cause, Failure, failure_of, serviced, stage
-from holdfast.core.recovery.writers import unreachable_writers, waiting_instances, what_to_do
 from holdfast.service.instance_names import type_of
 
 SETTLE_SECONDS = 60.0

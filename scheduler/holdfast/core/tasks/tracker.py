@@ -14,8 +14,8 @@ from holdfast.core.plans.readiness import Readiness
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.writers import seen_running
 from holdfast.core.recovery.replace import owe_restarts
-from holdfast.core.recovery.writers import seen_running
 from holdfast.core.tasks.cause import fetch_failed
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after, runs
