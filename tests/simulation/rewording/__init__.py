@@ -1,1 +1,1 @@
-"""Shows that no decision depends on the words of a message; docs/testing.md describes how."""
+"""Shows that no decision depends on the words of a message."""
