@@ -179,8 +179,8 @@ class Upgrade:
         assert "COMPLETE" in service.holdfast("plan", "show", "deploy", using=old)
         assert self.replaced.name in service.holdfast("volumes", "list", using=old)
         service.holdfast("health", using=old)
+        assert "node-1" in service.holdfast("pod", "status", using=old)
         if self.backups:
-            assert "RUNNING" in service.holdfast("pod", "status", "--json", using=old)
             value = service.holdfast("exec", "node-0", "server", "--", "cat", "data/value")
             assert value == "written after the backup\n"
 
