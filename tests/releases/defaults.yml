@@ -1,0 +1,65 @@
+# Each section of svc.yml, with only the keys that it needs: all other values are defaults.
+# Add new sections at the ends of lists, and change nothing.
+name: defaults
+replacement-failure-policy: {}
+disaster: {}
+pods:
+  plain:
+    count: 1
+    tasks:
+      server: {goal: RUNNING, cmd: run, cpus: 1, memory: 32}
+  sections:
+    count: 1
+    placement: '[["hostname", "UNIQUE"]]'
+    volume: {path: data, type: ROOT, size: 10, grow: {up-to: 1000}}
+    rlimits: {RLIMIT_NOFILE: {}}
+    secrets: {password: {secret: password}}
+    host-volumes: {logs: {host-path: /var/log, container-path: logs}}
+    external-volumes: {remote: {type: DOCKER, driver-name: driver, container-path: remote}}
+    resource-sets: {shared: {cpus: 1, memory: 32}}
+    hooks: {create: {cmd: create}, replace: {cmd: replace}}
+    after-replace: [{}]
+    replacement-failure-policy: {}
+    disruption-check: {url: "http://check.example/"}
+    tasks:
+      server:
+        goal: RUNNING
+        cmd: run
+        cpus: 1
+        memory: 32
+        resource-limits: {}
+        ports:
+          main: {port: 0}
+          balanced: {port: 0, vip: {port: 80}, ranges: [{}]}
+        configs: {main: {template: defaults.txt, dest: main.conf}}
+        health-check:
+          {cmd: alive, interval: 1, grace-period: 1, max-consecutive-failures: 1, delay: 1, timeout: 1}
+        readiness-check: {cmd: ready, interval: 1, timeout: 1}
+        discovery: {prefix: server}
+        transport-encryption: [{name: server, type: TLS}]
+      tool: {goal: FINISH, cmd: run, resource-set: shared}
+  contained:
+    count: 1
+    image: busybox
+    networks: {overlay: {}}
+    seccomp-unconfined: true
+    tasks:
+      server: {goal: RUNNING, cmd: run, cpus: 1, memory: 32}
+plans:
+  deploy:
+    phases:
+      plain: {pod: plain}
+      sections: {pod: sections, steps: [default: [[server]]]}
+      contained: {pod: contained}
+  custom:
+    phases:
+      tool: {pod: sections, steps: [0: [[tool]]]}
+endpoints:
+  all: {pod: sections, port: main}
+  leader: {pod: sections, port: main, role: {url: "http://role.example/"}}
+validation:
+  - {path: pods.plain.count, unchanged: true}
+backups:
+  plain: {pod: sections, to: archive, command: save, restore: restore}
+  scheduled:
+    {pod: sections, to: archive, command: save, restore: restore, schedule: "0 0 * * *", keep: {daily: 1}, verify: {}}
