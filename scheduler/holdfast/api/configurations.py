@@ -16,6 +16,7 @@ from holdfast.api.answers import (
     ok,
     ok_text,
 )
+from holdfast.api.earlier_releases import configuration_id
 from holdfast.api.names import Unknown
 from holdfast.api.parameters import (
     CONFIGURATION,
@@ -64,7 +65,7 @@ def add_configurations(router: APIRouter, source: ServiceSource) -> None:
         return as_json(sorted(configurations(source.view)))
 
     def known_as(id: str) -> ServiceSpec:
-        known = configurations(source.view)
+        known, id = configurations(source.view), configuration_id(id)
         need("configuration", id, known.keys())
         return known[id]
 
@@ -115,7 +116,7 @@ def add_templates(router: APIRouter, source: ServiceSource) -> None:
         configuration: ConfigurationId, pod: PodType, task: SpecTaskName, name: TemplateName
     ) -> Response:
         """Return the template of a task's configuration file, without variables filled in."""
-        known = configurations(source.view)
+        known, configuration = configurations(source.view), configuration_id(configuration)
         need("configuration", configuration, known.keys())
         pods = {spec.type: spec for spec in known[configuration].pods}
         need("pod", pod, pods.keys())

@@ -5,6 +5,8 @@ them. The keys of 0.1.0 are added for a client that asks with `details`, and for
 of 0.1.0 and 0.2.0, which cannot ask. tests/surface compares the API with that of each release.
 """
 
+import re
+import uuid
 from collections.abc import Callable, Iterable, Iterator
 from typing import Annotated, Any
 
@@ -14,7 +16,7 @@ from starlette.routing import Match
 from starlette.types import Scope
 
 from holdfast.api import plans, pods
-from holdfast.api.answers import as_json, need
+from holdfast.api.answers import as_json
 from holdfast.api.pod_statuses import PodStatuses
 from holdfast.api.source import ServiceSource
 from holdfast.core.plans.derive import RECOVERY
@@ -70,6 +72,11 @@ def detailed_statuses(names: Callable[[View], list[str]] = pods.launched_names) 
     return PodStatuses(lambda view: sorted(names(view), key=type_and_index), detailed_status, head)
 
 
+def configuration_id(given: str) -> str:
+    """Return the id of a configuration as a UUID. 0.1.0 wrote the same digits without dashes."""
+    return str(uuid.UUID(given)) if re.fullmatch("[0-9a-f]{32}", given) else given
+
+
 def dangers(view: View, actions: Iterable[ProposedCommand]) -> Iterator[str]:
     """Yield a warning for each pod type of which more than `max-unavailable` instances would be
     without data. Instances that are being replaced count, too.
@@ -103,10 +110,6 @@ def add_earlier_routes(app: FastAPI, source: ServiceSource) -> None:
         """Include instances that were never launched, or its table would look healthy."""
         return Response(statuses.content(source.view), media_type="application/json")
 
-    async def show_pod(name: str) -> Response:
-        need("pod instance", name, pods.instance_names(source.view))
-        return as_json(detailed_status(source.view, name))
-
     async def show_recovery() -> Response:
         """Leave out phases that are over: `pod restart --watch` waits until its phase is gone."""
         view = source.view
@@ -118,7 +121,6 @@ def add_earlier_routes(app: FastAPI, source: ServiceSource) -> None:
 
     for path, endpoint in (
         ("/v1/pod/status", show_pods),
-        ("/v1/pod/{name}/status", show_pod),
         (f"/v1/plans/{RECOVERY}", show_recovery),
     ):
         app.router.add_api_route(

@@ -105,11 +105,12 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
     one: Responses = {200: ok(shapes.PodStatusBody), 400: BAD_REQUEST, 404: NOT_FOUND}
 
     @router.get("/pod/{name}/status", tags=["pods"], responses=one)
-    async def show_pod(name: PodName, details: Details = None) -> Response:
+    async def show_pod(name: PodName, request: Request, details: Details = None) -> Response:
         """Show the tasks of one launched pod instance. `/v1/instances/{name}` has more details."""
         need_launched(name)
-        body = earlier_releases.detailed_status if is_true("details", details) else pods.status_body
-        return as_json(body(source.view, name))
+        if is_true("details", details) or earlier_releases.is_earlier_command_line(request):
+            return as_json(earlier_releases.detailed_status(source.view, name))
+        return as_json(pods.status_body(source.view, name))
 
     @router.get("/instances", tags=["pods"], responses={200: ok(shapes.PodsBody)})
     async def show_instances(request: Request) -> Response:

@@ -44,8 +44,8 @@ def test_details_add_keys_but_no_instances():
 def test_an_earlier_command_line_gets_all_instances_and_messages():
     api = client_of(Source())
     assert states(api.get("/v1/pod/status", headers=EARLIER).json())["etcd-2"] == "unplaced"
-    assert api.get("/v1/pod/etcd-2/status", headers=EARLIER).json()["state"] == "unplaced"
-    assert api.get("/v1/pod/nobody-0/status", headers=EARLIER).status_code == 404
+    assert api.get("/v1/pod/etcd-0/status", headers=EARLIER).json()["state"] == "running"
+    assert api.get("/v1/pod/etcd-2/status", headers=EARLIER).status_code == 404
     for verb in ("restart", "replace", "pause", "resume"):
         assert verb in api.post(f"/v1/pod/etcd-0/{verb}", headers=EARLIER).json()["message"]
 
@@ -67,6 +67,13 @@ def test_an_earlier_command_line_sees_a_recovery_until_it_is_over(status, runnin
     api = client_of(Source(view))
     assert len(api.get("/v1/plans/recovery", headers=EARLIER).json()["phases"]) == phases
     assert len(api.get("/v1/plans/recovery").json()["phases"]) == 1
+
+
+def test_a_configuration_is_found_by_its_id_without_dashes():
+    id_ = "7c1f5a3e-9b2d-4c6f-8a0b-1d2e3f405162"
+    api = client_of(Source(replace(well(), configs={id_: replace(SERVICE, user="former")})))
+    for path in ("configurations", "definitions"):
+        assert api.get(f"/v1/{path}/{id_.replace('-', '')}").json()["user"] == "former"
 
 
 def test_dangers_name_instances_beyond_max_unavailable():
