@@ -17,7 +17,7 @@ from holdfast.api.shapes import MetricsBody
 from holdfast.api.version_routes import version_body
 from holdfast.backup.choice import CannotRestore, first_sources
 from holdfast.backup.program import program_text
-from holdfast.backup.records import RecordsArchive, keep_copies
+from holdfast.backup.records import RecordsArchive, keep_copies, replacing
 from holdfast.backup.repositories import NONE
 from holdfast.backup.restic import find_backups
 from holdfast.core import effects as ef
@@ -112,14 +112,14 @@ class Leader:
         options, stop = self.options, self.ending.stop
         stored: Mapping[str, Record] = self.records.load()
         made_by = None
-        if options.restore_records is not None and not stored and not options.uninstall:
+        if options.restore_records is not None and _lacks_id(stored) and not options.uninstall:
             copied = restored_records(
                 self._archive, options.restore_records, self.access, self.detector
             )
-            self.records.commit(sorted(copied.items()))
+            self.records.commit(replacing(stored, copied))
             stored, made_by = self.records.load(), "--restore-records"
         first = None
-        if not is_being_uninstalled(stored) and not stored.get(FRAMEWORK_PATH, {}).get("id"):
+        if _lacks_id(stored):
             first = FirstStart(
                 *(self.framework, self.framework.name if self.start else None),
                 *(bool(stored), self.store.where),
@@ -403,6 +403,11 @@ class Leader:
         for name, view in engine.view.services.items():
             body = metrics_body({"": view}, view.connected, engine.offers_timer, time.time())
             yield "" if self.start else name, body
+
+
+def _lacks_id(stored: Mapping[str, Record]) -> bool:
+    """Return whether the records are none, a part of a copy, or those of a new framework."""
+    return not is_being_uninstalled(stored) and not stored.get(FRAMEWORK_PATH, {}).get("id")
 
 
 def new_id() -> str:
