@@ -1,0 +1,74 @@
+"""Facts about the public surface, as lines of text, and their comparison.
+
+The first word of a line names its part. There are three forms:
+
+    option holdfast plan show --json          must stay
+    default holdfast --url = http://...       must keep its value
+    requires holdfast pod info <= argument-1  may lose words, but gain none
+
+So an addition breaks nothing, unless it demands more of users or gives them a new type of value.
+"""
+
+import json
+import re
+from collections import defaultdict
+from pathlib import Path
+
+FROZEN = Path(__file__).with_name("released")
+AT_MOST = " <="
+_ID = re.compile(r"[0-9a-f]{8}[0-9a-f-]{8,}")
+_TYPES = {dict: "object", list: "array", str: "string", bool: "boolean"}
+
+
+def at_most(subject, words):
+    """Return a fact whose words may become fewer."""
+    return " ".join([f"{subject}{AT_MOST}", *sorted(set(words))])
+
+
+def leaves(value, path=""):
+    """Yield the path and the value of everything in a JSON document, itself included."""
+    yield path or ".", value
+    if isinstance(value, dict):
+        for key, item in value.items():
+            yield from leaves(item, f"{path}.{_ID.sub('*', key)}")
+    elif isinstance(value, list):
+        for item in value:
+            yield from leaves(item, f"{path}[]")
+
+
+def keys_of(subject, document):
+    """Yield a fact for each key of the document that has a value, with its type."""
+    for path, value in leaves(document):
+        if value is not None:
+            yield f"{subject} {path} {_TYPES.get(type(value), 'number')}"
+
+
+def with_value(subject, value):
+    return f"{subject} = {json.dumps(value, sort_keys=True)}"
+
+
+def broken(released, present):
+    """Return the released facts that no longer hold, each with what holds in its place."""
+    present = set(present)
+    by_subject = defaultdict(list)
+    for line in sorted(present):
+        by_subject[_subject(line)].append(line)
+    found = {}
+    for line in set(released) - present:
+        instead = by_subject[_subject(line)]
+        if not (AT_MOST in line and any(_words(other) <= _words(line) for other in instead)):
+            found[line] = instead
+    return dict(sorted(found.items()))
+
+
+def _subject(line):
+    return re.split(f"{AT_MOST}| = ", line)[0]
+
+
+def _words(line):
+    return set(line.partition(AT_MOST)[2].split())
+
+
+def frozen(version):
+    """Return the facts of a release."""
+    return (FROZEN / f"{version}.txt").read_text().splitlines()
