@@ -7,6 +7,7 @@ The first word of a line names its part. There are three forms:
     requires holdfast pod info <= argument-1  may lose words, but gain none
 
 So an addition breaks nothing, unless it demands more of users or gives them a new type of value.
+A key of an answer that was null must stay, with any type.
 """
 
 import json
@@ -16,8 +17,9 @@ from pathlib import Path
 
 FROZEN = Path(__file__).with_name("released")
 AT_MOST = " <="
+_KEYS = ("answer ", "json ")
 _ID = re.compile(r"[0-9a-f]{8}[0-9a-f-]{8,}")
-_TYPES = {dict: "object", list: "array", str: "string", bool: "boolean"}
+_TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", type(None): "null"}
 
 
 def at_most(subject, words):
@@ -37,10 +39,9 @@ def leaves(value, path=""):
 
 
 def keys_of(subject, document):
-    """Yield a fact for each key of the document that has a value, with its type."""
+    """Yield a fact for each key of the document, with the type of its value."""
     for path, value in leaves(document):
-        if value is not None:
-            yield f"{subject} {path} {_TYPES.get(type(value), 'number')}"
+        yield f"{subject} {path} {_TYPES.get(type(value), 'number')}"
 
 
 def with_value(subject, value):
@@ -50,6 +51,7 @@ def with_value(subject, value):
 def broken(released, present):
     """Return the released facts that no longer hold, each with what holds in its place."""
     present = set(present)
+    present |= {f"{line.rpartition(' ')[0]} null" for line in present if line.startswith(_KEYS)}
     by_subject = defaultdict(list)
     for line in sorted(present):
         by_subject[_subject(line)].append(line)

@@ -58,6 +58,9 @@ def test_the_manual_names_each_allowed_difference():
         ("requires a <= --one --two", ["requires a <= --one"], False),
         ("requires a <=", ["requires a <= --one"], True),
         ("route .key <= string", ["route .key <= null string"], True),
+        ("answer a: .key null", ["answer a: .key string"], False),
+        ("answer a: .key null", ["answer a: .other null"], True),
+        ("answer a: .key string", ["answer a: .key null"], True),
         ("route .key <= string", ["route .other <= string"], True),
     ],
 )
