@@ -10,6 +10,7 @@ from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.core.core import Core
+from holdfast.core.disruption.disruption_budget import DownInstances
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.plans.claims import is_recoverys
@@ -117,15 +118,13 @@ class Rechecked(TracedFramework):
         effects = super().step(taken, now)
         self._given = iter(list(self._noted))
         twin = _core(self._twin)
-        followers, former = twin.ledger._followers, twin._coordinator._changes
-        followers[:] = [names for names in followers if names is not former]
-        coordinator = ForgetfulAgenda(
-            *(twin.ledger, twin._headroom, twin._disruptions, twin._stopper, twin._unreachable),
-            twin._readiness,
+        gate, followers = twin._gate, twin.ledger._followers
+        former = twin._coordinator._changes, gate.down._unnoted
+        followers[:] = [names for names in followers if all(names is not old for old in former)]
+        gate.down, gate.failing, gate.reconciled = DownInstances(twin.ledger), {}, False
+        twin._coordinator = twin._commands._coordinator = ForgetfulAgenda(
+            twin.ledger, twin._headroom, gate, twin._stopper, twin._unreachable, twin._readiness
         )
-        coordinator.shortage, twin._coordinator = twin._coordinator.shortage, coordinator
-        twin._commands._coordinator = coordinator
-        twin._recovery._down, twin._inverse_offers._down_of = coordinator.down, coordinator.down_of
         again = self._twin.step(taken, now)
         _same("effects", effects, again)
         assert not list(self._given), "the twin needed fewer ids"

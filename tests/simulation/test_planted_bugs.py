@@ -14,7 +14,7 @@ import pytest
 from holdfast.core import core
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.disruption import disruption_check
+from holdfast.core.disruption import disruption_check, gate
 from holdfast.core.framework import guard
 from holdfast.core.offers import evaluator, headroom, offered_agents, unexpected_resources
 from holdfast.core.offers.failed_calls import FailedCalls
@@ -34,11 +34,11 @@ from holdfast.core.plans import (
     plan,
     progress,
     readiness,
+    start_order,
     step_status,
     stopping,
 )
 from holdfast.core.plans import claims as jobs
-from holdfast.core.plans.actions import Stop
 from holdfast.core.plans.overrides import Canary
 from holdfast.core.records import ledger, writers
 from holdfast.core.records.ledger import Ledger
@@ -88,7 +88,7 @@ def goes_on_once_it_is_ready(patch: pytest.MonkeyPatch) -> None:
 
 
 def starts_beside_its_predecessor(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(coordinator.PlanCoordinator, "_predecessor", lambda self, name: None)
+    patch.setattr(start_order.StartOrder, "_predecessor", lambda self, name: None)
 
 
 def makes_missing_volumes_anew(patch: pytest.MonkeyPatch) -> None:
@@ -202,14 +202,7 @@ def skips_steps(patch: pytest.MonkeyPatch) -> None:
 
 
 def ignores_max_unavailable(patch: pytest.MonkeyPatch) -> None:
-    honest = coordinator.PlanCoordinator._hold_back
-
-    def hold_back(
-        self: coordinator.PlanCoordinator, job: Any, name: str, pod: Any, move: Any, now: float
-    ) -> Any:
-        return None if isinstance(move, Stop) else honest(self, job, name, pod, move, now)
-
-    patch.setattr(coordinator.PlanCoordinator, "_hold_back", hold_back)
+    patch.setattr(gate, "exceeds", lambda limit, down, taken: False)
 
 
 def joins_without_looking(patch: pytest.MonkeyPatch) -> None:

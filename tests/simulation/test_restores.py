@@ -4,7 +4,8 @@ from collections.abc import Callable
 
 import pytest
 
-from holdfast.core.plans import coordinator, pod_plans
+from holdfast.core.plans import pod_plans
+from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import ServiceSpec
 from tests.simulation.run import report, run, shrink
@@ -31,8 +32,7 @@ def serves_before_the_data_is_there(patch: pytest.MonkeyPatch) -> None:
 
 
 def lets_the_others_begin_empty(patch: pytest.MonkeyPatch) -> None:
-    plans = coordinator.PlanCoordinator
-    patch.setattr(plans, "_awaits_data", lambda self, name, spec: self._predecessor(name))
+    patch.setattr(StartOrder, "awaits_data", lambda self, name, spec: self._predecessor(name))
 
 
 @pytest.mark.parametrize("plant", [serves_before_the_data_is_there, lets_the_others_begin_empty])

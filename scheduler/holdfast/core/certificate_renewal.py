@@ -6,12 +6,10 @@ the whole service is deployed and none of the instance's tasks is on its way to 
 
 from datetime import UTC, datetime
 
-from holdfast.core.disruption.disruption_budget import too_many
-from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
+from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.launch.secrets import VALIDITY_SECONDS, Signer, Stage
 from holdfast.core.operator.volumes import CommandRefused, restart_pod
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -28,49 +26,30 @@ RENEWED = Cause(CauseCode.NEW_CERTIFICATE, "restarted for a new certificate")
 class CertificateRenewal:
     """Finds who is due; `before` is how many seconds before the end, None for never."""
 
-    def __init__(
-        self,
-        ledger: Ledger,
-        out: Outbox,
-        coordinator: PlanCoordinator,
-        disruptions: DisruptionChecks,
-        before: float | None,
-    ) -> None:
+    def __init__(self, ledger: Ledger, out: Outbox, gate: Gate, before: float | None) -> None:
         self._ledger = ledger
         self._out = out
-        self._coordinator = coordinator
-        self._disruptions = disruptions
+        self._gate = gate
         self._before = before
         self._next = 0.0
 
     def step(self, now: float) -> None:
         """Have one instance restarted, if one is due and may be."""
-        ledger, signer = self._ledger, self._coordinator.shortage.signer
+        ledger, signer = self._ledger, self._gate.shortage.signer
         if self._before is None or signer is None or now < self._next:
             return
         self._next = now + LOOK_SECONDS
         if ledger.deployed != ledger.target_id:
             return
-        going = self._coordinator.going()
         for name, pod in list(ledger.pods.items()):
             why = due(pod, signer, self._before, now)
-            if (
-                not why
-                or not _steady(pod)
-                or ledger.paused.get(name)
-                or self._coordinator.lacks(pod)
-            ):
-                continue
-            if too_many(ledger.service, self._coordinator.down_of, (name,), going) is not None:
+            if not why or not _steady(pod) or ledger.paused.get(name):
                 continue
             tasks = [task.name for task in pod.tasks]
-            if (
-                self._disruptions.refusal(pod, DisruptionAction.RESTART, tasks, RENEWED, now)
-                is not None
-            ):
+            if self._gate.denial(StopRequest(Action.RENEW_CERTIFICATE, pod, tasks, RENEWED), now):
                 continue
             restart_pod(ledger, name, RENEWED)
-            self._disruptions.done(name)
+            self._gate.checks.done(name)
             self._out.log(f"{name} is being restarted on its volumes: {why}")
             return
 

@@ -6,11 +6,13 @@ stores all records of a step before it sends any of its calls.
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from holdfast.core import events as ev
 from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
 from holdfast.core.disruption.disruption_check import DisruptionChecks
+from holdfast.core.disruption.gate import Gate
 from holdfast.core.disruption.inverse_offers import InverseOffers
 from holdfast.core.effects import (
     Accept,
@@ -36,6 +38,7 @@ from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.operator.commands import CommandHandler
 from holdfast.core.operator.restore import VolumeRestores
 from holdfast.core.outbox import Outbox
+from holdfast.core.plans.claims import recovery_pause
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.plans.derive import deploy_spec, stopped_words, takes_turns
 from holdfast.core.plans.explain import AbsentAgents, InTurn, LazyPlans, Reasons, Waits, first_down
@@ -82,10 +85,11 @@ class Core:
         self._subscribed_at: float | None = None
         self._waits = Waits(ledger, self._demand)
         self._readiness = Readiness(ledger, self._reconciler)
-        self._disruptions = DisruptionChecks(ledger, self._out, settings.domains, new_id)
+        checks = DisruptionChecks(ledger, self._out, settings.domains, new_id)
         self._inspections = Inspections(self._out)
         self._headroom = Headroom(ledger, settings.executor, self._inspections)
-        self._stopper = TaskStopper(ledger, self._out, new_id, self._disruptions)
+        self._gate = Gate(ledger, checks, self._headroom.refusal, partial(recovery_pause, ledger))
+        self._stopper = TaskStopper(ledger, self._out, new_id, self._gate)
         self._tasks = TaskTracker(
             *(ledger, self._out, self._reconciler, self._readiness, self._failed_calls),
             conduct.backoff,
@@ -93,36 +97,23 @@ class Core:
         self._unreachable = UnreachableAgents(ledger, self._reconciler, self._out)
         self._unmounts = Unmounts(ledger)
         self._coordinator = PlanCoordinator(
-            *(ledger, self._headroom, self._disruptions, self._stopper, self._unreachable),
-            self._readiness,
+            ledger, self._headroom, self._gate, self._stopper, self._unreachable, self._readiness
         )
-        self._recovery = RecoveryPolicy(
-            ledger,
-            self._out,
-            self._coordinator.down,
-            new_id,
-            self._disruptions,
-            self._unreachable,
-            self._coordinator.lacks,
-        )
-        self._inverse_offers = InverseOffers(
-            ledger, self._out, self._coordinator.down_of, self._disruptions
-        )
+        self._recovery = RecoveryPolicy(ledger, self._out, self._gate, self._unreachable, new_id)
+        self._inverse_offers = InverseOffers(ledger, self._out, self._gate)
         self._quotas = Quotas(self._out)
         self._evaluator = OfferEvaluator(
             ledger, settings, new_id, self._inspections, self._headroom
         )
         self._uninstall = Uninstall(ledger)
         self._restores = VolumeRestores(ledger, settings.executor, new_id, self._offers.values)
-        self._renewal = CertificateRenewal(
-            ledger, self._out, self._coordinator, self._disruptions, conduct.renew_before
-        )
-        self._growth = GrowthRules(ledger, self._out, self._coordinator.fails)
+        self._renewal = CertificateRenewal(ledger, self._out, self._gate, conduct.renew_before)
+        self._growth = GrowthRules(ledger, self._out, self._gate.down.fails)
         self._commands = CommandHandler(
             ledger,
             self._coordinator,
             self._recovery,
-            self._disruptions,
+            self._gate,
             self._evaluator.unexpected,
             self._uninstall,
             self._restores,
@@ -184,11 +175,11 @@ class Core:
             uninstalling=ledger.uninstalling,
             away=self._unreachable.away,
             refused=self._errors,
-            failing=dict(self._coordinator.failing),
+            failing=dict(self._gate.failing),
             at=now,
             paused=dict(ledger.paused),
             settings=self._settings,
-            signer=self._coordinator.shortage.signer,
+            signer=self._gate.shortage.signer,
             former_ids=ledger.framework.former,
             notes=tuple(ledger.unrecorded.notes),
             backups=dict(ledger.backups),
@@ -197,8 +188,8 @@ class Core:
             upkeep=Upkeep(
                 dict(ledger.cordons),
                 dict(self._inverse_offers.answers),
-                self._coordinator.down_names,
-                tuple(self._coordinator.going()),
+                self._gate.down.names,
+                tuple(self._gate.down.going()),
             ),
         )
         if self._uninstall.begun:
@@ -228,9 +219,8 @@ class Core:
         ledger, pods = self.ledger, view.pods
         quotas = QuotaLimits(self._quotas.known, ledger.service, pods, self._settings.executor)
         absent = AbsentAgents(ledger.service, pods, self._unreachable.away, self._unreachable.left)
-        down = first_down(
-            self._coordinator.down, self._coordinator.down_names, pods, self._unreachable.silent
-        )
+        noted = self._gate.down
+        down = first_down(noted.by_type, noted.names, pods, self._unreachable.silent)
         explanations = self._waits.explanations(
             down, now, quotas, absent, view.retired.values(), view.intents
         )
@@ -356,7 +346,7 @@ class Core:
             case ev.FetchErrorRead():
                 self._tasks.fetch_failed(event)
             case ev.DisruptionAnswered():
-                self._disruptions.answered(event, now)
+                self._gate.checks.answered(event, now)
             case ev.ShortageChanged(shortage):
                 self._coordinator.set_shortage(shortage)
                 self._evaluator.launcher.signer = shortage.signer
@@ -444,7 +434,7 @@ class Core:
 
     def _tell_of_update(self) -> None:
         """Say when an update stops by itself, and when it goes on."""
-        failing = next(iter(self._coordinator.failing.values()), None)
+        failing = next(iter(self._gate.failing.values()), None)
         if failing and not self._update_fails:
             self._out.log(stopped_words(failing), warning=True)
         elif self._update_fails and not failing:

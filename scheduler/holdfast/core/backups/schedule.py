@@ -159,7 +159,7 @@ class BackupSchedule:
         if orders.forced or ANY_MEMBER in orders.parameters:
             return
         left = {name for name, step in steps.items() if step not in orders.done}
-        down = {name for name in steps if self._coordinator.down_names.get(name) is False}
+        down = {name for name in steps if self._coordinator.down.fails(name)}
         if left <= down != set(steps):
             anyone = {**orders.parameters, ANY_MEMBER: "true"}
             run = replace(orders, run=orders.run + 1, done=frozenset(), parameters=anyone)

@@ -1,8 +1,13 @@
 """Disruption budget: at most `max-unavailable` instances of a type may be down at a time."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 
+from immutables import Map
+from sortedcontainers import SortedSet
+
+from holdfast.core.plans.availability import is_down, is_recent
+from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import ServiceSpec
 
@@ -43,6 +48,61 @@ class BudgetExceeded:
         return f"{rule}; {', '.join(told)}, and {go}"
 
 
+class DownInstances:
+    """The wanted instances that do not serve, or not for long enough, as they were last noted."""
+
+    def __init__(self, ledger: Ledger) -> None:
+        self._ledger = ledger
+        self._unnoted = ledger.follow()
+        self.serviced: frozenset[str] = frozenset()
+        """The ids of the agents that are being serviced."""
+        self.by_type: dict[str, SortedSet[str]] = {}
+        """Includes the instances on those agents."""
+        self.names: Map[str, bool] = Map()
+        """Whether each serves all the same; never changed once handed out."""
+
+    def note(self, name: str) -> None:
+        """Bring the entries of the instance up to date with its record."""
+        self._unnoted.pop(name, None)
+        pod = self._ledger.pods.get(name) if self._ledger.rank(name) is not None else None
+        fails = pod is not None and is_down(self._ledger, pod)
+        down = fails or (pod is not None and is_recent(pod))
+        held = pod.reservation if pod is not None else None
+        names = self.by_type.setdefault(type_of(name), SortedSet())
+        if down or (held is not None and held.agent_id in self.serviced):
+            names.add(name)
+        else:
+            names.discard(name)
+        if down:
+            self.names = self.names.set(name, not fails)
+        elif name in self.names:
+            self.names = self.names.delete(name)
+
+    def fails(self, name: str) -> bool:
+        """Return whether the instance does not serve."""
+        return self.names.get(name) is False
+
+    def going(self) -> list[str]:
+        """Return the instances on the agents that are being serviced."""
+        return [n for agent in sorted(self.serviced) for n in self._ledger.index.on_agent(agent)]
+
+    def current(self, pod_type: str) -> dict[str, bool]:
+        """Return `names` for one type, including changes that are not noted yet."""
+        ledger, found = self._ledger, {}
+        for name in {*self.names, *self._unnoted}:
+            pod = ledger.pods.get(name)
+            if pod is not None and pod.type == pod_type and ledger.rank(name) is not None:
+                fails = is_down(ledger, pod)
+                if fails or is_recent(pod):
+                    found[name] = not fails
+        return found
+
+
+def exceeds(limit: int, down: Collection[str], taken: Iterable[str]) -> bool:
+    """Return whether `down` and `taken` are more than `limit`; one in both counts once."""
+    return len(down) + sum(name not in down for name in taken) > limit
+
+
 def too_many(
     service: ServiceSpec, down_of: Down, taken: Iterable[str], besides: Iterable[str] = ()
 ) -> BudgetExceeded | None:
@@ -59,7 +119,7 @@ def too_many(
         fresh = [name for name in names if unavailable.get(name, True)]
         besides_it = set(also.get(pod_type, ()))
         down = sorted({*unavailable, *besides_it} - set(fresh))
-        if fresh and len(down) + len(fresh) > spec.max_unavailable:
+        if fresh and exceeds(spec.max_unavailable, down, fresh):
             recent = [n for n in down if unavailable.get(n) and n not in besides_it]
             most = spec.max_unavailable
             return BudgetExceeded(pod_type, most, tuple(fresh), tuple(down), tuple(recent))

@@ -8,8 +8,7 @@ data would stay; an instance on an agent that goes down waits for its return.
 from collections.abc import Iterable
 from dataclasses import replace
 
-from holdfast.core.disruption.disruption_budget import Down, too_many
-from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
+from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
 from holdfast.core.effects import AcceptInverse, Call, DeclineInverse
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
@@ -33,13 +32,10 @@ class InverseOffers:
     taken down. It also stays while something is down on its agent: timers begin at its end.
     """
 
-    def __init__(
-        self, ledger: Ledger, out: Outbox, down_of: Down, disruptions: DisruptionChecks
-    ) -> None:
+    def __init__(self, ledger: Ledger, out: Outbox, gate: Gate) -> None:
         self._ledger = ledger
         self._out = out
-        self._disruptions = disruptions
-        self._down_of = down_of
+        self._gate = gate
         self._open: dict[str, InverseOffer] = {}
         self._sent: dict[str, InverseOffer] = {}
         self._listed: dict[str, float] = {}
@@ -124,13 +120,7 @@ class InverseOffers:
             if other.agent_id != offer.agent_id
             and other.while_listed(now).overlaps(window.while_listed(now))
         ]
-        besides = [n for other in others for n in self._ledger.index.on_agent(other.agent_id)]
-        broken = too_many(self._ledger.service, self._down_of, names, besides)
-        refusal = (
-            self._checked(offer.agent_id, names, now)
-            if broken is None
-            else f"{broken}{self._late(others, now)}"
-        )
+        refusal = self._refusal(offer.agent_id, others, now)
         if refusal is None:
             return False
         known = self._ledger.windows.get(offer.agent_id)
@@ -143,7 +133,7 @@ class InverseOffers:
         self.answers[offer.agent_id] = answered
         if not refusal:
             for name in names:
-                self._disruptions.done(name)
+                self._gate.checks.done(name)
             self._out.send(AcceptInverse((offer.id,), ACCEPTED_SECONDS))
         else:
             self._out.send(DeclineInverse((offer.id,), DECLINED_SECONDS))
@@ -151,23 +141,24 @@ class InverseOffers:
             self._out.log(_words(answered, names, now))
         return True
 
-    def _checked(self, agent_id: str, names: tuple[str, ...], now: float) -> str | None:
-        """Return why disruption checks do not let the agent go, empty if they do; None before they
-        answer.
+    def _refusal(self, agent_id: str, others: list[Window], now: float) -> str | None:
+        """Return why the agent must stay, given the `others` windows; "" if it may go.
 
-        All are asked at once, so that no answer is old when the last one comes.
+        None before disruption checks answer. All are asked at once, so that no answer gets old.
         """
         text = f"its agent {self._hostname(agent_id)} has planned maintenance"
         why = Cause(CauseCode.MAINTENANCE, text)
+        names = self._ledger.index.on_agent(agent_id)
+        besides = [n for other in others for n in self._ledger.index.on_agent(other.agent_id)]
         refusals = {}
         for name in names:
             pod = self._ledger.pods[name]
             live = [task.name for task in pod.tasks if task.live]
-            refused = self._disruptions.refusal(
-                pod, DisruptionAction.MAINTENANCE, live, why, now, in_turn=False
-            )
-            if refused is not None:
-                refusals[name] = refused
+            ask = StopRequest(Action.INVERSE_OFFER, pod, live, why, together=names, besides=besides)
+            if denial := self._gate.denial(ask, now):
+                if denial.rule is not Rule.CHECK:
+                    return f"{denial.reason.text}{self._late(others, now)}"
+                refusals[name] = denial.reason
         for name, refused in refusals.items():
             if refused.until is not None:
                 return f"{name}: {refused.text}"

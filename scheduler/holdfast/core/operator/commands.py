@@ -1,12 +1,18 @@
 """Carries out operators' commands and answers each."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Sequence
 
 from holdfast.core.backups.order import delete_backup, verify_backup
 from holdfast.core.certificate_renewal import rotate
 from holdfast.core.disruption.cordon import end_maintenance, start_maintenance
-from holdfast.core.disruption.disruption_budget import too_many
-from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
+from holdfast.core.disruption.gate import (
+    CAN_START,
+    FORCE_SKIPS,
+    Action,
+    Gate,
+    Rule,
+    StopRequest,
+)
 from holdfast.core.effects import Effect, Journalled, Log, Reply, RotateAuthority
 from holdfast.core.events import Command, Verb
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
@@ -44,9 +50,18 @@ from holdfast.core.volumes.shrink import shrink_volumes
 from holdfast.service.instance_names import type_of
 
 ACTIONS = {
-    Verb.POD_RESTART: DisruptionAction.RESTART,
-    Verb.POD_REPLACE: DisruptionAction.REPLACE,
-    Verb.POD_RESTORE: DisruptionAction.REPLACE,
+    Verb.POD_RESTART: Action.RESTART,
+    Verb.POD_REPLACE: Action.REPLACE,
+    Verb.POD_RESTORE: Action.RESTORE,
+}
+
+NOT_STOPPED = "{name} was not stopped: {why}"
+DENIED = {
+    **dict.fromkeys(CAN_START, "{name} was not stopped, because it could not start again: {why}"),
+    Rule.BUDGET: "{why}. Nothing was changed. Wait until it is up, or repeat the command with"
+    " --force",
+    Rule.CHECK: "the disruption check of {name} does not allow stopping it: {why}. Nothing was"
+    " changed. Repeat the command later, or now with --force",
 }
 
 
@@ -62,7 +77,7 @@ class CommandHandler:
         ledger: Ledger,
         coordinator: PlanCoordinator,
         recovery: RecoveryPolicy,
-        disruptions: DisruptionChecks,
+        gate: Gate,
         unexpected: UnexpectedResources,
         uninstall: Uninstall,
         restores: VolumeRestores,
@@ -77,7 +92,7 @@ class CommandHandler:
         self._ledger = ledger
         self._coordinator = coordinator
         self._recovery = recovery
-        self._disruptions = disruptions
+        self._gate = gate
         self._unexpected = unexpected
         self._uninstall = uninstall
         self._restores = restores
@@ -103,7 +118,7 @@ class CommandHandler:
             status, body["message"] = refusal.status, str(refusal)
         else:
             effects.append(Log(f"operator: {command.verb} {command.target}"))
-            signer = self._coordinator.shortage.signer
+            signer = self._gate.shortage.signer
             if command.verb is Verb.AUTHORITY_ROTATE and signer is not None:
                 effects.append(RotateAuthority(signer.id))
             if command.target in self._ledger.pods:
@@ -163,7 +178,7 @@ class CommandHandler:
                 text = store_file(ledger, target, command.parameters)
             case Verb.AUTHORITY_ROTATE:
                 force = command.parameters.get(FORCE) == "true"
-                text = rotate(ledger, self._coordinator.shortage.signer, force)
+                text = rotate(ledger, self._gate.shortage.signer, force)
             case Verb.STATE_REFRESH:
                 text = confirm_records(ledger)
             case Verb.VOLUMES_FORGET:
@@ -188,11 +203,8 @@ class CommandHandler:
             if later is not None:  # its check is asked then
                 confirm_stopped(self._ledger, name, confirmed)
                 return later
-        self._must_start_again(name, anew=command.verb is not Verb.POD_RESTART)
-        if command.parameters.get(FORCE) != "true" and name in self._ledger.pods:
-            self._keep_budget(name)
-            tasks = [task.name for task in self._ledger.pods[name].tasks if not task.dead]
-            self._ask_first(name, ACTIONS[command.verb], tasks, now)
+        skip = FORCE_SKIPS if command.parameters.get(FORCE) == "true" else ()
+        self._pass_gate(ACTIONS[command.verb], name, now, skip=skip)
         confirm_stopped(self._ledger, name, confirmed)
         if command.verb is Verb.POD_RESTART:
             text = restart_pod(self._ledger, name)
@@ -205,7 +217,7 @@ class CommandHandler:
         else:
             text = replace_pod(self._ledger, name, self._new_id, now)
             self._sweep(now)
-        self._disruptions.done(name)
+        self._gate.checks.done(name)
         return text + self._waits_for_writers(name)
 
     def _writers(self, name: str) -> list[Writer]:
@@ -227,7 +239,7 @@ class CommandHandler:
         """Restore all instances of a type, as an operator has confirmed by its name."""
         pod_type = command.parameters[ALL]
         for index in range(self._ledger.service.pod(pod_type).count):
-            self._must_start_again(f"{pod_type}-{index}", anew=True)
+            self._pass_gate(Action.RESTORE_ALL, f"{pod_type}-{index}", now)
         source = source_in(command.parameters)
         own = dict(line.split() for line in command.parameters.get(OWN, "").splitlines())
         text = restore_all(self._ledger, pod_type, source, own, self._new_id, now)
@@ -238,54 +250,37 @@ class CommandHandler:
         """Pause tasks of an instance, if its check does not forbid that, or resume them."""
         name = command.target
         change = ordered_change(self._ledger, command)
-        if change.changed:
-            self._must_start_again(name)
         stopped = stopped_by(self._ledger, change) if change.pause else ()
-        if stopped and command.parameters.get(INSIST) != "true":
-            self._ask_first(name, DisruptionAction.PAUSE, stopped, now)
+        if change.changed:
+            skip = FORCE_SKIPS if command.parameters.get(INSIST) == "true" else ()
+            self._pass_gate(Action.PAUSE, name, now, skip=skip, tasks=stopped)
         if stopped:
-            self._disruptions.done(name)
-        others = self._coordinator.down_of(type_of(name)).items()
+            self._gate.checks.done(name)
+        others = self._gate.down.current(type_of(name)).items()
         down = [other for other, serves in others if other != name and not serves]
         return carry_out(self._ledger, change, down)
 
-    def _must_start_again(self, name: str, anew: bool = False, resumes: bool = False) -> None:
-        """Refuse to stop what would not start again; see `PlanCoordinator.lacks`."""
-        pod = self._ledger.pods.get(name)
-        if pod is None or all(task.dead for task in pod.tasks):
-            return
-        if (lacks := self._coordinator.lacks(pod, anew, resumes)) is not None:
-            raise CommandRefused(
-                409, f"{name} was not stopped, because it could not start again: {lacks}"
-            )
-
-    def _keep_budget(self, name: str) -> None:
-        """Refuse an order that takes down too many."""
-        service, going = self._ledger.service, self._coordinator.going()
-        broken = too_many(service, self._coordinator.down_of, (name,), going)
-        if broken is not None:
-            raise CommandRefused(
-                409,
-                f"{broken}. Nothing was changed. Wait until it is up, or repeat the command"
-                " with --force",
-            )
-
-    def _ask_first(
-        self, name: str, action: DisruptionAction, tasks: Iterable[str], now: float
+    def _pass_gate(
+        self,
+        action: Action,
+        name: str,
+        now: float,
+        skip: Container[Rule] = (),
+        tasks: Sequence[str] | None = None,
     ) -> None:
-        """Refuse an order that the disruption check does not let happen, once it has answered."""
-        pod = self._ledger.pods[name]
-        refusal = self._disruptions.refusal(pod, action, tasks, ORDERED, now, in_turn=False)
-        if refusal is None:
+        """Refuse or defer the command unless these `tasks`, by default all, may stop."""
+        if (pod := self._ledger.pods.get(name)) is None:
             return
-        if refusal.until is None:
-            raise _Deferred
-        why = self._disruptions.forget(name, action, ORDERED.code)
-        raise CommandRefused(
-            409,
-            f"the disruption check of {name} does not allow stopping it: {why}. Nothing was"
-            " changed. Repeat the command later, or now with --force",
-        )
+        tasks = [task.name for task in pod.tasks if not task.dead] if tasks is None else tasks
+        denial = self._gate.denial(StopRequest(action, pod, tasks, ORDERED, skip), now)
+        if denial is None:
+            return
+        why = denial.reason.text
+        if denial.rule is Rule.CHECK:
+            if denial.reason.until is None:
+                raise _Deferred
+            why = self._gate.checks.forget(name, action.value.kind, ORDERED.code)
+        raise CommandRefused(409, DENIED.get(denial.rule, NOT_STOPPED).format(name=name, why=why))
 
     def _recover(self, command: Command, now: float) -> str:
         self._recovery.renew(now)
@@ -295,7 +290,7 @@ class CommandHandler:
         resumes = any(action.order == CONTINUE_PLAN for action in actions)
         writers = {a.target: self._writers(a.target) for a in actions if a.order == REPLACE_POD}
         for name, found in writers.items():
-            self._must_start_again(name, anew=True, resumes=resumes)
+            self._pass_gate(Action.RECOVER, name, now, skip=(Rule.RECOVERY,) if resumes else ())
             refuse_unconfirmed(self._ledger, name, found, _stopped(command))
             refuse_unnamed(self._loss(name), _named(command), now)
         told = [confirm_stopped(self._ledger, name, w) for name, w in writers.items() if w]
@@ -307,7 +302,7 @@ class CommandHandler:
 
     def _loss(self, name: str) -> DataLoss | None:
         """Return what replacing the instance would cost now."""
-        down = {*self._coordinator.down_of(type_of(name)), *self._coordinator.going()}
+        down = {*self._gate.down.current(type_of(name)), *self._gate.down.going()}
         return loss_of(self._ledger.service, self._ledger.pods, down, self._unreachable.away, name)
 
     def _restore(self, command: Command, now: float) -> str:
@@ -318,26 +313,23 @@ class CommandHandler:
         """
         insists = command.parameters.get(FORCE) == "true"
         returning = self._restores.find(command.target, alone=insists)
+        action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
+        pod = self._ledger.pods.get(returning[0].pod)
+        runs = pod is not None and not all(task.dead for task in pod.tasks)
+        skip = FORCE_SKIPS if insists or not runs else ()
         for left in returning:
-            self._must_start_again(left.pod, anew=True)
-        name = returning[0].pod
-        tasks: list[str] = []
-        if not insists and len(returning) == 1 and (pod := self._ledger.pods.get(name)) is not None:
-            tasks = [task.name for task in pod.tasks if not task.dead]
-        if tasks:
-            self._keep_budget(name)
+            self._pass_gate(action, left.pod, now, skip={*skip, Rule.CHECK})
         try:
             if not self._restores.are_there(returning, now):
                 self._sweep(now)
                 raise _Deferred
-            if tasks:
-                self._ask_first(name, DisruptionAction.REPLACE, tasks, now)
+            self._pass_gate(action, returning[0].pod, now, skip=skip)
         except CommandRefused:
             self._restores.forget(returning)
             raise
         text = self._restores.give_back(returning, now)
         for left in returning:
-            self._disruptions.done(left.pod)
+            self._gate.checks.done(left.pod)
             text += self._waits_for_writers(left.pod)
         self._sweep(now)
         return text

@@ -3,10 +3,18 @@
 from collections.abc import Container, Mapping, Sequence, Set
 from dataclasses import dataclass
 
+from holdfast.core.disruption.gate import Action
 from holdfast.core.offers.requirement import Reason, Requirement
-from holdfast.core.plans.actions import Start, Work
+from holdfast.core.plans.actions import Start, Stop, Work
 from holdfast.core.plans.availability import has_arrived
-from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, paused_words
+from holdfast.core.plans.derive import (
+    BUILT_IN,
+    DECOMMISSION,
+    DEPLOY,
+    RECOVERY,
+    paused_recovery,
+    paused_words,
+)
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import AT_WORK, Plan, Status, Step
 from holdfast.core.plans.pod_plans import LEAVE, replace_steps
@@ -39,10 +47,13 @@ class Job:
         tasks = (self.work.spec.task(name) for name in self.work.known)
         return bool(self.work.aim.run) and any(task.backup is not None for task in tasks)
 
-    @property
-    def updates(self) -> bool:
-        """Whether it is work of the deploy plan."""
-        return not self.work.recovers and not self.work.aim.run
+    def action(self, stop: Stop) -> Action:
+        """Return the row of the gate's table that applies to a stop for this job."""
+        if self.leaves:
+            return Action.DECOMMISSION_STEP
+        if self.work.recovers:
+            return Action.PENDING_RESTART if self.work.restarts_by(stop) else Action.RECOVERY
+        return Action.PLAN if self.work.aim.run else Action.UPDATE
 
     def wanted(self, name: str, start: Start) -> Requirement:
         return Requirement(
@@ -109,6 +120,12 @@ def paused_by(shares: Sequence[Share]) -> Reason | None:
                 names = (plan.name,) if plan.interrupted else (plan.name, phase.name)
                 return Reason(paused_words(names))
     return None
+
+
+def recovery_pause(ledger: Ledger, name: str) -> str | None:
+    """Return what holds up the recovery of a pod instance, in words; None if nothing does."""
+    paused = paused_recovery(ledger.orders.get(RECOVERY), name)
+    return paused_words(paused) if paused else None
 
 
 def is_recoverys(ledger: Ledger, name: str) -> bool:

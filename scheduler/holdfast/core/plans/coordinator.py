@@ -11,23 +11,16 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from heapq import heapify
 
-from immutables import Map
-from sortedcontainers import SortedDict, SortedSet
+from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.cordon import rest_reason
-from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
+from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest, blocked_by
 from holdfast.core.launch.secrets import Shortage
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.plans.actions import Move, Start, Stop, Wait, how_failed, next_move
-from holdfast.core.plans.availability import (
-    fails_as_it_is,
-    fails_since,
-    is_broken,
-    is_down,
-    is_recent,
-)
+from holdfast.core.plans.actions import Start, Stop, Wait, how_failed, next_move
+from holdfast.core.plans.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.plans.claims import Job, is_recoverys, jobs_of, paused_by
 from holdfast.core.plans.derive import (
     DECOMMISSION,
@@ -38,8 +31,6 @@ from holdfast.core.plans.derive import (
     custom_specs,
     decommission_phase,
     deploy_spec,
-    paused_recovery,
-    paused_words,
     update_fails,
 )
 from holdfast.core.plans.finished import Finished
@@ -47,13 +38,13 @@ from holdfast.core.plans.overrides import Canary, PlanOverrides
 from holdfast.core.plans.plan import Plan, Status, Step
 from holdfast.core.plans.progress import Progress, Share
 from holdfast.core.plans.readiness import Readiness
+from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.step_status import is_stopped_for_backup
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import possible_writers, what_to_do
-from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec, Strategy
 
 CANARY_STRATEGIES = frozenset({Strategy.SERIAL_CANARY, Strategy.PARALLEL_CANARY})
@@ -80,14 +71,15 @@ class PlanCoordinator:
         self,
         ledger: Ledger,
         headroom: Headroom,
-        disruptions: DisruptionChecks,
+        gate: Gate,
         stopper: TaskStopper,
         unreachable: UnreachableAgents,
         readiness: Readiness,
     ) -> None:
         self._ledger = ledger
         self._headroom = headroom
-        self._disruptions = disruptions
+        self._gate = gate
+        self.down = gate.down
         self._stopper = stopper
         self._unreachable = unreachable
         self._readiness = readiness
@@ -100,19 +92,8 @@ class PlanCoordinator:
         self._changed = ledger.instance_names()
         self._situation = self.situation(0.0)
         self._alarms = PodTimers()
-        self.down: dict[str, SortedSet[str]] = {}
-        """By pod type, the instances that do not serve, or not for long enough, or are about not
-        to."""
-        self.down_names: Map[str, bool] = Map()
-        """The instances that count as down, by name, and whether each serves all the same; never
-        changed once handed out."""
-        self.failing: dict[str, str] = {}
-        """The instances that fail with what the update under way has changed, and how."""
-        self._going: frozenset[str] = frozenset()
         self._held = HeldBack()
-        self._knows_all = False
-        self._for_data: set[str] = set()
-        """Those that wait until another instance of their type is restored, or may be."""
+        self._start_order = StartOrder(ledger, unreachable)
         self._for_writers: set[str] = set()
         """Those that wait until another task has left their external volumes."""
         self._waiting: set[str] = set()
@@ -120,48 +101,12 @@ class PlanCoordinator:
         self._outcomes: dict[str, WorkResult] = {}
         self.wanted: SortedDict[Rank, Requirement] = SortedDict()
         """The tasks to start, in the order of the service."""
-        self.shortage = Shortage()
-        """The secrets and certificates that cannot be had now; see `set_shortage`."""
 
     def set_shortage(self, shortage: Shortage) -> None:
         """From now on these cannot be had: whoever waits is looked at again."""
-        if shortage != self.shortage:
-            self.shortage = shortage
+        if shortage != self._gate.shortage:
+            self._gate.shortage = shortage
             self._look_again(name for name, known in self._outcomes.items() if known.reason)
-
-    def lacks(self, pod: Pod, anew: bool = False, resumes: bool = False) -> str | None:
-        """Return why an instance would not start again once it is stopped; None if it would.
-
-        `anew`: another one starts in its place. `resumes`: a paused recovery goes on by then.
-        """
-        if self._ledger.rank(pod.name) is None:
-            return None
-        paused = paused_recovery(self._ledger.orders.get(RECOVERY), pod.name)
-        if paused and not resumes:
-            return paused_words(paused)
-        spec = self._ledger.service.pod(pod.type) if anew else self._ledger.spec_of(pod)
-        return self.shortage.of(spec, (task.name for task in (spec if anew else pod).tasks))
-
-    def going(self) -> list[str]:
-        """Return what is on the agents that are being serviced."""
-        return self._on(sorted(self._going))
-
-    def _on(self, agents: Iterable[str]) -> list[str]:
-        return [name for agent_id in agents for name in self._ledger.index.on_agent(agent_id)]
-
-    def down_of(self, pod_type: str) -> dict[str, bool]:
-        """Return the wanted instances of a type that count as down at this moment, after all that
-        happened, and whether each serves all the same."""
-        ledger = self._ledger
-        # What was noted is right for all that has not changed since.
-        found = {}
-        for name in {*self.down_names, *self._changed, *self._changes}:
-            pod = ledger.pods.get(name)
-            if pod is not None and pod.type == pod_type and ledger.rank(name) is not None:
-                fails = is_down(ledger, pod)
-                if fails or is_recent(pod):
-                    found[name] = not fails
-        return found
 
     def situation(
         self,
@@ -223,18 +168,16 @@ class PlanCoordinator:
         What is on the agents `going` counts as down: they are being serviced.
         """
         self.renew_orders(now)
-        if going != self._going:
-            changed = sorted(going ^ self._going)
-            self._going = going
-            self._look_again(self._on(changed))
-        # Nothing that serves is stopped on purpose unless Mesos has told how all is: others may
-        # have failed while nobody listened.
-        knew_all, self._knows_all = self._knows_all, self._readiness.knows_all(now)
-        if self._knows_all and not knew_all:
+        gate, down = self._gate, self.down
+        if going != down.serviced:
+            changed, down.serviced = sorted(going ^ down.serviced), going
+            self._look_again(n for agent in changed for n in self._ledger.index.on_agent(agent))
+        was_reconciled, gate.reconciled = gate.reconciled, self._readiness.knows_all(now)
+        if gate.reconciled and not was_reconciled:
             self._look_again(sorted(self._waiting))
         self._look_again(self._alarms.due(now))
         self._look_again(self._headroom.due(now))
-        self._look_again(self._disruptions.due(now))
+        self._look_again(gate.checks.due(now))
         self._look_at_changes()
         leaving = self._ledger.leaving()
         if not self._changed and leaving is None and self._orders == self._ledger.orders:
@@ -248,12 +191,14 @@ class PlanCoordinator:
         self._look_at_changes()
         self._situation = self.situation(now)
         self._look_again(self._progress.update(self._situation, self._changed))
-        failing = dict(self.failing)
+        failing = dict(gate.failing)
         for name in self._changed:
-            pod = self._wanted(name)
-            self._note_down(name, pod)
-            self._note_failing(name, pod)
-        if failing != self.failing:
+            down.note(name)
+            if (pod := self._wanted(name)) and (why := update_fails(self._situation, pod)):
+                gate.failing[name] = why
+            else:
+                gate.failing.pop(name, None)
+        if failing != gate.failing:
             self._look_again(sorted(self._waiting))
         return gave_up
 
@@ -267,10 +212,8 @@ class PlanCoordinator:
 
     def _look_at_changes(self) -> None:
         """Look again at the instances that changed, and at those that wait for one of them."""
-        if self._for_data:
-            types = {type_of(name) for name in self._changes}
-            self._look_again(sorted(n for n in self._for_data if type_of(n) in types))
         if self._changes:
+            self._look_again(self._start_order.affected_by(self._changes))
             self._look_again(sorted(self._for_writers))
         self._look_again(self._changes)
         self._changes.clear()
@@ -292,7 +235,7 @@ class PlanCoordinator:
             self.wanted.pop(LAST, None)
         self._changed = []
         looked_at = []
-        while (entry := self._held.next(queue, self.down)) is not None:
+        while (entry := self._held.next(queue, self.down.by_type)) is not None:
             self._look_at(*entry, now)
             looked_at.append(entry[1])
         for name in gone:
@@ -338,7 +281,7 @@ class PlanCoordinator:
             return rest
         self._headroom.forget(name)
         result = self._work_on(rank, name, pod, now)
-        if result.reason is None or pod is None or not self.fails(name):
+        if result.reason is None or pod is None or not self.down.fails(name):
             return result
         if not fails_as_it_is(self._ledger, pod, now) or (why := self.former_because(name)) is None:
             return result
@@ -357,50 +300,73 @@ class PlanCoordinator:
                 continue
             if job.work.restarts_by(move) and first is not None and first.needs_room:
                 continue  # its agent is asked about one wish at a time
-            refused = self._hold_back(job, name, pod, move, now)
             match move:
-                case _ if refused is not None:
-                    first = first or refused
-                    if refused.most is not None:
-                        self._held.add(rank, name, refused.pod_type, refused.most)
                 case Wait(reason, until):
                     left_out = LEFT_OUT.format(name) if job.leaves and until else ""
                     first = first or Reason(reason + left_out, until)
-                case Stop(_, reason):
+                case Stop(tasks, reason):
                     assert pod is not None
-                    self._stopper.stop(pod, move)
-                    self._note_down(name, self._wanted(name))
-                    return WorkResult(Reason(f"it is being stopped: {reason}"))
-                case Start(_, _, waits_for):
-                    wanted = job.wanted(name, move)
-                    if pod is not None and not move.join and self._headroom.grows(pod, wanted.spec):
-                        otherwise = self._as_it_was(jobs[number + 1 :], name, pod, former, now)
-                        wanted = replace(wanted, otherwise=otherwise)
-                    waits_for = self._unreachable.waits_for(name) or waits_for
-                    if not move.join and (
-                        own := possible_writers(self._ledger, name, job.config_id)
-                    ):
-                        waits_for += f"; {what_to_do(self._ledger, name, own)}"
-                    elif pod is not None and pod.replace_at is not None:
-                        waits_for += AS_ORDERED
-                    failed = (
-                        [task for task in pod.tasks if task.dead and task.failures] if pod else []
-                    )
-                    why = f"{how_failed(failed[0])}; " if failed else ""
-                    return WorkResult(Reason(f"{why}it waits until {waits_for}"), wanted)
+                    then = job.wanted(name, Start(job.work.tasks))
+                    request = StopRequest(job.action(move), pod, tasks, reason, then=then)
+                    if (denied := self._stop(rank, request, now)) is None:
+                        return WorkResult(Reason(f"it is being stopped: {reason}"))
+                    first = first or denied
+                case Start():
+                    result = self._start(job, name, pod, move)
+                    if (wanted := result.wanted) is None:
+                        first = first or result.reason
+                    elif pod and not move.join and self._headroom.grows(pod, wanted.spec):
+                        otherwise = self._as_it_was(jobs[number + 1 :], pod, former, now)
+                        return replace(result, wanted=replace(wanted, otherwise=otherwise))
+                    else:
+                        return result
         first = first or self._stopper.held_up(name) or self._readiness.reason(pod)
         return WorkResult(first or paused_by(shares))
 
+    def _start(self, job: Job, name: str, pod: Pod | None, move: Start) -> WorkResult:
+        """Return the tasks to launch when an offer fits, or only why they must not start yet."""
+        if short := self._gate.shortage.of(job.work.spec, move.tasks):
+            return WorkResult(Reason(short))
+        if job.backs_up and self.down.fails(name) and not is_stopped_for_backup(pod):
+            return WorkResult(Reason(f"its backup is made when {name} serves again"))
+        if not move.join and (reason := self._start_order.awaits_data(name, job.work.spec)):
+            return WorkResult(reason)
+        writers = [] if move.join else possible_writers(self._ledger, name, job.config_id)
+        if reason := blocked_by(self._ledger, name, writers):
+            self._for_writers.add(name)
+            return WorkResult(reason)
+        waits_for = self._unreachable.waits_for(name) or move.waits_for
+        if writers:
+            waits_for += f"; {what_to_do(self._ledger, name, writers)}"
+        elif pod is not None and pod.replace_at is not None:
+            waits_for += AS_ORDERED
+        failed = [task for task in pod.tasks if task.dead and task.failures] if pod else []
+        why = f"{how_failed(failed[0])}; " if failed else ""
+        return WorkResult(Reason(f"{why}it waits until {waits_for}"), job.wanted(name, move))
+
+    def _stop(self, rank: Rank, request: StopRequest, now: float) -> Reason | None:
+        """Stop the tasks if the gate allows it. If not, note when to ask again, and return why."""
+        pod, denial = request.pod, self._gate.denial(request, now)
+        if denial is None:
+            self._stopper.stop(pod, Stop(tuple(request.tasks), request.reason))
+            self.down.note(pod.name)
+            return None
+        if denial.reason.most is not None:
+            self._held.add(rank, pod.name, pod.type, denial.reason.most)
+        elif denial.rule is Rule.WRITERS:
+            self._for_writers.add(pod.name)
+        elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
+            self._waiting.add(pod.name)
+        return denial.reason
+
     def _as_it_was(
-        self, jobs: Iterable[Job], name: str, pod: Pod, former: PodSpec | None, now: float
+        self, jobs: Iterable[Job], pod: Pod, former: PodSpec | None, now: float
     ) -> Requirement | None:
-        """Return what recovery would start of an instance that is to grow, should there be no
-        room."""
+        """Return what recovery would start of an instance that finds no room to grow."""
         for job in jobs:
             move = next_move(job.work, pod, former, now) if job.work.recovers else None
             if isinstance(move, Start) and not move.join:
-                held_back = self._hold_back(job, name, pod, move, now)
-                return None if held_back else job.wanted(name, move)
+                return self._start(job, pod.name, pod, move).wanted
         return None
 
     def _rest(self, rank: Rank, pod: Pod, now: float) -> WorkResult | None:
@@ -412,49 +378,14 @@ class PlanCoordinator:
         live = tuple(task.name for task in pod.tasks if task.live)
         if not live:
             return WorkResult(Reason(f"{why} and starts again when that ends"))
+        denied = None
         if any(task.live and task.stopping is None for task in pod.tasks):
-            most = self._ledger.service.pod(pod.type).max_unavailable
-            refused = self._too_many_down(pod, most)
-            if refused is not None:
-                if refused.most is not None:
-                    self._held.add(rank, pod.name, pod.type, most)
-                return WorkResult(refused)
-            refused = self._disruptions.refusal(pod, DisruptionAction.MAINTENANCE, live, why, now)
-            if refused is not None:
-                return WorkResult(refused)
-            self._stopper.stop(pod, Stop(live, why))
-            self._note_down(pod.name, self._ledger.pods[pod.name])
-        return WorkResult(Reason(f"it is being stopped: {why}"))
+            denied = self._stop(rank, StopRequest(Action.CORDON, pod, live, why), now)
+        return WorkResult(denied or Reason(f"it is being stopped: {why}"))
 
     def _wanted(self, name: str) -> Pod | None:
         """Return the record of the instance, if svc.yml asks for it."""
         return self._ledger.pods.get(name) if self._ledger.rank(name) is not None else None
-
-    def _note_down(self, name: str, pod: Pod | None) -> None:
-        """Note whether it counts as down; without a record it does not."""
-        fails = pod is not None and is_down(self._ledger, pod)
-        down = fails or (pod is not None and is_recent(pod))
-        held = pod.reservation if pod is not None else None
-        names = self.down.setdefault(type_of(name), SortedSet())
-        if down or (held is not None and held.agent_id in self._going):
-            names.add(name)
-        else:
-            names.discard(name)
-        if down:
-            self.down_names = self.down_names.set(name, not fails)
-        elif name in self.down_names:
-            self.down_names = self.down_names.delete(name)
-
-    def fails(self, name: str) -> bool:
-        """Return whether the wanted instance does not serve, as of when it was last looked at."""
-        return self.down_names.get(name) is False
-
-    def _note_failing(self, name: str, pod: Pod | None) -> None:
-        why = update_fails(self._situation, pod) if pod is not None else ""
-        if why:
-            self.failing[name] = why
-        else:
-            self.failing.pop(name, None)
 
     def note_progress(self, errors: tuple[str, ...]) -> bool:
         """Remember what plans have completed; true when the whole service is deployed now.
@@ -467,7 +398,7 @@ class PlanCoordinator:
         if ledger.deployed == ledger.target_id or errors or not self._progress.deployed:
             return False
         ledger.set_deployed()
-        self.failing.clear()  # there is no update any more
+        self._gate.failing.clear()  # there is no update any more
         return True
 
     def _shares(self, rank: Rank, name: str, now: float) -> list[Share]:
@@ -489,14 +420,14 @@ class PlanCoordinator:
 
         One that ran well once keeps its definition while the new one makes others fail.
         """
-        if not self.fails(pod.name):
+        if not self.down.fails(pod.name):
             return False
         if is_broken(self._ledger, pod):
             return True
         if not fails_as_it_is(self._ledger, pod, now):
             return False
         self._waiting.add(pod.name)
-        return self._failing_other(pod.name) is None
+        return self._gate.other_failure(pod.name) is None
 
     def former_because(self, name: str) -> str | None:
         """Return why an instance would not start with what an update has changed of it.
@@ -513,8 +444,7 @@ class PlanCoordinator:
         if not waiting:
             return None
         if steps:
-            other = self._failing_other(name)
-            return self.failing[other] if other is not None else None
+            return self._gate.other_failure(name)
         if (paused := paused_by([(plan, steps)])) is not None:
             return paused.text
         phase = waiting[0]
@@ -523,124 +453,12 @@ class PlanCoordinator:
             return f"it waits as a canary until you type `{resume}`"
         return f"phase {phase.name} of the update comes later"
 
-    def _failing_other(self, name: str) -> str | None:
-        """Return another instance that fails with what the update has changed."""
-        return next((other for other in self.failing if other != name), None)
-
     def _leaves(self, pod: Pod) -> Share:
         """Return what the instance runs before it leaves; `end_unplanned` does the rest."""
         phase = decommission_phase(self._situation, pod)
         orders = self._ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
         plan = Plan(DECOMMISSION, Strategy.SERIAL, (phase,), (), orders.interrupted)
         return plan, launched_to_leave(plan)
-
-    def _hold_back(
-        self, job: Job, name: str, pod: Pod | None, move: Move, now: float
-    ) -> Reason | None:
-        """Return why the move must not be made although the plan is ready for it."""
-        if isinstance(move, Start):
-            short = self.shortage.of(job.work.spec, move.tasks)
-            if short:
-                return Reason(short)
-            if job.backs_up and self.fails(name) and not is_stopped_for_backup(pod):
-                return Reason(f"its backup is made when {name} serves again")
-            if move.join:
-                return None
-            return self._awaits_data(name, job.work.spec) or self._awaits_writers(name, job)
-        if not isinstance(move, Stop) or pod is None:
-            return None
-        short = self.shortage.of(job.work.spec, job.work.tasks)
-        if short:
-            return Reason(short)  # what runs is not stopped for what could not be started
-        if job.leaves:
-            return self._disruptions.refusal(
-                pod, DisruptionAction.DECOMMISSION, move.tasks, move.reason, now
-            )
-        if job.work.recovers and not job.work.restarts_by(move):
-            return None  # a failure does not ask
-        asked = self._ledger.configs[job.config_id].pod(pod.type)
-        # An order to grow for which there is no room holds up nothing else.
-        wanted = job.work.spec if job.work.restarts_by(move) else asked
-        return (
-            self._too_many_down(pod, job.work.spec.max_unavailable)
-            or (self._awaits_writers(name, job) if job.updates else None)
-            or (self._others_fail(pod) if job.updates else None)
-            or self._headroom.refusal(pod, wanted, now)
-            or self._disruptions.refusal(
-                pod, DisruptionAction.RESTART, move.tasks, move.reason, now
-            )
-        )
-
-    def _too_many_down(self, pod: Pod, most: int) -> Reason | None:
-        """Return why the instance must not be stopped, as others are down; None when it may be."""
-        down = self.down.get(pod.type, ())
-        others = len(down) - (pod.name in down)  # it may only be about to go down
-        if self.fails(pod.name):
-            return None  # stopping what is down already costs nothing
-        if others >= most:
-            return Reason("", most=most, pod_type=pod.type)
-        if not self._knows_all:
-            self._waiting.add(pod.name)
-            return Reason("Mesos has not reported the state of the other instances yet")
-        return None
-
-    def _others_fail(self, pod: Pod) -> Reason | None:
-        """Return why an update must not take down an instance that serves: it has others fail."""
-        other = self._failing_other(pod.name)
-        if other is None or self.fails(pod.name):
-            return None
-        self._waiting.add(pod.name)
-        return Reason(f"the update is paused: {self.failing[other]}")
-
-    def _awaits_data(self, name: str, spec: PodSpec) -> Reason | None:
-        """Return why an instance must not begin yet because of data that is, or was, elsewhere.
-
-        Instances with copies of each other's data are restored once all former ones have ended:
-        they must not meet them. If the first gets a backup that has the data of all, the others
-        wait for it. Those that return to former data together must not meet the newer ones either.
-        """
-        self._for_data.discard(name)
-        own, first = map(self._ledger.pods.get, (name, f"{spec.type}-0"))
-        restored = own is not None and own.source is not None
-        first_fills_others = (
-            first is not None
-            and first.source is not None
-            and spec.first_fills_others(first.source.backup)
-            and is_down(self._ledger, first)
-        )
-        together = first_fills_others or (restored and spec.min_serving_copies is not None)
-        if not together and not self._ledger.index.superseded[spec.type]:
-            return self._predecessor(name)
-        names = [f"{spec.type}-{index}" for index in range(spec.count)]
-        reason = next(filter(None, map(self._predecessor, names)), None)
-        if reason is None and first_fills_others and name != names[0]:
-            reason = Reason(f"{names[0]} is being restored first, and then has its data")
-        if reason is not None:
-            self._for_data.add(name)
-        return reason
-
-    def _awaits_writers(self, name: str, job: Job) -> Reason | None:
-        """Return which former or other instance may still write to its external volumes."""
-        writers = possible_writers(self._ledger, name, job.config_id)
-        if all(writer.is_current(name) for writer in writers):
-            return None  # an offer of its own agent may prove that they have ended
-        self._for_writers.add(name)
-        since = min((writer.since for writer in writers if writer.unreachable), default=None)
-        return Reason(what_to_do(self._ledger, name, writers), since=since)
-
-    def _predecessor(self, name: str) -> Reason | None:
-        """A task of an earlier incarnation that may not have stopped yet."""
-        for id_ in self._ledger.index.alive_of(name):
-            held = self._ledger.retired[id_].reservation
-            former = f"its former instance on {held.hostname}"
-            if held.agent_id not in self._unreachable.silent:
-                return Reason(f"{former} is still being stopped")
-            return Reason(
-                f"{former} may still run: a new Mesos master leads and has no contact with that"
-                " agent yet. It continues when the agent is back or Mesos marks it as lost,"
-                " after ten minutes (agent_reregister_timeout)"
-            )
-        return None
 
 
 def launched_to_leave(plan: Plan) -> list[Step]:

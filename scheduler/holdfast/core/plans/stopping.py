@@ -3,7 +3,7 @@
 from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
 
-from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
+from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.offers.requirement import Reason
 from holdfast.core.operator.volumes import what_is_kept
 from holdfast.core.outbox import Outbox
@@ -25,13 +25,11 @@ DECOMMISSIONED = Cause(CauseCode.DECOMMISSIONED, "the instance was decommissione
 class TaskStopper:
     """Stops tasks of the ledger's pod instances, and gives up the places of those that leave."""
 
-    def __init__(
-        self, ledger: Ledger, out: Outbox, new_id: Callable[[], str], disruptions: DisruptionChecks
-    ) -> None:
+    def __init__(self, ledger: Ledger, out: Outbox, new_id: Callable[[], str], gate: Gate) -> None:
         self._ledger = ledger
         self._out = out
         self._new_id = new_id
-        self._disruptions = disruptions
+        self._gate = gate
         self._held_up: dict[str, Reason] = {}
 
     def held_up(self, name: str) -> Reason | None:
@@ -47,7 +45,7 @@ class TaskStopper:
             tasks = tuple(
                 replace(t, stopping=stop.reason) if t.name in fresh else t for t in pod.tasks
             )
-            self._disruptions.done(pod.name)
+            self._gate.checks.done(pod.name)
             restart = None if has_code(pod.restart, stop.reason.code) else pod.restart
             self._ledger.put_pod(replace(pod, tasks=tasks, restart=restart))
 
@@ -98,7 +96,7 @@ class TaskStopper:
         """
         live = tuple(t.name for t in pod.tasks if t.live and t.name in names)
         stop = Stop(live, UNPLANNED)
-        if self._must_stay(pod, DisruptionAction.RESTART, stop, now):
+        if self._must_stay(pod, Action.UNPLANNED_TASK, stop, now):
             return
         finished = self._ledger.finished(pod)
         tasks = tuple(
@@ -112,25 +110,23 @@ class TaskStopper:
             self._ledger.put_pod(ended)
         self.stop(ended, stop)
 
-    def _must_stay(self, pod: Pod, action: DisruptionAction, stop: Stop, now: float) -> bool:
-        """Return whether nobody wants it any more, and its disruption check does not let it be
-        stopped."""
+    def _must_stay(self, pod: Pod, action: Action, stop: Stop, now: float) -> bool:
+        """Return whether the gate keeps tasks running that nobody wants any more."""
         fresh = [t.name for t in pod.tasks if t.name in stop.tasks and t.stopping is None]
-        refusal = self._disruptions.refusal(pod, action, fresh, stop.reason, now)
-        if refusal is not None:
-            self._held_up[pod.name] = refusal
-        return refusal is not None
+        if denial := self._gate.denial(StopRequest(action, pod, fresh, stop.reason), now):
+            self._held_up[pod.name] = denial.reason
+        return denial is not None
 
     def _decommission(self, pod: Pod, now: float) -> bool:
         """Kill its tasks, then give its place back; its volumes stay until destroyed by name."""
         self._held_up.pop(pod.name, None)
         stop = Stop(tuple(t.name for t in pod.tasks if not t.dead), LEAVING)
-        if self._must_stay(pod, DisruptionAction.DECOMMISSION, stop, now):
+        if self._must_stay(pod, Action.DECOMMISSION, stop, now):
             return False
         if pod.has_live_tasks:
             self.stop(pod, stop)
             return False
-        self._disruptions.done(pod.name)
+        self._gate.checks.done(pod.name)
         kept = ""
         if pod.reservation is not None:
             left = Retired(self._new_id(), pod, DECOMMISSIONED, now)

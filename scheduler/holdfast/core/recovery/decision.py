@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 
+from holdfast.core.disruption.disruption_budget import exceeds
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
 from holdfast.core.recovery.copies import only_copy
 from holdfast.core.recovery.failure import Cause, Failure
@@ -128,16 +129,16 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
             " Bring the agents back,"
         )
         return RecoveryDecision(name, Choice.ASK, f"{why} or {command}", since)
-    most = spec.max_unavailable
-    others = [other for other in situation.down.get(spec.type, ()) if other != name][:most]
-    if len(others) >= most:
+    limit, down = spec.max_unavailable, situation.down.get(spec.type, ())
+    if exceeds(limit, down, (name,)):  # although it is down: a timer must not replace a lost quorum
+        others = [other for other in down if other != name][:limit]
         if not all(_has_failed(situation.failures.get(other)) for other in others):
             also = ", ".join(others)
             return RecoveryDecision(
                 name, Choice.WAIT, f"{state}. {also} must be running again first", since
             )
         why = (
-            f"{state}. {', '.join(others)} failed, too: more than max-unavailable ({most}) of this"
+            f"{state}. {', '.join(others)} failed, too: more than max-unavailable ({limit}) of this"
             f" type. Bring the agents back, or type {command}"
         )
         return RecoveryDecision(name, Choice.ASK, why, since)

@@ -1,9 +1,9 @@
 """Replaces failed pod instances automatically when their decision is due."""
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from holdfast.core.disruption.disruption_check import DisruptionAction, DisruptionChecks
+from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.offers.requirement import Reason
 from holdfast.core.offers.unreachable_agents import UnreachableAgents, away_since
 from holdfast.core.operator.volumes import ORDERED, replace_pod
@@ -13,9 +13,8 @@ from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records import causes
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod
 from holdfast.core.records.replacements import ReplacementHistory
-from holdfast.core.records.writers import unreachable_writers, waiting_instances, what_to_do
+from holdfast.core.records.writers import waiting_instances, what_to_do
 from holdfast.core.recovery.copies import has_copy
 from holdfast.core.recovery.decision import (
     Choice,
@@ -42,21 +41,15 @@ class RecoveryPolicy:
         self,
         ledger: Ledger,
         out: Outbox,
-        down: Mapping[str, Collection[str]],
-        new_id: Callable[[], str],
-        disruptions: DisruptionChecks,
+        gate: Gate,
         unreachable: UnreachableAgents,
-        lacks: Callable[[Pod, bool], str | None],
+        new_id: Callable[[], str],
     ) -> None:
-        """`down` are, by pod type, the instances that do not serve; it is kept up to date. `lacks`
-        tells why one that is to start anew could not."""
         self._ledger = ledger
         self._out = out
-        self._down = down
-        self._new_id = new_id
-        self._disruptions = disruptions
+        self._gate = gate
         self._unreachable = unreachable
-        self._lacks = lacks
+        self._new_id = new_id
         self._ordered: set[str] = set()
         """The instances that an operator has ordered replaced unless they come back."""
         self._changes = ledger.follow()
@@ -105,7 +98,7 @@ class RecoveryPolicy:
                     if each.choice is Choice.REPLACE
                     and self._earliest(each, subscribed) <= now
                     and not any(unanswered(task.id) for task in self._ledger.pods[each.pod].tasks)
-                    and self._may_go(each, now)
+                    and self._may_stop(Action.POLICY, each.pod, BY_POLICY, now)
                 ),
                 None,
             )
@@ -131,8 +124,8 @@ class RecoveryPolicy:
             due = pod.replace_at is not None and now >= max(pod.replace_at, settled)
             if not due or any(unanswered(task.id) for task in pod.tasks):
                 continue
-            if self._is_let_go(pod, ORDERED, now):
-                self._disruptions.done(name)
+            if self._may_stop(Action.DELAYED_REPLACE, name, ORDERED, now):
+                self._gate.checks.done(name)
                 self._out.log(replace_pod(self._ledger, name, self._new_id, now))
                 replaced.append(name)
         return replaced
@@ -145,27 +138,15 @@ class RecoveryPolicy:
         settle = SETTLE_SECONDS if policy is None else min(SETTLE_SECONDS, policy.timeout)
         return max(deadline, subscribed + settle)
 
-    def _may_go(self, due: RecoveryDecision, now: float) -> bool:
-        """Return whether it may be replaced as long as any of it may still run."""
-        return self._is_let_go(self._ledger.pods[due.pod], BY_POLICY, now)
-
-    def _is_let_go(self, pod: Pod, reason: causes.Cause, now: float) -> bool:
+    def _may_stop(self, action: Action, name: str, reason: causes.Cause, now: float) -> bool:
+        pod = self._ledger.pods[name]
         tasks = [task.name for task in pod.tasks if not task.dead]
-        lacks = self._lacks(pod, True) if tasks else None
-        ordered = reason.code is CauseCode.OPERATOR_COMMAND
-        if ordered and (writers := unreachable_writers(self._ledger, pod.name)):
-            lacks = what_to_do(self._ledger, pod.name, writers)
-        refusal = (
-            Reason(lacks)
-            if lacks
-            else self._disruptions.refusal(pod, DisruptionAction.REPLACE, tasks, reason, now)
-        )
-        if refusal is not None:
-            self._held_up[pod.name] = refusal
-        return refusal is None
+        if denial := self._gate.denial(StopRequest(action, pod, tasks, reason), now):
+            self._held_up[name] = denial.reason
+        return denial is None
 
     def _replace(self, due: RecoveryDecision, now: float) -> None:
-        self._disruptions.done(due.pod)
+        self._gate.checks.done(due.pod)
         marked = self._failures[due.pod].cause is Cause.MARKED_GONE
         held = self._ledger.pods[due.pod].reservation
         reason = replace(BY_POLICY, text=f"{BY_POLICY}: {due.reason}")
@@ -205,7 +186,7 @@ class RecoveryPolicy:
             return
         situation = RecoveryInputs(
             failures,
-            self._down,
+            self._gate.down.by_type,
             self._replacing,
             self._ledger.history,
             self.disaster,
@@ -239,8 +220,8 @@ class RecoveryPolicy:
 
     def _serving(self, pod_type: str) -> int:
         """Return how many instances of the type serve, and do not take over from another one."""
-        filled = self._filled.get(pod_type, set())
-        return len(filled) - sum(name in filled for name in self._down.get(pod_type, ()))
+        filled, down = self._filled.get(pod_type, set()), self._gate.down.by_type.get(pod_type, ())
+        return len(filled) - sum(name in filled for name in down)
 
     def _note(self, name: str) -> None:
         """Whether the instance has failed, and whether it takes over from another."""

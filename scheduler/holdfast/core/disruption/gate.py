@@ -1,0 +1,182 @@
+"""Decides whether an instance may stop. `Action` is the table of which rules apply to what."""
+
+from collections.abc import Callable, Collection, Container, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
+from holdfast.core.disruption.disruption_check import DisruptionAction as Kind
+from holdfast.core.disruption.disruption_check import DisruptionChecks
+from holdfast.core.launch.secrets import Shortage
+from holdfast.core.offers.requirement import Reason, Requirement
+from holdfast.core.records.causes import Cause
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.writers import Writer, possible_writers, unreachable_writers, what_to_do
+from holdfast.service.model import PodSpec
+
+
+class Rule(Enum):
+    """What must hold before an instance stops."""
+
+    REACHABLE = auto()  # no unreachable task may write to its external volumes
+    RECOVERY = auto()  # its recovery is not paused, so it would start again
+    SECRETS = auto()  # the secrets and certificates of its next launch can be had
+    BUDGET = auto()  # max-unavailable, as of this moment; the reason names all that are down
+    QUEUE = auto()  # max-unavailable, as plans last noted it; the reason has the limit to wait for
+    RECONCILED = auto()  # Mesos has reported all instances: some may have failed unseen
+    WRITERS = auto()  # no other instance may write to the external volumes of its next launch
+    UPDATE = auto()  # the update makes no other instance fail
+    ROOM = auto()  # its agent has what the next launch needs in addition
+    CHECK = auto()  # its disruption check says yes; comes last, because it sends a request
+
+
+CAN_START = (Rule.RECOVERY, Rule.SECRETS)
+IN_TURN = (Rule.QUEUE, Rule.RECONCILED)
+PLANNED = (Rule.SECRETS, *IN_TURN)
+FORCE_SKIPS = frozenset({Rule.BUDGET, Rule.CHECK})
+
+
+class Row:
+    """The `kind` that a disruption check is told, and the `rules` in the order they are applied.
+
+    With `urgent` somebody awaits the answer, so the check does not queue behind others.
+    """
+
+    def __init__(self, kind: Kind, *rules: Rule, urgent: bool = False) -> None:
+        self.kind, self.rules, self.urgent = kind, rules, urgent
+
+
+class Action(Enum):
+    """Why an instance is to stop, and the rules for that."""
+
+    # Plans. PLAN is a backup or a plan of svc.yml, PENDING_RESTART a resize or `after-replace`.
+    UPDATE = Row(Kind.RESTART, *PLANNED, Rule.WRITERS, Rule.UPDATE, Rule.ROOM, Rule.CHECK)
+    PLAN = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.CHECK)
+    PENDING_RESTART = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.CHECK)
+    RECOVERY = Row(Kind.RESTART, Rule.SECRETS)
+    UNPLANNED_TASK = Row(Kind.RESTART, Rule.CHECK)
+    DECOMMISSION_STEP = Row(Kind.DECOMMISSION, Rule.SECRETS, Rule.CHECK)
+    DECOMMISSION = Row(Kind.DECOMMISSION, Rule.CHECK)
+    # Maintenance of a host: by `maintenance start`, and by Mesos' schedule.
+    CORDON = Row(Kind.MAINTENANCE, *IN_TURN, Rule.CHECK)
+    INVERSE_OFFER = Row(Kind.MAINTENANCE, Rule.BUDGET, Rule.CHECK, urgent=True)
+    # Timers. For POLICY, recovery/decision.py has counted max-unavailable when it set the deadline.
+    RENEW_CERTIFICATE = Row(Kind.RESTART, *CAN_START, Rule.BUDGET, Rule.CHECK)
+    POLICY = Row(Kind.REPLACE, *CAN_START, Rule.CHECK)
+    DELAYED_REPLACE = Row(Kind.REPLACE, Rule.REACHABLE, *CAN_START, Rule.CHECK)
+    # Commands. RESTORE_ALL stops a whole type on purpose; RECOVER is for what has failed.
+    RESTART = Row(Kind.RESTART, *CAN_START, Rule.BUDGET, Rule.CHECK, urgent=True)
+    PAUSE = Row(Kind.PAUSE, *CAN_START, Rule.CHECK, urgent=True)
+    REPLACE = Row(Kind.REPLACE, *CAN_START, Rule.BUDGET, Rule.CHECK, urgent=True)
+    RESTORE = Row(Kind.REPLACE, *CAN_START, Rule.BUDGET, Rule.CHECK, urgent=True)
+    RESTORE_ALL = Row(Kind.REPLACE, *CAN_START)
+    RECOVER = Row(Kind.REPLACE, *CAN_START)
+
+
+@dataclass(slots=True)
+class StopRequest:
+    """These `tasks` of the instance are to stop, for that `reason`."""
+
+    action: Action
+    pod: Pod
+    tasks: Sequence[str]
+    reason: Cause
+    skip: Container[Rule] = ()
+    then: Requirement | None = None  # what a plan launches next; by default the whole instance
+    together: Collection[str] = ()  # all instances that stop with it, itself included
+    besides: Collection[str] | None = None  # also down then; by default those on serviced agents
+
+
+@dataclass(frozen=True, slots=True)
+class Denial:
+    """The first rule that forbids a stop, and why."""
+
+    rule: Rule
+    reason: Reason
+
+
+class Gate:
+    """Applies the rules. Plans keep `down`, `failing`, `reconciled` and `shortage` up to date."""
+
+    def __init__(
+        self,
+        ledger: Ledger,
+        checks: DisruptionChecks,
+        room: Callable[[Pod, PodSpec, float], Reason | None],
+        paused: Callable[[str], str | None],
+    ) -> None:
+        """`room` says why an instance cannot grow, `paused` what holds up its recovery."""
+        self._ledger, self._room, self._paused = ledger, room, paused
+        self.checks = checks
+        self.down = DownInstances(ledger)
+        self.failing: dict[str, str] = {}
+        """The instances that fail with what the update under way has changed, and how."""
+        self.reconciled = False
+        self.shortage = Shortage()
+
+    def denial(self, request: StopRequest, now: float) -> Denial | None:
+        """Return why the instance must not stop. After None, stop it and call `checks.done`."""
+        for rule in request.action.value.rules:
+            if rule not in request.skip and (why := self._apply(rule, request, now)):
+                return Denial(rule, Reason(why) if isinstance(why, str) else why)
+        return None
+
+    def other_failure(self, name: str) -> str | None:
+        """Return how another instance fails with what the update has changed."""
+        return next((how for other, how in self.failing.items() if other != name), None)
+
+    def _apply(self, rule: Rule, request: StopRequest, now: float) -> Reason | str | None:
+        ledger, pod, then, row = self._ledger, request.pod, request.then, request.action.value
+        config_id = then.config_id if then else ledger.target_id
+        match rule:
+            case Rule.SECRETS if then:
+                return self.shortage.of(then.spec, then.tasks)
+            case Rule.RECOVERY | Rule.SECRETS if not self._starts_again(pod):
+                return None
+            case Rule.QUEUE | Rule.RECONCILED | Rule.UPDATE if self.down.fails(pod.name):
+                return None  # stopping what is down already costs nothing
+            case Rule.REACHABLE:
+                writers = unreachable_writers(ledger, pod.name)
+                return what_to_do(ledger, pod.name, writers) if writers else None
+            case Rule.RECOVERY:
+                return self._paused(pod.name)
+            case Rule.SECRETS:
+                new = row.kind is Kind.REPLACE
+                spec = ledger.service.pod(pod.type) if new else ledger.spec_of(pod)
+                return self.shortage.of(spec, (task.name for task in (spec if new else pod).tasks))
+            case Rule.BUDGET:
+                besides = self.down.going() if request.besides is None else request.besides
+                names = request.together or (pod.name,)
+                return str(too_many(ledger.service, self.down.current, names, besides) or "")
+            case Rule.QUEUE:
+                limit = (then.spec if then else ledger.service.pod(pod.type)).max_unavailable
+                full = exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,))
+                return Reason("", most=limit, pod_type=pod.type) if full else None
+            case Rule.RECONCILED:
+                text = "Mesos has not reported the state of the other instances yet"
+                return None if self.reconciled else text
+            case Rule.WRITERS:
+                return blocked_by(ledger, pod.name, possible_writers(ledger, pod.name, config_id))
+            case Rule.UPDATE:
+                return (how := self.other_failure(pod.name)) and f"the update is paused: {how}"
+            case Rule.ROOM if then and request.action is Action.PENDING_RESTART:
+                return self._room(pod, then.spec, now)
+            case Rule.ROOM:  # without a pending resize: that it has no room holds up nothing else
+                return self._room(pod, ledger.configs[config_id].pod(pod.type), now)
+            case Rule.CHECK:
+                return self.checks.refusal(
+                    pod, row.kind, request.tasks, request.reason, now, in_turn=not row.urgent
+                )
+
+    def _starts_again(self, pod: Pod) -> bool:
+        """Return whether svc.yml asks for the instance, and some task of it may still run."""
+        return self._ledger.rank(pod.name) is not None and not all(t.dead for t in pod.tasks)
+
+
+def blocked_by(ledger: Ledger, name: str, writers: Sequence[Writer]) -> Reason | None:
+    """Return which former or other instance may still write to its external volumes."""
+    if all(writer.is_current(name) for writer in writers):
+        return None  # an offer of its own agent may prove that they have ended
+    since = min((writer.since for writer in writers if writer.unreachable), default=None)
+    return Reason(what_to_do(ledger, name, writers), since=since)

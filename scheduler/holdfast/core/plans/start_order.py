@@ -1,0 +1,65 @@
+"""Holds back the start of an instance until data that is, or was, elsewhere allows it."""
+
+from collections.abc import Iterable
+
+from holdfast.core.offers.requirement import Reason
+from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.plans.availability import is_down
+from holdfast.core.records.ledger import Ledger
+from holdfast.service.instance_names import type_of
+from holdfast.service.model import PodSpec
+
+
+class StartOrder:
+    """Remembers who waits until another instance of its type is restored, or may be."""
+
+    def __init__(self, ledger: Ledger, unreachable: UnreachableAgents) -> None:
+        self._ledger = ledger
+        self._unreachable = unreachable
+        self._waiting: set[str] = set()
+
+    def affected_by(self, changed: Iterable[str]) -> list[str]:
+        """Return the instances that may wait for one of these."""
+        types = {type_of(name) for name in changed} if self._waiting else ()
+        return sorted(name for name in self._waiting if type_of(name) in types)
+
+    def awaits_data(self, name: str, spec: PodSpec) -> Reason | None:
+        """Return why an instance must not begin yet because of data that is, or was, elsewhere.
+
+        Instances with copies of each other's data are restored once all former ones have ended:
+        they must not meet them. If the first gets a backup that has the data of all, the others
+        wait for it. Those that return to former data together must not meet the newer ones either.
+        """
+        self._waiting.discard(name)
+        own, first = map(self._ledger.pods.get, (name, f"{spec.type}-0"))
+        restored = own is not None and own.source is not None
+        first_fills_others = (
+            first is not None
+            and first.source is not None
+            and spec.first_fills_others(first.source.backup)
+            and is_down(self._ledger, first)
+        )
+        together = first_fills_others or (restored and spec.min_serving_copies is not None)
+        if not together and not self._ledger.index.superseded[spec.type]:
+            return self._predecessor(name)
+        names = [f"{spec.type}-{index}" for index in range(spec.count)]
+        reason = next(filter(None, map(self._predecessor, names)), None)
+        if reason is None and first_fills_others and name != names[0]:
+            reason = Reason(f"{names[0]} is being restored first, and then has its data")
+        if reason is not None:
+            self._waiting.add(name)
+        return reason
+
+    def _predecessor(self, name: str) -> Reason | None:
+        """A task of an earlier incarnation that may not have stopped yet."""
+        for id_ in self._ledger.index.alive_of(name):
+            held = self._ledger.retired[id_].reservation
+            former = f"its former instance on {held.hostname}"
+            if held.agent_id not in self._unreachable.silent:
+                return Reason(f"{former} is still being stopped")
+            return Reason(
+                f"{former} may still run: a new Mesos master leads and has no contact with that"
+                " agent yet. It continues when the agent is back or Mesos marks it as lost,"
+                " after ten minutes (agent_reregister_timeout)"
+            )
+        return None
