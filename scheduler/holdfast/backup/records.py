@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from threading import Event
+from typing import Any
 
 import orjson
 import structlog
@@ -106,7 +107,7 @@ def records_of_copy(id_: str, raw: str | bytes) -> dict[str, Record]:
         raise NoCopy(f"copy {id_} is damaged ({error!r}); name an earlier one") from error
 
 
-def replacing(stored: Mapping[str, Record], copy: Mapping[str, Record]) -> Writes:
+def replacing(stored: Mapping[str, Record], copy: Mapping[str, Mapping[str, Any]]) -> Writes:
     """Return the writes that put a copy in place of the stored records.
 
     The id of the framework comes last. Many records take several transactions, and without the id
