@@ -1,0 +1,109 @@
+"""One gate decides whether an instance may stop, by a table of rules."""
+
+import re
+from itertools import combinations
+from pathlib import Path
+
+import pytest
+from sortedcontainers import SortedDict
+
+import holdfast
+from holdfast.core.disruption.disruption_budget import exceeds
+from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule, StopRequest
+from holdfast.core.plans.work_queue import _free
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.service.disruption_model import DisruptionCheck
+from tests.unit.core.test_plan_engine import build, task
+from tests.unit.core.world import World
+
+TABLE = """
+UPDATE             restart       queued  SECRETS QUEUE RECONCILED WRITERS UPDATE ROOM CHECK
+PLAN               restart       queued  SECRETS QUEUE RECONCILED ROOM CHECK
+PENDING_RESTART    restart       queued  SECRETS QUEUE RECONCILED ROOM CHECK
+RECOVERY           restart       queued  SECRETS
+UNPLANNED_TASK     restart       queued  CHECK
+DECOMMISSION_STEP  decommission  queued  SECRETS CHECK
+DECOMMISSION       decommission  queued  CHECK
+CORDON             maintenance   queued  QUEUE RECONCILED CHECK
+INVERSE_OFFER      maintenance   urgent  BUDGET CHECK
+RENEW_CERTIFICATE  restart       queued  RECOVERY SECRETS BUDGET CHECK
+POLICY             replace       queued  RECOVERY SECRETS CHECK
+DELAYED_REPLACE    replace       queued  REACHABLE RECOVERY SECRETS CHECK
+RESTART            restart       urgent  RECOVERY SECRETS BUDGET CHECK
+PAUSE              pause         urgent  RECOVERY SECRETS CHECK
+REPLACE            replace       urgent  RECOVERY SECRETS BUDGET CHECK
+RESTORE            replace       urgent  RECOVERY SECRETS BUDGET CHECK
+RESTORE_ALL        replace       queued  RECOVERY SECRETS
+RECOVER            replace       queued  RECOVERY SECRETS
+"""
+
+# What a rule is made of, and the modules outside disruption/ that use it for something else.
+RULE_PARTS = {
+    r"\btoo_many\b": {"api/drain_order.py"},  # a forecast, which stops nothing
+    r"\bexceeds\(|import .*\bexceeds\b": {"core/recovery/decision.py"},  # sets a deadline
+    r"(checks|disruptions)\.refusal\b": set(),
+    r"\bDisruptionChecks\b": {"core/core.py"},  # builds the gate
+    r"headroom\.refusal\b": {"core/core.py"},
+    r"\brecovery_pause\b": {"core/core.py", "core/plans/claims.py"},
+    r"shortage\.of\(": {"core/plans/coordinator.py"},  # before a start
+    r"\.max_unavailable\b": {
+        "api/earlier_releases.py",
+        "api/metrics.py",
+        "core/recovery/decision.py",
+        "service/advice.py",
+    },
+}
+
+
+def test_the_table() -> None:
+    rows = [
+        [name, row.kind, "urgent" if row.urgent else "queued", *(rule.name for rule in row.rules)]
+        for name, row in ((action.name, action.value) for action in Action)
+    ]
+    assert rows == [line.split() for line in TABLE.strip().splitlines()]
+
+
+def test_the_check_is_asked_only_when_all_other_rules_agree() -> None:
+    assert [action for action in Action if Rule.CHECK in action.value.rules[:-1]] == []
+
+
+@pytest.mark.parametrize("pattern", RULE_PARTS)
+def test_no_module_outside_applies_a_rule_itself(pattern) -> None:
+    root = Path(holdfast.__file__).parent
+    users = {
+        str(path.relative_to(root))
+        for path in root.rglob("*.py")
+        if re.search(pattern, path.read_text())
+    }
+    assert users, "nothing has that name: update RULE_PARTS"
+    outside = {name for name in users if not name.startswith("core/disruption/")}
+    assert outside <= RULE_PARTS[pattern], "add a row to Action, and call Gate.denial"
+
+
+def test_a_denial_names_the_first_rule_that_is_not_skipped() -> None:
+    check = DisruptionCheck("http://checker.invalid/")
+    world = World(build(task("node"), count=3, disruption_check=check), agents=3).settle(40)
+    world.lose(world.agent_of("db-2-node").number)
+    world.settle()
+
+    def denied_by(action, name="db-0", skip=()):
+        cause = Cause(CauseCode.OPERATOR_COMMAND, "a test")
+        request = StopRequest(action, world.pod(name), ["node"], cause, skip)
+        denial = world.core._gate.denial(request, world.now)
+        return denial and denial.rule
+
+    assert denied_by(Action.RESTART) is Rule.BUDGET
+    assert denied_by(Action.UPDATE) is Rule.QUEUE
+    assert denied_by(Action.PAUSE) is Rule.CHECK
+    assert denied_by(Action.RESTART, skip=FORCE_SKIPS) is None
+    assert denied_by(Action.RESTART, "db-2") is Rule.CHECK, "it is down already"
+    assert denied_by(Action.CORDON, "db-2") is Rule.CHECK
+
+
+@pytest.mark.parametrize("limit", [1, 2, 3])
+def test_the_queue_of_plans_wakes_the_first_that_the_budget_allows(limit) -> None:
+    names = ["a", "b", "c", "d"]
+    waiting = SortedDict({(0, 1): "b", (0, 2): "c"})
+    for down in (chosen for size in range(5) for chosen in combinations(names, size)):
+        allowed = (entry for entry in waiting.items() if not exceeds(limit, down, [entry[1]]))
+        assert _free(waiting, down, limit) == next(allowed, None), down
