@@ -50,11 +50,13 @@ class Signs:
 
 NO_SIGNS = Signs()
 
-_MEMORY_LIMIT = re.compile(r"Memory limit exceeded: Requested: (\d+)MB")
+_MEMORY_LIMIT = re.compile(r"Memory limit exceeded: Requested: (\d+)([KMGT]?B)")
+_BYTES = {"B": 1, "KB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40}
+"""Mesos prints a size in the largest unit that divides it (stout/bytes.hpp)."""
 _FULL_VOLUME = re.compile(r"volume (\S+) is full")
 
 _OF_MESOS = (
-    (Sign.OUT_OF_MEMORY, _MEMORY_LIMIT.pattern),
+    (Sign.OUT_OF_MEMORY, r"Memory limit exceeded: "),  # with cgroups v2, no limit follows
     (Sign.FETCH_FAILED, r"Failed to fetch all URIs"),
     (Sign.DISK_FULL, r"exceeds quota"),
     (Sign.UNKNOWN_USER, r"[Nn]o such user|Failed to get user"),
@@ -90,7 +92,8 @@ def signs_in(text: str) -> Signs:
     if not codes:
         return NO_SIGNS
     limit = _MEMORY_LIMIT.match(text)
-    return Signs(codes, int(limit[1]) if limit else None, tuple(_FULL_VOLUME.findall(text)))
+    limit_mb = int(limit[1]) * _BYTES[limit[2]] // _BYTES["MB"] if limit else None
+    return Signs(codes, limit_mb, tuple(_FULL_VOLUME.findall(text)))
 
 
 def signs_of(message: str, labels: Sequence[tuple[str, str]]) -> Signs:

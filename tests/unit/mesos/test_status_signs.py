@@ -1,5 +1,7 @@
 """The causes in a task status become codes when the status is parsed."""
 
+import pytest
+
 from holdfast.backup.on_agent import made_line
 from holdfast.core.tasks.cause import kind_of
 from holdfast.mesos.parse import parse_task_status
@@ -21,6 +23,22 @@ def test_the_codes_of_the_executor_count_whatever_its_words_are():
 def test_the_words_of_a_released_executor_are_parsed():
     status = parsed("exit code 1: volume data is full: 0 of 9 MB are free")
     assert (kind_of(status), status.signs.full_volumes) == ("disk_full", ("data",))
+
+
+@pytest.mark.parametrize(
+    ("rest", "limit"),
+    [
+        ("Requested: 288MB Maximum Used: 288MB", 288),
+        ("Requested: 2GB Maximum Used: 2GB", 2048),
+        ("Requested: 1TB Maximum Used: 1TB", 1 << 20),
+        ("Requested: 295424KB Maximum Used: 1MB", 288),
+        ("Requested: 302100480B Maximum Used: 1MB", 288),
+        ("\nMEMORY STATISTICS post-OOM: \nanon: 288MB", None),  # with cgroups v2
+    ],
+)
+def test_a_memory_limit_is_recognized_in_each_form_that_mesos_has(rest, limit):
+    signs = parsed(f"Memory limit exceeded: {rest}").signs
+    assert (signs.codes, signs.memory_limit_mb) == ({Sign.OUT_OF_MEMORY}, limit)
 
 
 def test_the_output_of_a_server_names_no_full_volume():
