@@ -17,6 +17,7 @@ from kazoo.client import KazooClient
 from holdfast import releases
 from holdfast.core.launch.secrets import AUTHORITY_PATH as AUTHORITY
 from holdfast.daemon.upgrading import UpgradingStore, roll_back
+from holdfast.engine.exit import Fatal
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import (
     LAST_RECORD,
@@ -842,6 +843,32 @@ class TestRecords:
         upgrading.load()
         upgrading.wipe()
         assert operator.exists(root) is None
+
+    def test_a_rollback_without_records_leaves_nothing_that_a_former_release_refuses(
+        self, schedulers, operator, service
+    ):
+        with pytest.raises(Fatal, match="has no records"):
+            roll_back(schedulers.open(service), schedulers.stop)
+        assert operator.exists(service_root(service)) is None
+
+    def test_a_rollback_is_refused_while_a_scheduler_waits_behind_it(
+        self, schedulers, operator, service
+    ):
+        root = service_root(service)
+        operator.create(f"{root}/schema", b"1", makepath=True)
+        operator.create(f"{root}/framework", encode({"id": "f", "former": []}))
+        leader = schedulers.leader(service)
+        upgrading = UpgradingStore(leader)
+        upgrading.load()
+        upgrading.store_conversion()
+        with ThreadPoolExecutor() as pool:
+            rolled = pool.submit(roll_back, schedulers.open(service), schedulers.stop)
+            until(lambda: len(nodes(operator, service, "election")) == 2)
+            operator.create(f"{root}/election/a-", b"old:8080", ephemeral=True, sequence=True)
+            leader.close()
+            with pytest.raises(Fatal, match="old:8080"):
+                rolled.result(DEADLINE)
+        assert operator.get(f"{root}/schema")[0] == b"3"
 
     def test_more_than_one_transaction_takes(
         self, schedulers: Schedulers, operator: KazooClient, service: str

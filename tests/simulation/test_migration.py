@@ -4,9 +4,12 @@ After each single write, whichever release starts next must find whole records o
 """
 
 import copy
+from dataclasses import replace
 
 import pytest
 
+from holdfast.core.records.causes import DRAINED, cause_to_json
+from holdfast.core.records.encode import pod_from_json
 from holdfast.releases import BASE_FORMAT
 from holdfast.state.format import SCHEMA_PATH, read_schema
 from holdfast.state.store import decode, encode
@@ -59,8 +62,7 @@ class Disk:
         return self if self.schema.is_current else self.run(migration.plan_upgrade)
 
     def roll_back(self):
-        untouched = not self.schema.is_current and not self.schema.converting
-        return self if untouched else self.run(migration.plan_rollback)
+        return self.run(migration.plan_rollback)
 
     def change(self, kind, edit):
         """Edit the first record of that kind for which `edit` returns something."""
@@ -81,6 +83,7 @@ def check_crashes(capture, disk, plan):
         other = copy.deepcopy(crashed)
         assert other.roll_back().records == old, "the way back is lost"
         assert other.nodes[SCHEMA_PATH] == b"1"
+        assert other.kept == {}, "a copy with secrets stays behind"
         assert crashed.start().records == new, "the next start reads a mix"
     assert len(seen) >= 2
 
@@ -137,6 +140,81 @@ def test_a_rollback_keeps_the_task_that_was_launched_since(capture):
     (pod,) = [each for each in disk.roll_back().records.values() if b"-since" in encode(each)]
     assert running_task(pod)["id"] == "launched-since"
     assert pod["executor"] == {"executor_id": {"value": "started-since"}}
+
+
+def there_and_back(disk, edit):
+    """Edit an instance with a running task; return it after a rollback and another upgrade."""
+
+    def edited(pod):
+        if (task := running_task(pod)) is not None:
+            edit(pod, task)
+        return task
+
+    path = disk.change("pods/", edited)
+    before = pod_from_json(disk.records[path])
+    return before, pod_from_json(disk.roll_back().start().records[path])
+
+
+@each_capture
+def test_a_rollback_keeps_that_a_volume_has_data_if_the_last_launch_was_dropped(capture):
+    def dropped(pod, _):
+        pod["reservation"]["used"] = True
+        for task in pod["tasks"]:
+            task.update(id=f"again-{task['id']}", state="TASK_DROPPED")
+
+    def first_launch(pod):
+        pod["tasks"] = [task for task in pod["tasks"] if task["state"] == "TASK_RUNNING"]
+        if "used" in (pod["reservation"] or ()):
+            pod["reservation"]["used"] = False
+
+    disk = Disk(capture)
+    for path, record in disk.records.items():
+        if "pods/" in path:
+            first_launch(record)
+            disk.nodes[path] = encode(record)
+    _, after = there_and_back(disk.start(), dropped)
+    assert after.may_hold_data
+
+
+@each_capture
+@pytest.mark.parametrize(
+    "since",
+    [
+        {"state": "TASK_KILLED", "message": cause_to_json(DRAINED), "since": 4e9},
+        {"stopping": {"code": "operator_restart", "text": "restarted by the operator"}},
+        {"id": "again", "ip": "192.0.2.7", "certified": {"ends": 4e9, "signer": "another"}},
+    ],
+    ids=["drained", "stopping", "relaunched"],
+)
+def test_a_rollback_keeps_what_became_of_a_task(capture, since):
+    before, after = there_and_back(Disk(capture).start(), lambda _, task: task.update(since))
+    assert [replace(task, failed=None) for task in after.tasks] == [
+        replace(task, failed=None) for task in before.tasks
+    ]
+
+
+@each_capture
+def test_a_task_launched_since_inherits_nothing_of_the_launch_before(capture):
+    disk = Disk(capture)
+    for path, record in disk.records.items():
+        if "pods/" in path and (task := running_task(record)):
+            task.update(stopping="restarted by the operator", confirmed_stopped=True)
+            disk.nodes[path] = encode(record)
+
+    def relaunch(_, task):
+        task.update(id="again", stopping=None)
+        del task["confirmed_stopped"]
+
+    _, after = there_and_back(disk.start(), relaunch)
+    (task,) = [task for task in after.tasks if task.id == "again"]
+    assert (task.stopping, task.confirmed_stopped) == (None, False)
+
+
+def test_the_copy_of_an_earlier_upgrade_is_never_used():
+    first, second = (each for each in FORMER if each.kind == "single")
+    disk = Disk(first)
+    disk.nodes |= Disk(second).start().kept
+    assert disk.start().roll_back().records == first.records
 
 
 def another_volume(pod):

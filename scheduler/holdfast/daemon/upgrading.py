@@ -73,18 +73,37 @@ def roll_back(store: ZooKeeperStore, stop: Event) -> None:
         log.warning(f"{line} --roll-back begins when all other schedulers have stopped.")
 
     if not store.elect(stop, waits):
-        raise Fatal("--roll-back was interrupted. Nothing was changed", EXIT_RECORDS)
-    records = store.load()
-    if not store.schema.is_current and not store.schema.converting:
-        log.info(f"Holdfast {__version__} has not converted these records; nothing was changed")
-        return
+        raise _refused("it was interrupted")
+    records, kept = store.load(), store.kept()
+    if standbys := store.standbys():  # one may convert the records again, or misread them
+        raise _refused(
+            f"the schedulers at {', '.join(standbys)} would lead next. Stop all schedulers of the"
+            " service, and try again"
+        )
+    if store.schema.is_current and not records and not kept:
+        store.wipe()  # the election has written the present format, which former releases refuse
+        raise _refused(
+            f"ZooKeeper {store.where} has no records of this service. Check its name and"
+            " --zookeeper"
+        )
+    was_former = store.schema.is_former
     try:
-        migration = plan_rollback(store.schema, records, store.kept())
+        migration = plan_rollback(store.schema, records, kept)
     except CannotUpgrade as error:
-        text = f"--roll-back: {error}. Nothing was changed; tasks keep running"
-        raise Fatal(text, EXIT_RECORDS) from error
+        raise _refused(str(error)) from error
     store.migrate(migration.steps, migration.records)
+    if was_former:
+        log.warning(
+            "--roll-back: the records are already those of a former release. This scheduler exits"
+            f" without leading. To run Holdfast {__version__}, start it without --roll-back and"
+            " HOLDFAST_ROLL_BACK"
+        )
+        return
     log.info(
         f"the records are those of Holdfast {RELEASES[migration.former]} again; tasks keep running."
         " Start that release now"
     )
+
+
+def _refused(why: str) -> Fatal:
+    return Fatal(f"--roll-back: {why}. Nothing was changed; tasks keep running", EXIT_RECORDS)

@@ -115,6 +115,11 @@ class Election:
             return None
         return self._read_address(queue[0]) if queue else None
 
+    def others(self) -> list[str]:
+        """Return the addresses of all other candidates. Raises kazoo's exceptions."""
+        names = (name for name in self._queue() if not name.startswith(self._name))
+        return [address for name in names if (address := self._read_address(name)) is not None]
+
     def _position(self) -> tuple[str, list[str]]:
         """Return our node's name and those before it. Join the queue first if necessary."""
         while True:

@@ -33,6 +33,11 @@ class Schema:
         """Whether this release reads the records as they are."""
         return self.number >= releases.BASE_FORMAT and not self.converting
 
+    @property
+    def is_former(self) -> bool:
+        """Whether the records are whole, and as a former release wrote them."""
+        return self.number < releases.BASE_FORMAT and not self.converting
+
     def encode(self) -> bytes:
         return f"{'converting from ' if self.converting else ''}{self.number}".encode()
 

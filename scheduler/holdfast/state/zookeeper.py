@@ -219,6 +219,16 @@ class ZooKeeperStore:
         except DISCONNECTED as error:
             raise self._unavailable() from error
 
+    def standbys(self) -> list[str]:
+        """Return the addresses of the schedulers that wait. For the leader."""
+        while True:
+            self._raise_if_lost()
+            try:
+                with explained(self._root, self._user):
+                    return self._election.others()
+            except DISCONNECTED:
+                self._wait_up()
+
     def load(self) -> dict[str, Record]:
         """Return all records; see `Store`. While leading it waits if the connection is interrupted.
 

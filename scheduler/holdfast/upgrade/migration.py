@@ -46,7 +46,7 @@ def plan_upgrade(schema: Schema, records: Records, kept: Mapping[str, bytes]) ->
         original = _read_copy(kept, former)
     else:
         former, original = format_of(schema.number, records), dict(records)
-        copying = [*_deleted_copy(kept, former), *_new_copy(original, former)]
+        copying = [*_deleted_copies(kept), *_new_copy(original, former)]
     result = converted(original, former)
     done = Schema(OldestReader(list(result.items())).format)
     if not original:
@@ -57,8 +57,11 @@ def plan_upgrade(schema: Schema, records: Records, kept: Mapping[str, bytes]) ->
 def plan_rollback(schema: Schema, records: Records, kept: Mapping[str, bytes]) -> Migration:
     """Return the migration back to the copy that the last upgrade kept.
 
-    Raises CannotUpgrade if there is none, or if the service has changed since.
+    Records of a former format stay; only what a crash has left of a copy is deleted. Raises
+    CannotUpgrade if there is no copy, or if the service has changed since.
     """
+    if schema.is_former:
+        return Migration(schema.number, dict(records), tuple(_deleted_copies(kept)))
     if schema.converting:
         former = schema.number
         result, saving = _read_copy(kept, former), []
@@ -74,7 +77,7 @@ def plan_rollback(schema: Schema, records: Records, kept: Mapping[str, bytes]) -
         saving = [{_copy_path(former, path): encode(each) for path, each in launched.items()}]
     # Formats 1 and 2 have the same number there.
     replacing = _replacing(records, result, former, Schema(1 if former == 2 else former))
-    return Migration(former, result, (*saving, *replacing, *_deleted_copy(kept, former)))
+    return Migration(former, result, (*saving, *replacing, *_deleted_copies(kept)))
 
 
 def _replacing(present: Records, wanted: Records, former: int, done: Schema) -> Iterator[Nodes]:
@@ -97,9 +100,11 @@ def _new_copy(records: Records, format_: int) -> Iterator[Nodes]:
     yield {_copy_path(format_, _MANIFEST): encode({"records": len(records)})}
 
 
-def _deleted_copy(kept: Mapping[str, bytes], format_: int) -> Iterator[Nodes]:
-    yield {_copy_path(format_, _MANIFEST): None}
-    yield dict.fromkeys(node for node in kept if node.startswith(_copy_path(format_, "")))
+def _deleted_copies(kept: Mapping[str, bytes]) -> Iterator[Nodes]:
+    """Delete those of all formats, so that only the copy of the last upgrade can be found."""
+    manifests = dict.fromkeys(_copy_path(each, _MANIFEST) for each in range(1, BASE_FORMAT))
+    yield manifests
+    yield dict.fromkeys(node for node in kept if node.startswith(COPY) and node not in manifests)
 
 
 def _read_copy(kept: Mapping[str, bytes], format_: int) -> dict[str, Record]:

@@ -18,16 +18,13 @@ _HARMLESS = frozenset(
 )
 """Kinds of records that are history, or that a scheduler finds out again."""
 
-_OF_THE_LAUNCH = ("id", "state", "ready", "since", "launched")
-"""The keys of a task that tell its launches apart. They are the same in all formats."""
-
 _OF_THE_WORK = ("config", "reached", "run", "paused")
 _ENDED = ("TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_ERROR", "TASK_DROPPED")
 _MAX_NAMED = 5
 
 
 def with_present_tasks(original: Records, upgraded: Records, present: Records) -> dict[str, Record]:
-    """Return the `original` records, with the ids of the tasks that were launched again since.
+    """Return the `original` records, with the tasks that were launched or stopped since.
 
     `upgraded` are the same in the present format. Raises CannotUpgrade if more has changed.
     """
@@ -87,12 +84,33 @@ def _is_ended_run(task: Mapping[str, Any]) -> bool:
 
 def _relaunched(original: Record, present: Record) -> Record:
     now = {task["name"]: task for task in present["tasks"]}
-    if all(now.get(task["name"], task)["id"] == task["id"] for task in original["tasks"]):
-        return original
     tasks = [
-        {**task, **{key: now[task["name"]][key] for key in _OF_THE_LAUNCH}}
-        if task["name"] in now and not _is_ended_run(task)
-        else task
+        task if _is_ended_run(task) else _as_it_is(task, now[task["name"]])
         for task in original["tasks"]
     ]
-    return {**original, "tasks": tasks, "executor": present["executor"]}
+    if tasks == original["tasks"]:
+        return original
+    reservation = original["reservation"]
+    if "used" in reservation:  # without it, a volume whose last launch was dropped counts as empty
+        reservation = {**reservation, "used": present["reservation"]["used"]}
+    return {**original, "reservation": reservation, "tasks": tasks, "executor": present["executor"]}
+
+
+def _as_it_is(original: Record, present: Record) -> Record:
+    """Return the present task in the form of formats 1 and 2, unless the original is still true.
+
+    Nothing of an earlier launch stays, such as the order to stop it.
+    """
+    if _progress(original) == _progress(present):
+        return original
+    task = {key: value for key, value in present.items() if key != "failed"}
+    task["config"], task["reached"] = original["config"], original["reached"]  # the former ids
+    task["message"] = present["message"]["text"] if present["message"] else ""
+    task["stopping"] = present["stopping"]["text"] if present["stopping"] else None
+    if certified := present.get("certified"):
+        task["certified"] = [certified["ends"], certified["signer"]]
+    return task
+
+
+def _progress(task: Record) -> tuple[str, str, bool]:
+    return task["id"], task["state"], bool(task["stopping"])
