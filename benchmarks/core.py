@@ -138,7 +138,7 @@ def command(spec: ServiceSpec) -> float:
     """Seconds for an operator's order to restart a pod instance."""
     core = connected(running(spec))
     names = [pod.name for pod in _pods(core.ledger)]
-    orders = ([ev.Command("id", ev.Verb.POD_RESTART, name)] for name in names)
+    orders = ([ev.RestartPod(name, id="id")] for name in names)
     # Few, since each takes an instance down.
     return min(_seconds(core, itertools.islice(orders, 10)) for _ in range(TRIES))
 

@@ -15,6 +15,7 @@ from holdfast.service.load import load
 from holdfast.state.format import SCHEMA_PATH, read_schema
 from holdfast.upgrade.migration import plan_upgrade
 from tests.collecting import some
+from tests.commands import command_for
 from tests.unit.core.world import MASTER, SETTINGS
 
 
@@ -65,7 +66,7 @@ class Reopened:
                 self._step(ev.OffersReceived((replace(offer, id=self._new_id()),)))
 
     def command(self, service, verb, target, **more):
-        self._step(ev.Command(self._new_id(), verb, target, service=service, **more))
+        self._step(command_for(verb, target, id=self._new_id(), service=service, **more))
         self.run(10)
 
     def of(self, kind):

@@ -11,7 +11,6 @@ from enum import Enum
 from functools import partial
 
 from holdfast.core import events as ev
-from holdfast.core.operator.writers import STOPPED
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from tests.simulation.agent import Agent
@@ -112,7 +111,7 @@ class Party(Part):
             self.order(ev.Verb.VOLUMES_FORGET, target)
         else:
             order = ev.Verb.POD_REPLACE if verb == "replace" else ev.Verb.POD_RESTART
-            self.order(order, target, parameters={STOPPED: target})
+            self.order(order, target, stopped=(target,))
 
 
 class HandoverWorld(ManyWorld):

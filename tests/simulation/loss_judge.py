@@ -4,10 +4,10 @@ I15: what may be the only copy of some data is given up by an order alone that n
 retired volume can be given back until it is destroyed.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 
 from holdfast.core.events import Verb
-from holdfast.core.operator.data_loss import EMPTY, PATIENCE_SECONDS
+from holdfast.core.operator.data_loss import PATIENCE_SECONDS
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Pod, Retired
@@ -43,14 +43,14 @@ class LossJudge:
         self._meant: dict[str, float] = {}
         self._named: dict[str, float] = {}
 
-    def ordered(self, verb: Verb, pod: str, parameters: Mapping[str, str]) -> None:
+    def ordered(self, verb: Verb, pod: str, empty: tuple[str, ...]) -> None:
         """An operator wants an instance replaced, or a volume of it restored, or names what may be
         given up."""
         if verb in (Verb.POD_REPLACE, Verb.VOLUMES_RESTORE):
             self._meant[pod] = self._now()
         if verb is Verb.VOLUMES_RESTORE:
             self._named[pod] = self._now()
-        for name in parameters.get(EMPTY, "").splitlines():
+        for name in empty:
             self._meant[name] = self._named[name] = self._now()
 
     def stored(self, writes: Writes) -> None:

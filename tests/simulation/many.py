@@ -6,12 +6,12 @@ from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from typing import Any
 
+from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.plans.overrides import OK
+from holdfast.core.errors import Outcome
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.view import View
-from holdfast.engine.loop import Answer
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from tests.simulation import resources
@@ -136,7 +136,7 @@ class Share:
     def post(self, event: ev.Event) -> None:
         self._scheduler.post(event)
 
-    def order(self, order: ev.Command | ev.DefineService) -> "Future[Answer]":
+    def order(self, order: ev.Command | ev.DefineService) -> "Future[ef.Reply]":
         if isinstance(order, ev.Command):
             order = replace(order, id=f"{self._name} {order.id}", service=self._name)
         return self._scheduler.order(order)
@@ -154,7 +154,7 @@ class Part(World):
         self.judge.violations = world.judge.violations
         self.judge.plans.gone = world.judge.plans.gone
         self._hosted = self._version(0, 0)
-        self._answered: list[Future[Answer]] = []
+        self._answered: list[Future[ef.Reply]] = []
         self._was_quarantined: set[str] = set()
         self._forgotten: set[str] = set()
         self._begin(self._hosted.spec(PRINCIPAL))
@@ -204,7 +204,9 @@ class Part(World):
     @property
     def _was_hosted(self) -> bool:
         """Whether that was confirmed to the operator."""
-        return any(answer.done() and answer.result().status == OK for answer in self._answered)
+        return any(
+            answer.done() and answer.result().outcome is Outcome.DONE for answer in self._answered
+        )
 
     def _look_for_promises(self) -> None:
         if self.uninstalling:

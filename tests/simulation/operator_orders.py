@@ -3,12 +3,8 @@
 from collections.abc import Callable
 
 from holdfast.core import events as ev
-from holdfast.core.operator.backups import ALL, BACKUP, OWN, SNAPSHOT
-from holdfast.core.operator.data_loss import EMPTY
-from holdfast.core.operator.volumes import OWNER
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.recovery.proposal import REPLACE_POD, proposal
-from holdfast.core.volumes.grow import PATH, SIZE
 from holdfast_executor.volume_use import VolumeUse
 from tests.simulation.neighbour import neighbour
 from tests.simulation.schedule import Planned
@@ -31,7 +27,7 @@ def _order(world: World, verb: ev.Verb, pick: int) -> None:
     pod = chosen(world.pod_names(), pick)
     if pod is not None:
         named = verb is ev.Verb.POD_REPLACE and pick // 64 % 2 == 0
-        world.order(verb, pod, parameters={EMPTY: pod} if named else None)
+        world.order(verb, pod, **({"empty": (pod,)} if named else {}))
 
 
 def recover(world: World, pick: int) -> None:
@@ -39,10 +35,10 @@ def recover(world: World, pick: int) -> None:
     view = world.newest.view
     actions = proposal(view.verdicts.values(), view.orders.get(RECOVERY))
     pod = chosen([each.target for each in actions if each.order == REPLACE_POD], pick)
-    named = {EMPTY: pod} if pod is not None and pick % 3 == 0 else {}
+    empty = (pod,) if pod is not None and pick % 3 == 0 else ()
     if actions:
-        seen = "\n".join(action.name for action in actions)
-        world.order(ev.Verb.RECOVER, "all", parameters={"seen": seen, **named})
+        seen = tuple(action.name for action in actions)
+        world.order(ev.Verb.RECOVER, "all", seen=seen, empty=empty)
 
 
 def restore(world: World, pick: int) -> None:
@@ -51,8 +47,7 @@ def restore(world: World, pick: int) -> None:
     volumes = [v.id for left in view.retired.values() for v in left.reservation.volumes]
     volume = chosen(sorted(volumes), pick)
     if volume is not None:
-        force = {"force": "true"} if pick % 2 else {}
-        world.order(ev.Verb.VOLUMES_RESTORE, volume, parameters=force)
+        world.order(ev.Verb.VOLUMES_RESTORE, volume, force=pick % 2 == 1)
 
 
 def restore_backup(world: World, pick: int) -> None:
@@ -62,13 +57,13 @@ def restore_backup(world: World, pick: int) -> None:
     if found is None:
         return
     pod, backup = found
-    parameters = {BACKUP: backup.name, SNAPSHOT: f"{pick:08x}", "force": "true"}
+    parameters = {"backup": backup.name, "snapshot": f"{pick:08x}", "force": True}
     if pod.min_serving_copies is not None:
-        parameters[ALL] = pod.type
+        parameters["all"] = pod.type
         if not pod.first_fills_others(backup.name):
             names = (f"{pod.type}-{index}" for index in range(pod.count))
-            parameters[OWN] = "\n".join(f"{name} {pick:07x}{i}" for i, name in enumerate(names))
-    world.order(ev.Verb.POD_RESTORE, f"{pod.type}-0", parameters=parameters)
+            parameters["own"] = {name: f"{pick:07x}{i}" for i, name in enumerate(names)}
+    world.order(ev.Verb.POD_RESTORE, f"{pod.type}-0", **parameters)
 
 
 def insist(world: World, pick: int) -> None:
@@ -76,7 +71,7 @@ def insist(world: World, pick: int) -> None:
     pod = chosen(world.pod_names(), pick // 2)
     verb = ev.Verb.POD_REPLACE if pick % 2 else ev.Verb.POD_RESTART
     if pod is not None:
-        world.order(verb, pod, parameters={"force": "true"})
+        world.order(verb, pod, force=True)
 
 
 def host_closed(world: World, pick: int) -> None:
@@ -118,7 +113,7 @@ def resize(world: World, pick: int) -> None:
     verb = ev.Verb.VOLUMES_GROW if more > 0 else ev.Verb.VOLUMES_SHRINK
     size = max(1, int(volume.size_mb) + more)
     name = pod.type if pick % 3 == 0 else pod.name
-    world.order(verb, name, parameters={SIZE: str(size), PATH: volume.path})
+    world.order(verb, name, size=size, path=volume.path)
 
 
 def drain(world: World, pick: int) -> None:
@@ -164,8 +159,7 @@ def destroy(world: World, pick: int) -> None:
     if volume is not None:
         # Of what is foreign the owner is named now and then: else it must be refused.
         named = volume in world.judge.foreign and pick % 3 == 0
-        parameters = {OWNER: NEIGHBOUR} if named else None
-        world.order(ev.Verb.VOLUMES_DESTROY, volume, parameters=parameters)
+        world.order(ev.Verb.VOLUMES_DESTROY, volume, owner=NEIGHBOUR if named else None)
 
 
 def pod_pause(world: World, pick: int) -> None:
@@ -183,7 +177,7 @@ def _pause(world: World, verb: ev.Verb, pick: int) -> None:
         return
     known = world.newest.view.pods.get(pod)
     task = chosen(known.tasks, pick // 7) if known is not None and pick % 2 else None
-    world.order(verb, pod, parameters={task.name: ""} if task is not None else {})
+    world.order(verb, pod, tasks=() if task is None else (task.name,))
 
 
 def uninstall(world: World, pick: int) -> None:

@@ -14,7 +14,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DEAD
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.view import View
-from holdfast.engine.loop import Answer, Engine
+from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT, CallResult, Outcome, rejected, unknown
 from holdfast.mesos.messages import MasterInfo, TaskState
 from holdfast.mesos.parse import parse_inverse_offers, parse_offer, parse_task_status
@@ -29,6 +29,7 @@ from holdfast.state.store import (
     Writes,
     decode,
 )
+from tests.commands import status_of
 from tests.simulation.agent import REGION
 from tests.simulation.clock import START, Clock
 from tests.simulation.disruption_judge import Coordinator
@@ -206,7 +207,7 @@ class TracedFramework(FrameworkScheduler):
                 named = effect.service and self._start is None
                 self.log(f"{effect.service}: {effect.text}" if named else effect.text)
             elif isinstance(effect, ef.Reply):
-                self.log(f"reply {effect.status}: {effect.body['message']}")
+                self.log(f"reply {status_of(effect)}: {effect.body['message']}")
         return effects
 
 
@@ -441,9 +442,9 @@ class Scheduler:
         self._inbox.append(event)
         self._cycle_soon(0.001, 0.05)
 
-    def order(self, command: ev.Order) -> "Future[Answer]":
+    def order(self, command: ev.Order) -> "Future[ef.Reply]":
         """An operator's command; it is answered once what came of it is stored."""
-        answer: Future[Answer] = Future()
+        answer: Future[ef.Reply] = Future()
         self.engine._answers[command.id] = answer
         self.post(command)
         return answer

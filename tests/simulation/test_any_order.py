@@ -7,7 +7,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from holdfast.core.plans.overrides import OK
+from holdfast.core.errors import Outcome
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.encode import config_id
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -100,7 +100,7 @@ class Operator(RuleBasedStateMachine):
             if self.world.newest.alive and answer.done():
                 told = answer.result()
                 # The update can become complete while the order is on its way.
-                assert told.status == OK or self._last_deployed() != spec, told.body
+                assert told.outcome is Outcome.DONE or self._last_deployed() != spec, told.body
 
     def _last_deployed(self) -> ServiceSpec | None:
         ledger = self.world.newest.ledger

@@ -8,13 +8,13 @@ from holdfast.api.health import health
 from holdfast.api.pods import explained, loss_body
 from holdfast.core.events import Verb
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.operator.backups import BACKUP, SNAPSHOT
 from holdfast.core.records import writers
 from holdfast.core.recovery.proposal import proposal
 from holdfast.notify.alerts import Level, alerts, reason
 from holdfast.notify.subjects import Subject
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import AccessMode, ExternalVolumeSpec, Goal, PodSpec
+from tests.commands import status_of
 from tests.simulation import services
 from tests.simulation.conformance.cluster import Cluster
 from tests.simulation.run import report, run
@@ -65,12 +65,12 @@ class Storage(Cluster):
     def change(self, *pods):
         answer = self.world.order_update(service(*pods))
         self.run(30.0)
-        assert answer.result().status == 200, answer.result()
+        assert status_of(answer.result()) == 200, answer.result()
 
     def answer(self, verb, target="db-0", **parameters):
-        answer = self.world.order(verb, target, parameters=parameters)
+        answer = self.world.order(verb, target, **parameters)
         self.run(1.0)
-        return answer.result().status, answer.result().body["message"]
+        return status_of(answer.result()), answer.result().body["message"]
 
     def launches(self, name="db-0"):
         return self.launched().count(f"{name}-node")
@@ -90,7 +90,7 @@ class Storage(Cluster):
 
     def goes_on(self, verb=Verb.POD_REPLACE, name="db-0"):
         before = self.launches(name)
-        assert self.answer(verb, name, stopped=name)[0] == 200
+        assert self.answer(verb, name, stopped=(name,))[0] == 200
         self.until(lambda: self.launches(name) > before)
 
 
@@ -100,9 +100,9 @@ class Storage(Cluster):
 def test_an_unreachable_instance_waits_until_it_is_named(pod):
     cluster = Storage(pod).cut()
     assert loss_body(cluster.view, "db-0", 0.0)["may_still_write"] == ["plain/sim_db_0"]
-    for unnamed in ({}, {"force": "true"}, {"stopped": "db-1"}):
+    for unnamed in ({}, {"force": True}, {"stopped": ("db-1",)}):
         assert cluster.answer(Verb.POD_REPLACE, **unnamed)[0] == 409
-    assert cluster.answer(Verb.RECOVER, "all", seen="pod replace db-0")[0] == 409
+    assert cluster.answer(Verb.RECOVER, "all", seen=("pod replace db-0",))[0] == 409
     cluster.world.newest.die()
     cluster.waits()
     cluster.goes_on()
@@ -117,7 +117,7 @@ def test_it_goes_on_by_itself_when_the_agent_is_back():
 
 def test_naming_it_to_give_up_its_data_confirms_it_too():
     cluster = Storage(DB).cut()
-    assert cluster.answer(Verb.POD_REPLACE, empty="db-0")[0] == 200
+    assert cluster.answer(Verb.POD_REPLACE, empty=("db-0",))[0] == 200
     cluster.until(lambda: cluster.launches() == 2)
 
 
@@ -144,7 +144,7 @@ def test_a_replacement_ordered_before_mesos_misses_the_agent_waits():
     cluster.waits()
     assert cluster.answer(Verb.VOLUMES_FORGET)[0] == 409
     (action,) = proposal(cluster.view.verdicts.values(), None)
-    assert cluster.answer(Verb.RECOVER, "all", seen=action.name, stopped="db-0")[0] == 200
+    assert cluster.answer(Verb.RECOVER, "all", seen=(action.name,), stopped=("db-0",))[0] == 200
     cluster.until(lambda: cluster.launches() == 2)
 
 
@@ -166,7 +166,7 @@ def test_an_agent_back_with_another_id_proves_nothing(task, replaced_before):
 def test_a_confirmation_is_void_once_the_task_is_seen_again():
     cluster = Storage(replace(DB, replacement=None)).cut()
     cluster.old.kill = lambda task_id: None  # it outlasts the restart
-    assert cluster.answer(Verb.POD_RESTART, stopped="db-0")[0] == 200
+    assert cluster.answer(Verb.POD_RESTART, stopped=("db-0",))[0] == 200
     cluster.old.join(reset=False)
     cluster.run(60.0)
     cluster.cut().waits()
@@ -245,7 +245,7 @@ def test_a_restore_waits():
     pod = replace(DB, tasks=(WITH_DATA, services._backup("nightly")), min_serving_copies=None)
     spec = replace(service(pod), plans=services.backup_plans("db", "nightly"))
     cluster = Storage(spec=spec).deployed().cut()
-    status, text = cluster.answer(Verb.POD_RESTORE, **{BACKUP: "nightly", SNAPSHOT: "1234abcd"})
+    status, text = cluster.answer(Verb.POD_RESTORE, backup="nightly", snapshot="1234abcd")
     assert (status, "--yes-stopped db-0" in text) == (200, True)
     cluster.waits()
 

@@ -31,7 +31,7 @@ def slow(pod=DB):
 def unmounting(pod=DB):
     """Return a cluster in which db-0 is replaced, and its task has just ended."""
     cluster = slow(pod)
-    assert cluster.answer(Verb.POD_REPLACE, empty="db-0")[0] == 200
+    assert cluster.answer(Verb.POD_REPLACE, empty=("db-0",))[0] == 200
     cluster.run(20.0)
     assert not cluster.tasks()
     return cluster
@@ -79,7 +79,7 @@ def test_the_operator_is_asked_if_the_agent_is_cut_off_meanwhile(way_out):
     cluster.waits()
     assert "may still be mounted" in explained(cluster.view, "db-0")
     if way_out == "confirmed":
-        cluster.answer(Verb.POD_REPLACE, stopped="db-0")
+        cluster.answer(Verb.POD_REPLACE, stopped=("db-0",))
     elif way_out == "marked as gone":
         cluster.world.master.mark_gone(cluster.old)
     else:

@@ -4,17 +4,16 @@ import logging
 from collections.abc import Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager
+from typing import Any
 
 import structlog
 
+from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.errors import Outcome
 from holdfast.core.offers.revive import SWEEP_PERIOD
-from holdfast.core.operator.backups import ALL
-from holdfast.core.operator.data_loss import EMPTY
-from holdfast.core.operator.volumes import OWNER
-from holdfast.core.operator.writers import STOPPED
 from holdfast.core.plans.derive import DECOMMISSION, RECOVERY, custom_specs
-from holdfast.core.plans.overrides import OK, PlanOverrides
+from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Plan, Status
 from holdfast.core.plans.step_status import planned_tasks
 from holdfast.core.records.ledger import TARGET_PATH
@@ -22,14 +21,13 @@ from holdfast.core.records.pods import Reservation, Retired
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.proposal import REPLACE_POD
 from holdfast.core.updates.start import SchedulerStart
-from holdfast.core.volumes.grow import PATH, SIZE
 from holdfast.core.volumes.named import held_by
-from holdfast.engine.loop import Answer
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import Goal, ServiceSpec
 from holdfast.state.store import Writes
 from holdfast_executor.volume_use import VolumeUse
+from tests.commands import command_for
 from tests.simulation import resources
 from tests.simulation.agent import ABROAD, Agent
 from tests.simulation.clock import Clock
@@ -280,19 +278,22 @@ class World:
         target: str,
         phase: str | None = None,
         step: str | None = None,
-        parameters: Mapping[str, str] | None = None,
-    ) -> "Future[Answer] | None":
+        **fields: Any,
+    ) -> "Future[ef.Reply] | None":
         """A command reaches the newest scheduler, if that runs."""
         if not self.newest.alive:
             return None
         self._orders += 1
         self.log(f"operator: {' '.join(filter(None, (verb, target, phase, step)))}")
+        parts = () if phase is None and step is None else (phase, step)
+        id_ = f"order-{self._orders}"
+        command = command_for(verb, target, *parts, id=id_, service=self.spec.name, **fields)
         config = self.newest.ledger.target_id
         pod, together = target, ""
         if verb is ev.Verb.VOLUMES_RESTORE:
-            pod, together = self._owner(target, "force" in (parameters or {}))
-        self.judge.losses.ordered(verb, pod, parameters or {})
-        self.judge.writers.ordered(parameters or {})
+            pod, together = self._owner(target, command.force)
+        self.judge.losses.ordered(verb, pod, fields.get("empty", ()))
+        self.judge.writers.ordered((*fields.get("stopped", ()), *fields.get("empty", ())))
         match verb:
             case ev.Verb.POD_PAUSE:
                 self.judge.plans.to_pause.add(pod)
@@ -300,17 +301,17 @@ class World:
                 if verb is not ev.Verb.POD_RESTART:
                     self.judge.replaced[pod] = self.clock.now
                     self.judge.recovery.ordered.add(pod)
-                if "force" in (parameters or {}):
+                if command.force:
                     self.judge.plans.overruled.add(pod)
                 self._get_other_data(together)
             case ev.Verb.POD_RESTORE:
-                self._get_other_data((parameters or {}).get(ALL, ""), pod)
+                self._get_other_data(command.all, pod)
             case ev.Verb.RECOVER:  # it is about what has failed, and asks nobody
-                self.judge.plans.overruled.update(_replaced_by(parameters or {}))
-                self.judge.recovery.ordered.update(_replaced_by(parameters or {}))
+                self.judge.plans.overruled.update(_replaced_by(command.seen))
+                self.judge.recovery.ordered.update(_replaced_by(command.seen))
             case ev.Verb.VOLUMES_DESTROY:
                 self.judge.ordered.add(target)
-                if parameters and parameters.get(OWNER) == NEIGHBOUR:
+                if command.owner == NEIGHBOUR:
                     self.judge.owner_named.add(target)
             case ev.Verb.PLAN_FORCE_COMPLETE if target == "deploy":
                 self.judge.plans.forced.add(config)
@@ -322,10 +323,6 @@ class World:
             case ev.Verb.PLAN_CONTINUE if target == "deploy" and phase is not None:
                 released = self.judge.plans.released
                 released[config, phase] = released.get((config, phase), 0) + 1
-        command = ev.Command(
-            *(f"order-{self._orders}", verb, target, phase, step, parameters or {}),
-            service=self.spec.name,
-        )
         answer = self.newest.order(command)
         if verb is ev.Verb.VOLUMES_RESTORE:
             answer.add_done_callback(lambda told: self._given_back(pod, target, told))
@@ -348,10 +345,10 @@ class World:
                 return left.pod, left.former.type if together else ""
         return "", ""
 
-    def _given_back(self, pod: str, volume: str, told: "Future[Answer]") -> None:
+    def _given_back(self, pod: str, volume: str, told: "Future[ef.Reply]") -> None:
         left = self.newest.ledger.retired.values()  # again, if it was to be replaced right then
         again = any(each.id == volume for one in left for each in one.reservation.volumes)
-        if told.result().status == OK and not again:
+        if told.result().outcome is Outcome.DONE and not again:
             self.judge.losses.given_back[pod] = volume
 
     def update(self, pick: int) -> None:
@@ -365,7 +362,7 @@ class World:
             case _:
                 self.update_to(spec)
 
-    def order_update(self, spec: ServiceSpec) -> "Future[Answer]":
+    def order_update(self, spec: ServiceSpec) -> "Future[ef.Reply]":
         """`holdfast update start`, with that definition; the scheduler must run."""
         self._updates += 1
         self._ordered[config_id(spec)] = spec
@@ -490,11 +487,11 @@ class World:
         if left is None or not self.gives_back:
             return
         volume = left.reservation.volumes[0].id
-        answer = self.order(ev.Verb.VOLUMES_RESTORE, volume, parameters={"force": "true"})
+        answer = self.order(ev.Verb.VOLUMES_RESTORE, volume, force=True)
         assert answer is not None
         self.clock.run_until(self.clock.now + 30.0, done=answer.done)
         told = answer.result() if answer.done() else None
-        if told is None or told.status != OK:
+        if told is None or told.outcome is not Outcome.DONE:
             why = str(told.body["message"]) if told else "no answer"
             if not any(reason in why for reason in GOOD_REASONS):
                 self.judge.violate("I15", f"{volume} is not given back to {left.pod}: {why}")
@@ -582,8 +579,7 @@ class World:
                 held = held_by(ledger, name, wanted.path).get(name)
                 size = held.size_mb if held else wanted.size_mb
                 if ledger.ordered_size(name, wanted.path) > size:
-                    parameters = {SIZE: str(int(size)), PATH: wanted.path}
-                    self.order(ev.Verb.VOLUMES_GROW, name, parameters=parameters)
+                    self.order(ev.Verb.VOLUMES_GROW, name, size=int(size), path=wanted.path)
 
     def _replace_the_lost(self) -> None:
         """The operator gives up the pod instances whose data is on a machine that is lost or wiped.
@@ -604,7 +600,7 @@ class World:
             if held.agent_id in self.master.gone:
                 self._skip_last_steps(name)
             elif not self._is_there(held):
-                self.order(ev.Verb.POD_REPLACE, name, parameters={EMPTY: name})
+                self.order(ev.Verb.POD_REPLACE, name, empty=(name,))
 
     def _confirm_stopped(self) -> None:
         """The operator confirms it of unreachable writers once nothing of them runs any more."""
@@ -613,7 +609,7 @@ class World:
         for name in dict.fromkeys((*self.pod_names(), *self.newest.view.pods)):
             writers = unreachable_writers(self.newest.view, name)
             if writers and all(there.isdisjoint(writer.tasks) for writer in writers):
-                self.order(ev.Verb.POD_RESTART, name, parameters={STOPPED: name, "force": "true"})
+                self.order(ev.Verb.POD_RESTART, name, stopped=(name,), force=True)
 
     def _skip_last_steps(self, name: str) -> None:
         """What an instance that leaves should do before, and cannot any more."""
@@ -770,9 +766,8 @@ class World:
                 yield f"{name} has volumes on record that do not exist: {sorted(missing)}"
 
 
-def _replaced_by(parameters: Mapping[str, str]) -> list[str]:
+def _replaced_by(orders: tuple[str, ...]) -> list[str]:
     """The pod instances that an order to recover replaces."""
-    orders = parameters.get("seen", "").splitlines()
     return [o.removeprefix(f"{REPLACE_POD} ") for o in orders if o.startswith(REPLACE_POD)]
 
 
@@ -780,10 +775,10 @@ class Promises:
     """What operators were told about plans: an answer is given only once it is stored."""
 
     def __init__(self) -> None:
-        self._open: list[tuple[ev.Command, Future[Answer]]] = []
+        self._open: list[tuple[ev.Command, Future[ef.Reply]]] = []
         self._interrupted: dict[str, bool | None] = {}
 
-    def given(self, command: ev.Command, answer: "Future[Answer]") -> None:
+    def given(self, command: ev.Command, answer: "Future[ef.Reply]") -> None:
         self._open.append((command, answer))
 
     def unanswered(self) -> list[str]:
@@ -793,14 +788,14 @@ class Promises:
     def broken(self, orders: Mapping[str, PlanOverrides]) -> Iterator[str]:
         """What the records of a new scheduler know nothing of."""
         for command, answer in self._open:
-            self._keep(command, answer.result().status if answer.done() else None)
+            self._keep(command, answer.result().outcome if answer.done() else None)
         self._open.clear()
         for plan, interrupted in self._interrupted.items():
             known = orders.get(plan)
             if interrupted is not None and (known is None or known.interrupted != interrupted):
                 yield f"{plan} was interrupted: {interrupted}, and that is forgotten"
 
-    def _keep(self, command: ev.Command, status: int | None) -> None:
+    def _keep(self, command: ev.Command, outcome: Outcome | None) -> None:
         if command.verb is ev.Verb.RECOVER:
             self._interrupted[RECOVERY] = None  # to have it go on may be among what is agreed to
         effect = {
@@ -810,12 +805,12 @@ class Promises:
             ev.Verb.PLAN_CONTINUE: False,
             ev.Verb.PLAN_RESTART: False,
         }.get(command.verb)
-        if effect is None or (command.phase is not None and status is not None):
+        if effect is None or (command.phase is not None and outcome is not None):
             if command.verb is ev.Verb.PLAN_RESTART:
                 self._interrupted[command.target] = None  # a restarted phase may go on, too
-        elif status is None:  # nobody knows whether it was stored
+        elif outcome is None:  # nobody knows whether it was stored
             self._interrupted[command.target] = None
-        elif status == OK:
+        elif outcome is Outcome.DONE:
             self._interrupted[command.target] = effect
 
 

@@ -5,10 +5,8 @@ marked as gone, or an operator has named the instance since the former one was l
 another machine a container counts until it is gone: it has the volume mounted after its tasks end.
 """
 
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable
 
-from holdfast.core.operator.data_loss import EMPTY
-from holdfast.core.operator.writers import STOPPED
 from tests.simulation.agent import Agent
 from tests.simulation.machine import Executor
 
@@ -32,10 +30,9 @@ class WriterJudge:
         self._decided = decided
         self._named: dict[str, float] = {}
 
-    def ordered(self, parameters: Mapping[str, str]) -> None:
+    def ordered(self, stopped: Iterable[str]) -> None:
         """An operator gives a command, which may say of instances that their tasks have stopped."""
-        for key in (STOPPED, EMPTY):
-            self._named |= dict.fromkeys(parameters.get(key, "").splitlines(), self._now())
+        self._named |= dict.fromkeys(stopped, self._now())
 
     def writes(self, executor: Executor, agent: Agent, agents: Iterable[Agent]) -> None:
         """A task of the executor begins to write."""

@@ -8,8 +8,9 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.errors import Outcome
 from holdfast.core.framework.view import FrameworkView
-from holdfast.engine.loop import Answer, Engine
+from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT, CallResult
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import Fenced, Writes
@@ -32,7 +33,7 @@ class Slow:
         return [
             effect
             for command in asked
-            for effect in (ef.Write("pods/a-0", {}), ef.Reply(command.id, 200, {}))
+            for effect in (ef.Write("pods/a-0", {}), ef.Reply(command.id, Outcome.DONE, {}))
         ]
 
     def view(self, now: float) -> FrameworkView:
@@ -60,16 +61,16 @@ def engine(store: MemoryStore) -> Engine:
 
 def test_an_order_is_answered_when_its_core_has_an_answer() -> None:
     running = engine(MemoryStore())
-    answer = running.command(ev.Verb.POD_RESTART, "a-0")
+    answer = running.command(ev.RestartPod("a-0"))
     running.cycle(running._batch() or [])
     assert not answer.done()
     running.cycle([ev.DisruptionAnswered("q", "a", True)])
-    assert answer.result(0) == Answer(200, {})
+    assert answer.result(0) == ef.Reply("order", Outcome.DONE, {})
 
 
 def test_an_order_that_waits_was_not_carried_out_when_the_engine_stops() -> None:
     running = engine(MemoryStore())
-    answer = running.command(ev.Verb.POD_RESTART, "a-0")
+    answer = running.command(ev.RestartPod("a-0"))
     running.cycle(running._batch() or [])
     running.stop()
     running.run()
@@ -79,7 +80,7 @@ def test_an_order_that_waits_was_not_carried_out_when_the_engine_stops() -> None
 
 def test_nobody_says_so_when_it_may_have_been_stored() -> None:
     running = engine(FailingStore())
-    answer = running.command(ev.Verb.POD_RESTART, "a-0")
+    answer = running.command(ev.RestartPod("a-0"))
     running.cycle(running._batch() or [])
     running.post(ev.DisruptionAnswered("q", "a", True))
     with pytest.raises(Fenced):

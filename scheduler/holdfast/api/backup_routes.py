@@ -1,6 +1,7 @@
 """Routes that list and restore backups."""
 
 import time
+from dataclasses import replace
 from typing import Annotated
 
 from fastapi import APIRouter, HTTPException, Query, Response
@@ -31,9 +32,7 @@ from holdfast.backup.choice import (
     parse_time,
 )
 from holdfast.backup.restic import Backup, Found
-from holdfast.core.events import Verb
-from holdfast.core.operator.backups import ALL, BACKUP, MADE_BY, OWN, SNAPSHOT, TIME
-from holdfast.core.operator.volumes import FORCE
+from holdfast.core import events as ev
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.model import BackupSpec, PodSpec, ServiceSpec
 
@@ -95,36 +94,32 @@ def add_backups(
         before; if one backs up for all (`member`), the first is restored, and the others get their
         data from it.
         """
-        insists = {FORCE: "true"} if is_true("force", force) else {}
+        forced = is_true("force", force)
         found = await run_in_threadpool(find, source.view.service, "")
         backup = pick_supported(found, id)
         pod, spec = _must_fit(source.view.service, backup)
-        parameters = {BACKUP: backup.name, SNAPSHOT: backup.id, **insists}
-        restored = backup.instance
+        command = ev.RestorePod(backup.instance, backup.name, backup.id, force=forced)
         if all != (pod.type if pod.min_serving_copies is not None else None):
             raise HTTPException(409, _all_or_one(pod, backup))
         notes = []
         try:
             if all is not None:
-                restored = f"{pod.type}-0"
-                parameters |= {ALL: pod.type, MADE_BY: backup.instance}
+                command = replace(command, target=f"{all}-0", all=all, instance=backup.instance)
                 if not pod.first_fills_others(backup.name):
                     own = backups_of_all(pod, backup, found)
-                    parameters[OWN] = "\n".join(f"{name} {own[name].id}" for name in own)
+                    command = replace(command, own={name: own[name].id for name in own})
                     notes = of_other_runs(backup, own.values())
             if point_in_time:
                 wanted = parse_time(point_in_time)
                 check_time(spec, backup, wanted, found.backups, time.time())
-                parameters[TIME] = wanted.isoformat()
-            if not insists:
+                command = replace(command, time=wanted.isoformat())
+            if not forced:
                 check_disk(pod, pod.count if all else 1, await run_in_threadpool(ask_master, ()))
         except CannotRestore as error:
             raise HTTPException(409, f"{error}. Nothing was changed.") from None
         except NoInventory as problem:
             notes.append(f"It is not known whether the agents have room: {problem}")
-        answer = await ask(
-            source, Verb.POD_RESTORE, restored, answer_seconds, parameters=parameters
-        )
+        answer = await ask(source, command, answer_seconds)
         if notes and answer.status == 200:
             return as_json(
                 {"message": ". ".join((answer.body["message"].rstrip("."), *notes)) + "."}

@@ -18,13 +18,10 @@ from holdfast.api.answers import (
 )
 from holdfast.api.backup_routes import pick, pick_supported
 from holdfast.api.parameters import BackupId
-from holdfast.api.source import ServiceSource, Unanswered, ask
+from holdfast.api.source import Answer, ServiceSource, Unanswered, ask
 from holdfast.backup.choice import FindBackups
 from holdfast.backup.restic import Backup, Found, Unavailable, measure, remove
-from holdfast.core.backups.order import FAILURE, INSTANCE
-from holdfast.core.events import Verb
-from holdfast.core.operator.backups import BACKUP, SNAPSHOT
-from holdfast.engine.loop import Answer
+from holdfast.core import events as ev
 from holdfast.service.model import ServiceSpec
 
 Last = Annotated[
@@ -68,10 +65,8 @@ def add_backup_upkeep(
         The plan `verify-NAME` shows the progress, and `/v1/backups` the result.
         """
         backup = pick_supported(await run_in_threadpool(find, source.view.service, ""), id)
-        parameters = {BACKUP: backup.name, SNAPSHOT: backup.id}
-        answer = await ask(
-            source, Verb.BACKUP_VERIFY, backup.instance, answer_seconds, parameters=parameters
-        )
+        command = ev.VerifyBackup(backup.instance, backup.name, backup.id)
+        answer = await ask(source, command, answer_seconds)
         return as_json(answer.body, answer.status)
 
     deleted: Responses = {
@@ -81,9 +76,9 @@ def add_backup_upkeep(
         503: UNANSWERED,
     }
 
-    async def journal(id: str, parameters: dict[str, str], unanswered: str) -> Answer:
+    async def journal(command: ev.DeleteBackup, unanswered: str) -> Answer:
         try:
-            return await ask(source, Verb.BACKUP_DELETE, id, answer_seconds, parameters=parameters)
+            return await ask(source, command, answer_seconds)
         except Unanswered:  # its own words say that the command is carried out later
             raise Unanswered(unanswered) from None
 
@@ -101,8 +96,7 @@ def add_backup_upkeep(
                 f" {backup.instance}` (over HTTP: ?last={backup.instance}).",
             )
         stored = await journal(
-            id,
-            {INSTANCE: backup.instance},
+            ev.DeleteBackup(id, backup.instance),
             f"Backup {id} was not deleted, because the scheduler could not store the command in"
             " time. The journal may show it later. Repeat the command when ZooKeeper is available.",
         )
@@ -115,7 +109,7 @@ def add_backup_upkeep(
                 f"Backup {id} was not deleted: {error}. If a backup is being made now, repeat the"
                 " command when it is complete."
             )
-            await journal(id, {FAILURE: why}, why)
+            await journal(ev.DeleteBackup(id, failure=why), why)
             raise HTTPException(409, why) from None
         return as_json({"message": f"Backup {id} of {backup.instance} was deleted."})
 

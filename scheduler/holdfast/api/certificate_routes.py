@@ -9,9 +9,8 @@ from holdfast.api import shapes
 from holdfast.api.answers import BAD_REQUEST, REFUSED, UNANSWERED, Responses, as_json, ok, said
 from holdfast.api.parameters import is_true
 from holdfast.api.source import ServiceSource, ask
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.launch.secrets import certificate_expiry
-from holdfast.core.operator.volumes import FORCE
 from holdfast.core.view import View
 
 Force = Annotated[
@@ -69,8 +68,6 @@ def add_certificates(router: APIRouter, source: ServiceSource, answer_seconds: f
 
         Refused while a task has a certificate from before the last step, unless `force` is true.
         """
-        parameters = {FORCE: "true"} if is_true("force", force) else {}
-        answer = await ask(
-            source, Verb.AUTHORITY_ROTATE, "own", answer_seconds, parameters=parameters
-        )
+        command = ev.RotateCertificates("own", force=is_true("force", force))
+        answer = await ask(source, command, answer_seconds)
         return as_json(answer.body, answer.status)

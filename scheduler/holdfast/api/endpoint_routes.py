@@ -20,9 +20,8 @@ from holdfast.api.answers import (
 )
 from holdfast.api.parameters import EndpointName, OwnEndpointName, PodName
 from holdfast.api.source import ServiceSource, Views, ask
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.framework.shared_names import backend_name
-from holdfast.core.roles.leaders import INSTANCE
 from holdfast.core.view import View
 from holdfast.discovery import forms, instances
 from holdfast.discovery.forms import Form
@@ -104,10 +103,7 @@ def add_leader(router: APIRouter, source: ServiceSource, answer_seconds: float) 
         know which one was elected. Refused unless the instance says that it leads.
         """
         need("endpoint", name, endpoints.endpoint_names(source.view))
-        parameters = {INSTANCE: pod}
-        answer = await ask(
-            source, Verb.ENDPOINT_LEADER, name, answer_seconds, parameters=parameters
-        )
+        answer = await ask(source, ev.SetLeader(name, pod), answer_seconds)
         return as_json(answer.body, answer.status)
 
 

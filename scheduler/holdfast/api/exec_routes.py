@@ -10,7 +10,7 @@ from holdfast.api import pods
 from holdfast.api.answers import as_json, need
 from holdfast.api.sessions import Executors, NoSession, relay
 from holdfast.api.source import ServiceSource, Unanswered, ask
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.view import View
 from holdfast_executor.session_order import PATH
@@ -33,8 +33,8 @@ def add_exec(
         await operator.accept()
         try:
             first = await operator.receive_text()
-            told = {chosen.name: _program(first)}
-            ordered = await ask(source, Verb.POD_EXEC, name, answer_seconds, parameters=told)
+            command = ev.ExecInPod(name, chosen.name, _program(first))
+            ordered = await ask(source, command, answer_seconds)
             if ordered.status != 200:
                 raise NoSession(ordered.body["message"])
             where = (pod.reservation.agent_id, pod.executor_id, chosen.id)

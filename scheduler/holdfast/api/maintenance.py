@@ -20,7 +20,7 @@ from holdfast.api.answers import (
 from holdfast.api.drain_order import told_of
 from holdfast.api.parameters import HostName
 from holdfast.api.source import Services, answered
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
 
@@ -61,11 +61,11 @@ def add_maintenance(router: APIRouter, services: Services, answer_seconds: float
         503: UNANSWERED,
     }
 
-    async def each(verb: Verb, host: str) -> Response:
-        """Give the order to every service; done when one has carried it out, and told for all."""
-        futures = {name: services.give(verb, host, None, name) for name in services.views()}
+    async def each(command: ev.Command) -> Response:
+        """Send the command to every service. It succeeds if one of them carries it out."""
+        futures = {name: services.give(command, name) for name in services.views()}
         answers = {
-            name: await answered(future, f"{verb} {host}", answer_seconds)
+            name: await answered(future, " ".join(command.subject()), answer_seconds)
             for name, future in futures.items()
         }
         if not answers:
@@ -77,12 +77,12 @@ def add_maintenance(router: APIRouter, services: Services, answer_seconds: float
     @router.post("/maintenance/{host}/start", tags=["maintenance"], responses=ordered)
     async def start_maintenance(host: HostName) -> Response:
         """Stop all pod instances on the host, as `max-unavailable` allows, and start none there."""
-        return await each(Verb.MAINTENANCE_START, host)
+        return await each(ev.StartMaintenance(host))
 
     @router.post("/maintenance/{host}/end", tags=["maintenance"], responses=ordered)
     async def end_maintenance(host: HostName) -> Response:
         """Use the host again: its stopped pod instances start there, with their volumes."""
-        return await each(Verb.MAINTENANCE_END, host)
+        return await each(ev.EndMaintenance(host))
 
 
 def host_names(hosts: str | None) -> list[str]:

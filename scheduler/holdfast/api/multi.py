@@ -49,7 +49,6 @@ from holdfast.api.version_routes import add_version
 from holdfast.backup.choice import CannotRestore, FindBackups, first_sources
 from holdfast.backup.restic import no_backups
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.guard import cannot_be_hosted
@@ -324,7 +323,9 @@ def _add_services(
     async def remove_service(name: ServiceName) -> Response:
         """Uninstall a service: its tasks, its reservations and its volumes, for good."""
         known = _known(source.view, name)
-        answer = await ask(ServiceOf(source, lambda: known), Verb.UNINSTALL, known, answer_seconds)
+        answer = await ask(
+            ServiceOf(source, lambda: known), ev.UninstallService(known), answer_seconds
+        )
         return as_json({"message": answer.body["message"]}, answer.status)
 
 

@@ -21,11 +21,9 @@ from holdfast.api.answers import (
 )
 from holdfast.api.bodies import json_body, json_of, texts_in
 from holdfast.api.orphans import orphans_body, roles_of, silent_agents
-from holdfast.api.source import Services, Views, answered
-from holdfast.core.events import Verb
-from holdfast.core.operator.volumes import OWNER
+from holdfast.api.source import Answer, Services, Views, answered
+from holdfast.core import events as ev
 from holdfast.core.view import View
-from holdfast.engine.loop import Answer
 from holdfast.mesos.inventory import Inventory, NoInventory
 
 AskMaster = Callable[[Collection[str]], Inventory]
@@ -87,9 +85,9 @@ def add_orphans(
         silent = {host for view in views.values() for host in silent_agents(view, inventory)}
         return items, sorted(silent | set(inventory.silent))
 
-    async def order(verb: Verb, target: str, parameters: Mapping[str, str] | None) -> Answer:
-        future = services.give(verb, target, parameters, _whose(services.views(), target))
-        return await answered(future, f"{verb} {target}", answer_seconds)
+    async def send(command: ev.Command) -> Answer:
+        future = services.give(command, _whose(services.views(), command.target))
+        return await answered(future, " ".join(command.subject()), answer_seconds)
 
     shown: Responses = {200: ok(shapes.OrphansBody), 503: _UNTOLD}
 
@@ -135,10 +133,9 @@ def add_orphans(
         for name in names:
             item = known[name]
             if item["kind"] == "task":
-                answer = await order(Verb.ORPHANS_KILL, name, {"agent": item["agent_id"]})
+                answer = await send(ev.KillOrphan(name, item["agent_id"]))
             else:
-                named = {OWNER: owner} if owner else None
-                answer = await order(Verb.VOLUMES_DESTROY, name, named)
+                answer = await send(ev.DestroyVolume(name, owner or None))
             if answer.status != 200:
                 return as_json(answer.body, answer.status)
             answers.append({"message": answer.body["message"]})
@@ -159,12 +156,12 @@ def _whose(views: Mapping[str, View], name: str) -> str:
 
 def _named_in(given: Any) -> tuple[list[str], str | None]:
     """Return the names, each once, and the owner if they belong to another service."""
-    if not isinstance(given, dict) or "names" not in given or given.keys() - {"names", OWNER}:
+    if not isinstance(given, dict) or "names" not in given or given.keys() - {"names", "owner"}:
         raise _bad("expected the key `names` and optionally `owner`")
     names = texts_in(given["names"], lambda _what: _bad("`names` is not a list of strings"))
     if not names:
         raise _bad("`names` is empty")
-    owner = given.get(OWNER)
+    owner = given.get("owner")
     if owner is not None and not isinstance(owner, str):
         raise _bad("`owner` is not a string")
     return list(dict.fromkeys(names)), owner

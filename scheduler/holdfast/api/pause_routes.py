@@ -1,5 +1,6 @@
 """Routes that pause and resume the tasks of a pod instance."""
 
+from dataclasses import replace
 from typing import Annotated
 
 from fastapi import APIRouter, HTTPException, Query, Request, Response
@@ -18,8 +19,7 @@ from holdfast.api.bodies import json_body, json_of, texts_in
 from holdfast.api.parameters import InWords, PodName, is_true
 from holdfast.api.pod_routes import ordered_body, wants_message
 from holdfast.api.source import ServiceSource, ask
-from holdfast.core.events import Verb
-from holdfast.core.operator.pause import INSIST
+from holdfast.core import events as ev
 
 Force = Annotated[str | None, Query(description="true: ignore the disruption check.")]
 
@@ -34,17 +34,17 @@ _TASKS = json_body(
 
 
 def add_pause(router: APIRouter, source: ServiceSource, answer_seconds: float) -> None:
-    async def order(
-        verb: Verb, name: str, request: Request, message: str | None, insisting: bool = False
+    async def send(
+        command: ev.PausePod | ev.ResumePod, request: Request, message: str | None
     ) -> Response:
+        name = command.target
         need("pod instance", name, pods.instance_names(source.view))
         in_words = wants_message(request, message)
         given = await json_of(request, _bad, BODY_BYTES)
         tasks = [] if given is None else texts_in(given, _bad)
-        if INSIST in tasks:
-            raise _bad(f"{INSIST} is not the name of one")
-        parameters = dict.fromkeys(tasks, "") | ({INSIST: "true"} if insisting else {})
-        answer = await ask(source, verb, name, answer_seconds, parameters=parameters)
+        if "--force" in tasks:
+            raise _bad("--force is not the name of one")
+        answer = await ask(source, replace(command, tasks=tuple(tasks)), answer_seconds)
         known = pods.task_names(source.view, name)
         chosen = {f"{name}-{task.removeprefix(f'{name}-')}" for task in tasks}
         shown = [task for task in known if not chosen or task in chosen]
@@ -67,12 +67,12 @@ def add_pause(router: APIRouter, source: ServiceSource, answer_seconds: float) -
 
         Refused if the disruption check of the pod does not allow it, unless `force` is true.
         """
-        return await order(Verb.POD_PAUSE, name, request, message, is_true("force", force))
+        return await send(ev.PausePod(name, force=is_true("force", force)), request, message)
 
     @router.post("/pod/{name}/resume", tags=["pods"], responses=ordered, openapi_extra=_TASKS)
     async def resume_pod(name: PodName, request: Request, message: InWords = None) -> Response:
         """Resume paused tasks of a pod instance."""
-        return await order(Verb.POD_RESUME, name, request, message)
+        return await send(ev.ResumePod(name), request, message)
 
 
 def _bad(what: str) -> HTTPException:

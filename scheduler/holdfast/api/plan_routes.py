@@ -1,6 +1,6 @@
 """Routes that show and control plans."""
 
-from collections.abc import Mapping
+from dataclasses import replace
 from typing import Annotated, Any
 
 import orjson
@@ -20,7 +20,7 @@ from holdfast.api.answers import (
 from holdfast.api.bodies import json_body, json_of
 from holdfast.api.parameters import PlanName
 from holdfast.api.source import ServiceSource, ask
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.operator.plans import PARAMETER
 from holdfast.core.plans.derive import DEPLOY
 
@@ -85,25 +85,25 @@ def add_plans(router: APIRouter, source: ServiceSource, answer_seconds: float) -
         """
         _only(request)
         parameters = parameters_in(await json_of(request, _bad, PARAMETERS_BYTES, _too_long()))
-        return await orders.give(Verb.PLAN_START, plan, parameters=parameters)
+        return await orders.give(ev.StartPlan(plan, parameters=parameters))
 
     @router.post("/plans/{plan}/stop", tags=["plans"], responses=ORDERED)
     async def stop_plan(plan: PlanName, request: Request) -> Response:
         """Stop one of your own plans, and its tasks that would end by themselves."""
         _only(request)
-        return await orders.give(Verb.PLAN_STOP, plan)
+        return await orders.give(ev.StopPlan(plan))
 
     @router.post("/plans/{plan}/continue", tags=["plans"], responses=ORDERED)
     async def continue_plan(plan: PlanName, request: Request, phase: PhaseName = None) -> Response:
         """Resume a paused plan or phase. A canary phase continues with its next step."""
         _only(request, "phase")
-        return await orders.give(Verb.PLAN_CONTINUE, plan, phase)
+        return await orders.give(ev.ContinuePlan(plan, phase))
 
     @router.post("/plans/{plan}/interrupt", tags=["plans"], responses=ORDERED)
     async def interrupt_plan(plan: PlanName, request: Request, phase: PhaseName = None) -> Response:
         """Pause a plan or phase: it starts no new steps; running ones finish."""
         _only(request, "phase")
-        return await orders.give(Verb.PLAN_INTERRUPT, plan, phase)
+        return await orders.give(ev.InterruptPlan(plan, phase))
 
     @router.post("/plans/{plan}/forceComplete", tags=["plans"], responses=ORDERED)
     async def force_complete_plan(
@@ -111,7 +111,7 @@ def add_plans(router: APIRouter, source: ServiceSource, answer_seconds: float) -
     ) -> Response:
         """Mark a step, a phase or the whole plan as complete, whatever its tasks do."""
         _only(request, "phase", "step")
-        return await orders.give(Verb.PLAN_FORCE_COMPLETE, plan, phase, step)
+        return await orders.give(ev.ForceCompletePlan(plan, phase, step))
 
     @router.post("/plans/{plan}/restart", tags=["plans"], responses=ORDERED)
     async def restart_plan(
@@ -123,7 +123,7 @@ def add_plans(router: APIRouter, source: ServiceSource, answer_seconds: float) -
         A finished task of the deploy plan runs again only if its step is named.
         """
         _only(request, "phase", "step")
-        return await orders.give(Verb.PLAN_RESTART, plan, phase, step)
+        return await orders.give(ev.RestartPlan(plan, phase, step))
 
 
 def add_deploy_plan(router: APIRouter, source: ServiceSource, answer_seconds: float) -> None:
@@ -139,13 +139,13 @@ def add_deploy_plan(router: APIRouter, source: ServiceSource, answer_seconds: fl
     async def continue_deploy(request: Request, phase: PhaseName = None) -> Response:
         """Same as `/v1/plans/deploy/continue`."""
         _only(request, "phase")
-        return await orders.give(Verb.PLAN_CONTINUE, DEPLOY, phase)
+        return await orders.give(ev.ContinuePlan(DEPLOY, phase))
 
     @router.post("/plan/interrupt", tags=["plans"], responses=ORDERED, deprecated=True)
     async def interrupt_deploy(request: Request, phase: PhaseName = None) -> Response:
         """Same as `/v1/plans/deploy/interrupt`."""
         _only(request, "phase")
-        return await orders.give(Verb.PLAN_INTERRUPT, DEPLOY, phase)
+        return await orders.give(ev.InterruptPlan(DEPLOY, phase))
 
     @router.post("/plan/forceComplete", tags=["plans"], responses=ORDERED, deprecated=True)
     async def force_complete_deploy(
@@ -153,7 +153,7 @@ def add_deploy_plan(router: APIRouter, source: ServiceSource, answer_seconds: fl
     ) -> Response:
         """Same as `/v1/plans/deploy/forceComplete`."""
         _only(request, "phase", "step")
-        return await orders.give(Verb.PLAN_FORCE_COMPLETE, DEPLOY, phase, step)
+        return await orders.give(ev.ForceCompletePlan(DEPLOY, phase, step))
 
     @router.post("/plan/restart", tags=["plans"], responses=ORDERED, deprecated=True)
     async def restart_deploy(
@@ -161,7 +161,7 @@ def add_deploy_plan(router: APIRouter, source: ServiceSource, answer_seconds: fl
     ) -> Response:
         """Same as `/v1/plans/deploy/restart`."""
         _only(request, "phase", "step")
-        return await orders.give(Verb.PLAN_RESTART, DEPLOY, phase, step)
+        return await orders.give(ev.RestartPlan(DEPLOY, phase, step))
 
 
 class _Orders:
@@ -171,16 +171,10 @@ class _Orders:
         self._source = source
         self._seconds = answer_seconds
 
-    async def give(
-        self,
-        verb: Verb,
-        name: str,
-        phase: str | None = None,
-        step: str | None = None,
-        parameters: Mapping[str, str] | None = None,
-    ) -> Response:
+    async def give(self, command: ev.PlanCommand) -> Response:
+        phase, step = command.phase, command.step
         view = self._source.view
-        plan = plans.find_plan(view, name)
+        plan = plans.find_plan(view, command.target)
         if step is not None and phase is None:
             raise HTTPException(
                 400, f"Step {step!r} needs its phase: add phase=. Nothing was changed."
@@ -190,7 +184,7 @@ class _Orders:
             phase = found.name
             if step is not None:
                 step = plans.find_step(view.service.name, plan, found, step).name
-        answer = await ask(self._source, verb, name, self._seconds, phase, step, parameters)
+        answer = await ask(self._source, replace(command, phase=phase, step=step), self._seconds)
         return as_json({"message": answer.body["message"]}, answer.status)
 
 

@@ -1,7 +1,8 @@
 """Routes for pod instances, and for the reasons why they do not run."""
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from dataclasses import replace
 from typing import Annotated
 
 from fastapi import APIRouter, HTTPException, Query, Request, Response
@@ -21,12 +22,8 @@ from holdfast.api.answers import (
 from holdfast.api.earlier_releases import Details
 from holdfast.api.parameters import InWords, PodName, is_true
 from holdfast.api.pod_statuses import full_statuses, launched_statuses
-from holdfast.api.source import ServiceSource, ask
-from holdfast.core.events import Verb
-from holdfast.core.operator.data_loss import EMPTY
-from holdfast.core.operator.volumes import FORCE
-from holdfast.core.operator.writers import STOPPED
-from holdfast.engine.loop import Answer
+from holdfast.api.source import Answer, ServiceSource, ask
+from holdfast.core import events as ev
 
 Empty = Annotated[
     list[str] | None,
@@ -67,10 +64,9 @@ def ordered_body(name: str, tasks: list[str], answer: Answer, in_words: bool) ->
     return as_json({"pod": name, "tasks": tasks, **words})
 
 
-def named(empty: Sequence[str] | None, stopped: Sequence[str] | None) -> dict[str, str]:
-    """Return the parameters that name instances: those that may start with an EMPTY volume, and
-    those whose unreachable tasks have stopped."""
-    return {key: "\n".join(names) for key, names in ((EMPTY, empty), (STOPPED, stopped)) if names}
+def names_in(values: Sequence[str] | None) -> tuple[str, ...]:
+    """Return the instances that a query parameter names; a value may have one on each line."""
+    return tuple(name for value in values or () for name in value.splitlines() or [""])
 
 
 def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) -> None:
@@ -135,22 +131,20 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
         need_launched(name)
         return as_json(pods.info_body(source.view, name))
 
-    async def order(
-        verb: Verb,
-        name: str,
+    async def send(
+        command: ev.RestartPod | ev.ReplacePod,
         request: Request,
         force: str | None,
         message: str | None,
-        parameters: Mapping[str, str],
     ) -> Response:
+        name = command.target
         was_removed = any(left.pod == name for left in source.view.retired.values())
-        if not (was_removed and STOPPED in parameters):
+        if not (was_removed and command.stopped):
             need_pod(name)
-        if is_true("force", force):
-            parameters = {**parameters, FORCE: "true"}
+        command = replace(command, force=is_true("force", force))
         in_words = wants_message(request, message)
         tasks = pods.task_names(source.view, name)
-        answer = await ask(source, verb, name, answer_seconds, parameters=parameters or None)
+        answer = await ask(source, command, answer_seconds)
         return ordered_body(name, tasks, answer, in_words)
 
     ordered: Responses = {
@@ -174,7 +168,7 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
         Refused if more than `max-unavailable` instances would be down, or if the disruption check
         of the pod does not allow it, unless `force` is true.
         """
-        return await order(Verb.POD_RESTART, name, request, force, message, named(None, stopped))
+        return await send(ev.RestartPod(name, stopped=names_in(stopped)), request, force, message)
 
     @router.post("/pod/{name}/replace", tags=["pods"], responses=ordered)
     async def replace_pod(
@@ -195,7 +189,8 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
         replaced at once. If an unreachable task may still write to an external volume that is not
         fenced, the command is refused unless `stopped` or `empty` names the instance.
         """
-        return await order(Verb.POD_REPLACE, name, request, force, message, named(empty, stopped))
+        command = ev.ReplacePod(name, empty=names_in(empty), stopped=names_in(stopped))
+        return await send(command, request, force, message)
 
     loss: Responses = {200: ok(shapes.LossBody), 404: NOT_FOUND}
 

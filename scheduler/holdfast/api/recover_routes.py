@@ -10,9 +10,9 @@ from holdfast.api import earlier_releases, pods, shapes
 from holdfast.api.answers import BAD_REQUEST, REFUSED, UNANSWERED, Responses, as_json, ok, said
 from holdfast.api.bodies import json_body, json_of, texts_in
 from holdfast.api.health import health, unfinished
-from holdfast.api.pod_routes import Empty, Stopped, named
+from holdfast.api.pod_routes import Empty, Stopped, names_in
 from holdfast.api.source import ServiceSource, ask
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.plans.plan import Plan, Status, Step
 from holdfast.core.recovery.decision import Choice
@@ -114,13 +114,9 @@ def add_recover(router: APIRouter, source: ServiceSource, answer_seconds: float)
         unreachable task may still write to an external volume, unless `stopped` or `empty` does.
         """
         seen = texts_in(await json_of(request, _bad), _bad)
-        answer = await ask(
-            source,
-            Verb.RECOVER,
-            "all",
-            answer_seconds,
-            parameters={"seen": "\n".join(seen), **named(empty, stopped)},
-        )
+        actions = tuple("\n".join(seen).splitlines())
+        command = ev.Recover("all", actions, empty=names_in(empty), stopped=names_in(stopped))
+        answer = await ask(source, command, answer_seconds)
         return as_json(answer.body, answer.status)
 
 

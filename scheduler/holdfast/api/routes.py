@@ -60,9 +60,7 @@ from holdfast.api.uninstall_routes import add_retired, add_uninstall
 from holdfast.api.usage_routes import add_usage
 from holdfast.api.version_routes import add_version
 from holdfast.backup.choice import FindBackups
-from holdfast.core.events import Verb
-from holdfast.core.operator.volumes import FORCE, OWNER
-from holdfast.core.volumes.grow import PATH, SIZE
+from holdfast.core import events as ev
 from holdfast.discovery.leader_watch import Leaders
 from holdfast.mesos.agents import Agents
 
@@ -181,8 +179,7 @@ def _add_volumes(
         """
         need("volume", id, known().keys())
         await refuse_held(source, ask_master, id)
-        parameters = {OWNER: owner} if owner else None
-        answer = await ask(source, Verb.VOLUMES_DESTROY, id, answer_seconds, parameters=parameters)
+        answer = await ask(source, ev.DestroyVolume(id, owner or None), answer_seconds)
         return as_json(answer.body, answer.status)
 
     restored: Responses = {
@@ -204,9 +201,9 @@ def _add_volumes(
         offered the volume. Refused if more than `max-unavailable` instances would be down, or if
         the disruption check of the pod does not allow it, unless `force` is true.
         """
-        parameters = {FORCE: "true"} if is_true("force", force) else None
+        command = ev.RestoreVolume(id, force=is_true("force", force))
         need("volume", id, known().keys())
-        answer = await ask(source, Verb.VOLUMES_RESTORE, id, answer_seconds, parameters=parameters)
+        answer = await ask(source, command, answer_seconds)
         return as_json(answer.body, answer.status)
 
     grown: Responses = {
@@ -220,11 +217,11 @@ def _add_volumes(
         503: UNANSWERED,
     }
 
-    async def resize(verb: Verb, name: str, size: str | None, path: str | None) -> Response:
-        parameters = {SIZE: str(number_in("size", size or "", 0, MOST_MB))}
-        if path:
-            parameters[PATH] = path
-        answer = await ask(source, verb, name, answer_seconds, parameters=parameters)
+    async def resize(
+        kind: type[ev.ResizeVolume], name: str, size: str | None, path: str | None
+    ) -> Response:
+        command = kind(name, number_in("size", size or "", 0, MOST_MB), path or "")
+        answer = await ask(source, command, answer_seconds)
         return as_json(answer.body, answer.status)
 
     @router.post("/volumes/{id:path}/grow", tags=["volumes"], responses=grown)
@@ -236,7 +233,7 @@ def _add_volumes(
         The instances restart one after the other, as `max-unavailable` allows. Instances that are
         replaced or added later get at least this size, too.
         """
-        return await resize(Verb.VOLUMES_GROW, id, size, path)
+        return await resize(ev.GrowVolume, id, size, path)
 
     shrunk: Responses = {
         **grown,
@@ -255,7 +252,7 @@ def _add_volumes(
         Refused if more than 80 % of the new size are in use, if that is not known, or if `svc.yml`
         asks for more.
         """
-        return await resize(Verb.VOLUMES_SHRINK, id, size, path)
+        return await resize(ev.ShrinkVolume, id, size, path)
 
     @router.get("/quarantine", tags=["volumes"], responses={200: ok(list[shapes.QuarantinedBody])})
     async def list_quarantine() -> Response:

@@ -5,15 +5,16 @@ import contextlib
 from collections.abc import Callable, Mapping
 from concurrent.futures import CancelledError, Future
 from contextvars import ContextVar
-from dataclasses import dataclass
-from typing import Protocol
+from dataclasses import dataclass, replace
+from typing import Any, Protocol
 
 from holdfast.api.names import Unknown
-from holdfast.core.events import Order, Verb
+from holdfast.core.effects import Reply
+from holdfast.core.errors import Outcome
+from holdfast.core.events import Command, Order
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.view import View
 from holdfast.engine.event_log import EventLog
-from holdfast.engine.loop import Answer
 from holdfast.engine.timer import Timer
 
 ANONYMOUS = "anonymous"
@@ -40,22 +41,11 @@ class ServiceSource(Protocol):
         """Return the times that batches of offers took, from arrival to answer."""
         ...
 
-    def command(
-        self,
-        verb: Verb,
-        target: str,
-        phase: str | None = None,
-        step: str | None = None,
-        parameters: Mapping[str, str] | None = None,
-        by: str = "",
-    ) -> "Future[Answer]":
-        """Send a command for a pod instance, volume, plan or the state; `by` is the user.
-
-        The future gets the answer.
-        """
+    def command(self, command: Command) -> "Future[Reply]":
+        """Send a command. The future gets the answer."""
         ...
 
-    def order(self, make: Callable[[str], Order]) -> "Future[Answer]":
+    def order(self, make: Callable[[str], Order]) -> "Future[Reply]":
         """Send the command that `make` builds from an id; otherwise like `command`."""
         ...
 
@@ -74,18 +64,9 @@ class FrameworkSource(Protocol):
 
     def events_of(self, service: str) -> EventLog: ...
 
-    def command(
-        self,
-        verb: Verb,
-        target: str,
-        phase: str | None = None,
-        step: str | None = None,
-        parameters: Mapping[str, str] | None = None,
-        by: str = "",
-        service: str = "",
-    ) -> "Future[Answer]": ...
+    def command(self, command: Command) -> "Future[Reply]": ...
 
-    def order(self, make: Callable[[str], Order]) -> "Future[Answer]": ...
+    def order(self, make: Callable[[str], Order]) -> "Future[Reply]": ...
 
 
 class ServiceOf:
@@ -112,26 +93,15 @@ class ServiceOf:
     def offers_timer(self) -> Timer:
         return self._source.offers_timer
 
-    def command(
-        self,
-        verb: Verb,
-        target: str,
-        phase: str | None = None,
-        step: str | None = None,
-        parameters: Mapping[str, str] | None = None,
-        by: str = "",
-    ) -> "Future[Answer]":
-        return self._source.command(verb, target, phase, step, parameters, by, self._name())
+    def command(self, command: Command) -> "Future[Reply]":
+        return self._source.command(replace(command, service=self._name()))
 
-    def order(self, make: Callable[[str], Order]) -> "Future[Answer]":
+    def order(self, make: Callable[[str], Order]) -> "Future[Reply]":
         return self._source.order(make)
 
 
 Views = Callable[[], Mapping[str, View]]
 """Services, by name."""
-
-GiveOrder = Callable[[Verb, str, Mapping[str, str] | None, str], "Future[Answer]"]
-"""Hands in an order: what, with which name, the parameters, and for which service."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,7 +112,8 @@ class Services:
     """
 
     views: Views
-    give: GiveOrder
+    give: Callable[[Command, str], "Future[Reply]"]
+    """Sends a command to the service of that name."""
     connected: Callable[[], bool]
     offers_timer: Callable[[], Timer]
 
@@ -151,9 +122,7 @@ def alone(source: ServiceSource) -> Services:
     """The service, at its own address."""
     return Services(
         lambda: {"": source.view},
-        lambda verb, target, parameters, _: source.command(
-            verb, target, parameters=parameters, by=caller.get()
-        ),
+        lambda command, _: source.command(replace(command, by=caller.get())),
         lambda: source.view.connected,
         lambda: source.offers_timer,
     )
@@ -163,34 +132,40 @@ def together(source: FrameworkSource) -> Services:
     """All services of the framework, by name."""
     return Services(
         lambda: source.view.services,
-        lambda verb, target, parameters, name: source.command(
-            verb, target, parameters=parameters, by=caller.get(), service=name
-        ),
+        lambda command, name: source.command(replace(command, by=caller.get(), service=name)),
         lambda: source.view.connected,
         lambda: source.offers_timer,
     )
+
+
+STATUS = {
+    Outcome.DONE: 200,
+    Outcome.UNCHANGED: 208,
+    Outcome.INVALID: 400,
+    Outcome.NOT_FOUND: 404,
+    Outcome.CONFLICT: 409,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """The answer to a command: an HTTP status and a JSON body."""
+
+    status: int
+    body: dict[str, Any]
 
 
 class Unanswered(Exception):
     """The engine did not answer. The message says what that means for the command."""
 
 
-async def ask(
-    source: ServiceSource,
-    verb: Verb,
-    target: str,
-    seconds: float,
-    phase: str | None = None,
-    step: str | None = None,
-    parameters: Mapping[str, str] | None = None,
-) -> Answer:
+async def ask(source: ServiceSource, command: Command, seconds: float) -> Answer:
     """Return the engine's answer to a command. Raises Unanswered after `seconds`."""
-    future = source.command(verb, target, phase, step, parameters, caller.get())
-    order = " ".join(filter(None, (verb, target, phase, step)))
-    return await answered(future, order, seconds)
+    future = source.command(replace(command, by=caller.get()))
+    return await answered(future, " ".join(filter(None, command.subject())), seconds)
 
 
-async def answered(future: "Future[Answer]", order: str, seconds: float) -> Answer:
+async def answered(future: "Future[Reply]", order: str, seconds: float) -> Answer:
     """Return the answer to a command, with messages. Raises Unanswered after `seconds`.
 
     The future is never cancelled, because the engine may be about to answer it.
@@ -198,7 +173,7 @@ async def answered(future: "Future[Answer]", order: str, seconds: float) -> Answ
     loop = asyncio.get_running_loop()
     done = asyncio.Event()
 
-    def tell(_future: "Future[Answer]") -> None:
+    def tell(_future: "Future[Reply]") -> None:
         # After the event loop is closed nobody waits any more.
         with contextlib.suppress(RuntimeError):
             loop.call_soon_threadsafe(done.set)
@@ -221,9 +196,10 @@ async def answered(future: "Future[Answer]", order: str, seconds: float) -> Answ
             " volume or plan before you repeat the command."
         ) from None
     try:
-        return future.result(0)
+        reply = future.result(0)
     except CancelledError:
         raise Unanswered(
             f"The scheduler is stopping and did not carry out `{order}`. Nothing was changed, and"
             " tasks keep running. Repeat the command when the scheduler is back."
         ) from None
+    return Answer(STATUS[reply.outcome], dict(reply.body))

@@ -27,7 +27,7 @@ from holdfast.api.bodies import field_of
 from holdfast.api.parameters import Address, FileName, PodType, PropertyName, TaskName
 from holdfast.api.pods import status_message
 from holdfast.api.source import ServiceSource, ask
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.operator.state import FILE_BYTES
 from holdfast.core.view import View
 
@@ -106,7 +106,7 @@ def _add_ids(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
         The scheduler writes a record again, which succeeds only while it leads. If not, it stops.
         Records are never read again while a scheduler runs.
         """
-        answer = await ask(source, Verb.STATE_REFRESH, "records", answer_seconds)
+        answer = await ask(source, ev.RefreshState("records"), answer_seconds)
         return as_json(answer.body, answer.status)
 
 
@@ -143,9 +143,7 @@ def _add_files(router: APIRouter, source: ServiceSource, answer_seconds: float) 
         """Store a small file of the service. A file with the same name is overwritten."""
         _check_name(name)
         content = await _uploaded(request)
-        answer = await ask(
-            source, Verb.STATE_STORE_FILE, name, answer_seconds, parameters={"content": content}
-        )
+        answer = await ask(source, ev.StoreFile(name, content), answer_seconds)
         return as_json(answer.body, answer.status)
 
 

@@ -20,7 +20,7 @@ from holdfast.api.bodies import json_body, json_of
 from holdfast.api.parameters import RetiredName
 from holdfast.api.source import ServiceSource, ask
 from holdfast.api.volumes import owned
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.records.pods import Retired
 from holdfast.core.view import View
 
@@ -57,7 +57,7 @@ def add_uninstall(router: APIRouter, source: ServiceSource, answer_seconds: floa
         undone.
         """
         name = _name_in(await json_of(request, _bad, BODY_BYTES))
-        answer = await ask(source, Verb.UNINSTALL, name, answer_seconds)
+        answer = await ask(source, ev.UninstallService(name), answer_seconds)
         return as_json({"message": answer.body["message"]}, answer.status)
 
 
@@ -85,7 +85,7 @@ def add_retired(router: APIRouter, source: ServiceSource, answer_seconds: float)
         known = {n for one in left for n in (one["reservation"], one["pod"], *one["volumes"])}
         known |= {item.id for item in source.view.quarantined.values() if item.owner is None}
         need("retired reservation, volume or pod instance", name, known)
-        answer = await ask(source, Verb.VOLUMES_FORGET, name, answer_seconds)
+        answer = await ask(source, ev.ForgetVolume(name), answer_seconds)
         return as_json({"message": answer.body["message"]}, answer.status)
 
 

@@ -7,8 +7,9 @@ the whole service is deployed and none of the instance's tasks is on its way to 
 from datetime import UTC, datetime
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
+from holdfast.core.errors import Conflict
 from holdfast.core.launch.secrets import VALIDITY_SECONDS, Signer, Stage
-from holdfast.core.operator.volumes import CommandRefused, restart_pod
+from holdfast.core.operator.volumes import restart_pod
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
@@ -86,17 +87,15 @@ def rotate(ledger: Ledger, signer: Signer | None, force: bool) -> str:
     Before it, every certificate has to be of the step before: or else tasks would not trust others.
     """
     if signer is None:
-        raise CommandRefused(409, "no task here has a certificate; nothing was changed")
+        raise Conflict("no task here has a certificate; nothing was changed")
     if signer.stage is None:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             "the operator provides the authority (--tls-ca-certificate): change that file and"
             " restart the scheduler. Nothing was changed",
         )
     late = outdated(ledger, signer)
     if late and not force:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{', '.join(late)} {'has a certificate' if len(late) == 1 else 'have certificates'}"
             " from before the last step. After the next step, other tasks would not trust them."
             " Nothing was changed. Restart them first, one after the other",

@@ -241,10 +241,7 @@ class Core:
 
     def journalled(self) -> Iterator[Journalled | Log]:
         """Yield the commands of former times and each task's last failure, the oldest first."""
-        told: list[Journalled | Log] = [
-            Journalled(entry.at, entry.by, entry.what, entry.status, entry.text)
-            for entry in self.ledger.journal.entries
-        ]
+        told: list[Journalled | Log] = [entry.journalled() for entry in self.ledger.journal.entries]
         told += [
             Log(f"{name}: {task.name} failed: {task.failed}", at=task.failed.at)
             for name, pod in self.ledger.pods.items()

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from holdfast.core.errors import Outcome
 from holdfast.service.disruption_model import DisruptionCheck
 
 
@@ -152,10 +153,10 @@ class RotateAuthority:
 
 @dataclass(frozen=True, slots=True)
 class Reply:
-    """The answer to the command `id`: an HTTP status and a JSON body."""
+    """The answer to the command `id`: how it ended, and a JSON body."""
 
     id: str
-    status: int
+    outcome: Outcome
     body: Mapping[str, Any]
 
 

@@ -1,8 +1,9 @@
 """Events: everything that the core learns about the world."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field, fields
 from enum import StrEnum
+from typing import ClassVar
 
 from holdfast.core.effects import Call
 from holdfast.core.launch.secrets import Shortage
@@ -196,26 +197,238 @@ class Verb(StrEnum):
     STATE_REFRESH = "state refresh"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Command:
-    """An operator's command, answered with a `Reply` effect carrying the same `id`.
+    """An operator's command for `target`, answered with a `Reply` effect that has the same `id`.
 
-    `target` names the pod instance (`etcd-0`), the host, the volume (its persistence id), the plan,
-    a task that no record explains or, to uninstall it, the service; a command on a plan may be
-    about one `phase`, or one `step` of it; `parameters` go to the tasks of a custom plan, or hold
-    the `content` of a file; those of a pause have the names of the tasks it is about, and that of
-    POD_EXEC the task's with the program. `by` is who gave it, `service` whom it is for when one
-    framework hosts many.
+    `by` is who gave it, `service` whom it is for. `force` overrides the checks that it would have
+    to pass. The journal stores the names of a command's own fields, so do not rename them.
     """
 
-    id: str
-    verb: Verb
+    verb: ClassVar[Verb]
     target: str
-    phase: str | None = None
-    step: str | None = None
-    parameters: Mapping[str, str] = field(default_factory=dict, repr=False)
+    _: KW_ONLY
+    id: str = ""
     by: str = ""
     service: str = ""
+
+    def subject(self) -> list[str]:
+        """Return the verb and what it applies to."""
+        return [self.verb, self.target]
+
+    def arguments(self) -> list[str]:
+        """Return the names of the arguments that were given. Their values may be secret."""
+        own = fields(self)[len(fields(Command)) :]
+        return [each.name for each in own if getattr(self, each.name) != each.default]
+
+    def words(self) -> list[str]:
+        """Return the description of the command for the journal."""
+        names = self.arguments()
+        return [*self.subject(), f"with {', '.join(names)}"] if names else self.subject()
+
+
+@dataclass(frozen=True)
+class RestartPod(Command):
+    verb = Verb.POD_RESTART
+    stopped: tuple[str, ...] = ()
+    """Instances whose unreachable tasks have stopped writing to external volumes."""
+    force: bool = False
+
+
+@dataclass(frozen=True)
+class ReplacePod(Command):
+    verb = Verb.POD_REPLACE
+    empty: tuple[str, ...] = ()
+    """Instances that may start EMPTY although they may have the only copy of their data."""
+    stopped: tuple[str, ...] = ()
+    force: bool = False
+
+
+@dataclass(frozen=True)
+class Recover(Command):
+    """Run the proposed actions that the operator has `seen`; the rest is as in `ReplacePod`."""
+
+    verb = Verb.RECOVER
+    seen: tuple[str, ...]
+    empty: tuple[str, ...] = ()
+    stopped: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class RestorePod(Command):
+    """Start an instance from a `snapshot` that `backup` made of `instance`, at a point in `time`.
+
+    `all` names a pod type to restore as a whole, `own` the snapshot of each of its instances.
+    """
+
+    verb = Verb.POD_RESTORE
+    backup: str
+    snapshot: str
+    force: bool = False
+    all: str = ""
+    instance: str = ""
+    own: Mapping[str, str] | None = None
+    time: str = ""
+
+
+@dataclass(frozen=True)
+class VerifyBackup(Command):
+    verb = Verb.BACKUP_VERIFY
+    backup: str
+    snapshot: str
+
+
+@dataclass(frozen=True)
+class DeleteBackup(Command):
+    """Journal that a backup of `instance` is about to be deleted, or the `failure` to do so."""
+
+    verb = Verb.BACKUP_DELETE
+    instance: str = ""
+    failure: str = ""
+
+
+@dataclass(frozen=True)
+class ResumePod(Command):
+    verb = Verb.POD_RESUME
+    tasks: tuple[str, ...] = ()
+    """All tasks if empty."""
+
+    def arguments(self) -> list[str]:
+        return list(dict.fromkeys(self.tasks))
+
+
+@dataclass(frozen=True)
+class PausePod(Command):
+    verb = Verb.POD_PAUSE
+    tasks: tuple[str, ...] = ()
+    force: bool = False
+
+    def arguments(self) -> list[str]:
+        return [*dict.fromkeys(self.tasks), *(["--force"] if self.force else [])]
+
+
+@dataclass(frozen=True)
+class ExecInPod(Command):
+    verb = Verb.POD_EXEC
+    task: str
+    program: str = field(repr=False)
+
+    def arguments(self) -> list[str]:
+        return [self.task]
+
+
+@dataclass(frozen=True)
+class DestroyVolume(Command):
+    verb = Verb.VOLUMES_DESTROY
+    owner: str | None = None
+    """Must be named if the volume belongs to another service."""
+
+
+class ForgetVolume(Command):
+    verb = Verb.VOLUMES_FORGET
+
+
+@dataclass(frozen=True)
+class RestoreVolume(Command):
+    verb = Verb.VOLUMES_RESTORE
+    force: bool = False
+
+
+@dataclass(frozen=True)
+class ResizeVolume(Command):
+    """`size` is in MB. `path` chooses the volume if the instance has several."""
+
+    size: int
+    path: str = ""
+
+
+class GrowVolume(ResizeVolume):
+    verb = Verb.VOLUMES_GROW
+
+
+class ShrinkVolume(ResizeVolume):
+    verb = Verb.VOLUMES_SHRINK
+
+
+@dataclass(frozen=True)
+class KillOrphan(Command):
+    verb = Verb.ORPHANS_KILL
+    agent: str | None
+
+
+class UninstallService(Command):
+    verb = Verb.UNINSTALL
+
+
+class StartMaintenance(Command):
+    verb = Verb.MAINTENANCE_START
+
+
+class EndMaintenance(Command):
+    verb = Verb.MAINTENANCE_END
+
+
+@dataclass(frozen=True)
+class PlanCommand(Command):
+    phase: str | None = None
+    step: str | None = None
+
+    def subject(self) -> list[str]:
+        return [self.verb, *filter(None, (self.target, self.phase, self.step))]
+
+    def arguments(self) -> list[str]:
+        return []
+
+
+@dataclass(frozen=True)
+class StartPlan(PlanCommand):
+    verb = Verb.PLAN_START
+    parameters: Mapping[str, str] = field(default_factory=dict, repr=False)
+
+    def arguments(self) -> list[str]:
+        return list(self.parameters)
+
+
+class StopPlan(PlanCommand):
+    verb = Verb.PLAN_STOP
+
+
+class ContinuePlan(PlanCommand):
+    verb = Verb.PLAN_CONTINUE
+
+
+class InterruptPlan(PlanCommand):
+    verb = Verb.PLAN_INTERRUPT
+
+
+class RestartPlan(PlanCommand):
+    verb = Verb.PLAN_RESTART
+
+
+class ForceCompletePlan(PlanCommand):
+    verb = Verb.PLAN_FORCE_COMPLETE
+
+
+@dataclass(frozen=True)
+class SetLeader(Command):
+    verb = Verb.ENDPOINT_LEADER
+    instance: str
+
+
+@dataclass(frozen=True)
+class RotateCertificates(Command):
+    verb = Verb.AUTHORITY_ROTATE
+    force: bool = False
+
+
+@dataclass(frozen=True)
+class StoreFile(Command):
+    verb = Verb.STATE_STORE_FILE
+    content: str = field(repr=False)
+
+
+class RefreshState(Command):
+    verb = Verb.STATE_REFRESH
 
 
 @dataclass(frozen=True, slots=True)

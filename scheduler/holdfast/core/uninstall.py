@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 
 from holdfast.core import events as ev
 from holdfast.core.effects import Effect, Log, Reconcile
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import Conflict, Invalid
 from holdfast.core.placement.evaluate import missing_parts
 from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import PoolKey, pools
@@ -112,12 +112,10 @@ class Uninstall:
         """Return the operator's word, which names the service. Raises CommandRefused."""
         name = self._ledger.service.name
         if service != name:
-            raise CommandRefused(
-                400, f"this is the service {name!r}, not {service!r}; nothing was changed"
-            )
+            raise Invalid(f"this is the service {name!r}, not {service!r}; nothing was changed")
         if self.begun:
-            raise CommandRefused(
-                409, f"{name} is already being uninstalled; its plan deploy shows the progress"
+            raise Conflict(
+                f"{name} is already being uninstalled; its plan deploy shows the progress"
             )
         self._ledger.put_uninstalling(Uninstalling(now))
         return (
@@ -281,19 +279,18 @@ class Uninstall:
             if volume.id in self._ledger.intents:
                 self._ledger.drop_intent(volume.id)
 
-    def force(self, command: ev.Command, now: float) -> str:
+    def force(self, command: ev.PlanCommand, now: float) -> str:
         """Force-complete the phase of a host: what it has is forgotten. Raises CommandRefused."""
         phase = command.phase or ""
         hostname = phase.removeprefix(UNRESERVE)
         if command.target != DEPLOY or not phase.startswith(UNRESERVE) or command.step is not None:
-            raise CommandRefused(
-                409,
+            raise Conflict(
                 "while uninstalling, you can only forget a whole host: name the plan deploy and a"
                 f" phase {UNRESERVE}HOST, without a step. Nothing was changed",
             )
         if not any(r.reservation.hostname == hostname for r in self._ledger.retired.values()):
-            raise CommandRefused(
-                409, f"the service has nothing reserved on {hostname} any more; nothing was changed"
+            raise Conflict(
+                f"the service has nothing reserved on {hostname} any more; nothing was changed"
             )
         return self._forget_host(hostname, now)
 

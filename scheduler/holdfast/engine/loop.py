@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from typing import Any, Protocol
 
@@ -78,14 +78,6 @@ class Follower(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
-class Answer:
-    """The answer to a command: an HTTP status and a JSON body."""
-
-    status: int
-    body: dict[str, Any]
-
-
 class Engine:
     """Runs the core of a framework with a store and a master."""
 
@@ -123,7 +115,7 @@ class Engine:
         self._measured: queue.SimpleQueue[Mapping[str, VolumeUse]] = queue.SimpleQueue()
         self._failed: list[ev.Event] = []
         self._patience = Backoff(RETRY_SECONDS, MOST_RETRY_SECONDS)
-        self._answers: dict[str, Future[Answer]] = {}
+        self._answers: dict[str, Future[ef.Reply]] = {}
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
         self._stopping = threading.Event()
@@ -148,29 +140,16 @@ class Engine:
         """
         self._measured.put(volumes)
 
-    def command(
-        self,
-        verb: ev.Verb,
-        target: str,
-        phase: str | None = None,
-        step: str | None = None,
-        parameters: Mapping[str, str] | None = None,
-        by: str = "",
-        service: str = "",
-    ) -> "Future[Answer]":
+    def command(self, command: ev.Command) -> "Future[ef.Reply]":
         """Queue an operator's command. The future gets its answer after its records are stored."""
-        return self.order(
-            lambda id_: ev.Command(
-                id_, verb, target, phase, step, parameters or {}, by, service=service
-            )
-        )
+        return self.order(lambda id_: replace(command, id=id_))
 
-    def order(self, make: Callable[[str], ev.Order]) -> "Future[Answer]":
+    def order(self, make: Callable[[str], ev.Order]) -> "Future[ef.Reply]":
         """Queue the command that `make` builds from an id. The future gets its answer after its
         records are stored.
         """
         id_ = self._new_id()
-        future: Future[Answer] = Future()
+        future: Future[ef.Reply] = Future()
         self._answers[id_] = future
         self.post(make(id_))
         return future
@@ -330,7 +309,7 @@ class Engine:
                 case ef.Reply():
                     future = self._answers.pop(effect.id, None)
                     if future is not None:
-                        future.set_result(Answer(effect.status, dict(effect.body)))
+                        future.set_result(effect)
                 case ef.InspectAgent() | ef.AskDisruption() | ef.AskQuotas() | ef.ReadFetchError():
                     self._ask(effect)
                 case _:

@@ -153,9 +153,9 @@ class Cluster:
         target: str,
         phase: str | None = None,
         step: str | None = None,
-        **parameters: str,
+        **fields,
     ) -> None:
-        self.world.order(verb, target, phase, step, parameters)
+        self.world.order(verb, target, phase, step, **fields)
         self.run(1.0)
 
     def update(self, service_region: str | None = None, **environment: str) -> None:

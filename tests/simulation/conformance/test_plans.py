@@ -115,7 +115,9 @@ def test_sidecar() -> None:
     cluster = Cluster("sidecar", commands).deployed()
     servers = {name: id_ for name, id_ in cluster.ids().items() if name.endswith("-server")}
     for word in ("one", "two"):
-        cluster.order(ev.Verb.PLAN_START, "sidecar-parameterized", PLAN_PARAMETER=word)
+        cluster.order(
+            ev.Verb.PLAN_START, "sidecar-parameterized", parameters={"PLAN_PARAMETER": word}
+        )
         cluster.until(lambda: cluster.status("sidecar-parameterized") is Status.COMPLETE)
         agents = {
             host for pod in ("hello-0", "hello-1") for host in (cluster.agent_of(f"{pod}-server"),)

@@ -108,7 +108,7 @@ def test_external_volumes(after: str) -> None:
     agent.remove()
     cluster.run(300.0)
     assert "hello-1-server" not in cluster.tasks()
-    cluster.order(ev.Verb.POD_REPLACE, "hello-1", stopped="hello-1")
+    cluster.order(ev.Verb.POD_REPLACE, "hello-1", stopped=("hello-1",))
     cluster.until(lambda: "hello-1-server" in cluster.tasks())
     assert cluster.hosts("hello")[1] != host
     assert names() == [named]

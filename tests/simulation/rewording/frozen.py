@@ -14,6 +14,7 @@ from holdfast.mesos.parse import parse_offers, parse_task_status
 from holdfast.notify.alerts import alerts
 from holdfast.service.hosted import split_path
 from holdfast.upgrade.formats import converted
+from tests.commands import status_of
 from tests.releases.captured import Capture
 from tests.simulation.rewording.simulated import without_words
 from tests.unit.core.world import SETTINGS
@@ -62,7 +63,7 @@ def _steps(capture, scheduler):
         yield from [(ev.Tick(), HOUR / 10)] * 10
         for left in view.retired.values():
             for volume in left.reservation.volumes:
-                restore = ev.Command(volume.id, ev.Verb.VOLUMES_RESTORE, volume.id, service=service)
+                restore = ev.RestoreVolume(volume.id, id=volume.id, service=service)
                 yield restore, 1.0
     yield from [(ev.Tick(), 10.0)] * 3
 
@@ -72,7 +73,7 @@ def _decision(effect):
         case ef.Write(path, data):
             return ["Write", path, without_words(data)]
         case ef.Reply():
-            return ["Reply", effect.status]
+            return ["Reply", status_of(effect)]
     return [type(effect).__name__, without_words(asdict(effect))]
 
 

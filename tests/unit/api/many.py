@@ -1,15 +1,15 @@
 """A framework of many services at one moment, and a source that shows it and takes commands."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from concurrent.futures import Future
 
+from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.view import FrameworkView
 from holdfast.engine.event_log import EventLog
-from holdfast.engine.loop import Answer
 from holdfast.service.hosted import Hosted
+from tests.commands import reply_with
 from tests.unit.api.pictures import SERVICE, Reply, Source, answered, well
 
 FRAMEWORK = Framework("many", "root", "ours", "zk:2181")
@@ -38,21 +38,12 @@ class ManySource:
         assert service == SERVICE.name
         return self.events
 
-    def command(
-        self,
-        verb: Verb,
-        target: str,
-        phase: str | None = None,
-        step: str | None = None,
-        parameters: Mapping[str, str] | None = None,
-        by: str = "",
-        service: str = "",
-    ) -> "Future[Answer]":
-        assert service == SERVICE.name
-        return self._one.command(verb, target, phase, step, parameters, by)
+    def command(self, command: ev.Command) -> "Future[ef.Reply]":
+        assert command.service == SERVICE.name
+        return self._one.command(command)
 
-    def order(self, make: Callable[[str], ev.Order]) -> "Future[Answer]":
+    def order(self, make: Callable[[str], ev.Order]) -> "Future[ef.Reply]":
         self.given.append(make("id"))
-        future: Future[Answer] = Future()
-        future.set_result(Answer(200, {"message": "added"}))
+        future: Future[ef.Reply] = Future()
+        future.set_result(reply_with(200, {"message": "added"}))
         return future

@@ -1,10 +1,12 @@
 """A service at one moment, built by hand, and a source that shows it and takes commands."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import Any
 
+from holdfast.core import effects as ef
+from holdfast.core import events as ev
 from holdfast.core.events import DefineService, Order, Verb
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.executor_release import release_labels
@@ -25,7 +27,6 @@ from holdfast.core.records.pods import (
 )
 from holdfast.core.view import Explanation, Quarantined, View
 from holdfast.engine.event_log import EventLog, Kind
-from holdfast.engine.loop import Answer
 from holdfast.engine.timer import Timer
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.operations import as_labels
@@ -43,6 +44,7 @@ from holdfast.service.model import (
     VolumeSpec,
 )
 from holdfast_executor.volume_use import VolumeUse
+from tests.commands import reply_with
 
 NOW = 1_700_000_000.0
 
@@ -242,26 +244,22 @@ def ordered_destroyed(view: View, volume_id: str) -> View:
     return replace(view, intents={volume_id: DestroyIntent(volume_id, NOW - 10)})
 
 
-class Given(NamedTuple):
-    """A command as the engine was given it."""
+class _Update(ev.Command):
+    """Stands for a `DefineService`."""
 
-    verb: Verb
-    target: str
-    phase: str | None = None
-    step: str | None = None
-    parameters: Mapping[str, str] | None = None
+    verb = Verb.UPDATE_START
 
 
-Reply = Callable[[Given], "Future[Answer]"]
+Reply = Callable[[ev.Command], "Future[ef.Reply]"]
 
 
 def answered(status: int, **body: str) -> Reply:
     """Replies at once with that status and body."""
 
-    def reply(given: Given) -> "Future[Answer]":
-        future: Future[Answer] = Future()
-        words = " ".join(filter(None, given[:4]))
-        future.set_result(Answer(status, {"message": words, **body}))
+    def reply(given: ev.Command) -> "Future[ef.Reply]":
+        future: Future[ef.Reply] = Future()
+        words = " ".join(given.subject())
+        future.set_result(reply_with(status, {"message": words, **body}))
         return future
 
     return reply
@@ -280,35 +278,26 @@ class Source:
     def __init__(self, view: View | None = None, reply: Reply | None = None) -> None:
         self.view = view or well()
         self.reply = reply or answered(200)
-        self.commands: list[Given] = []
+        self.commands: list[ev.Command] = []
         self.defined: list[DefineService] = []
-        self.futures: list[Future[Answer]] = []
+        self.futures: list[Future[ef.Reply]] = []
         self.offers_timer = Timer()
         self.events = EventLog()
         self.by: list[str] = []
         self.events.append(Kind.COMMAND, NOW - 20, "stored", by="ann", what="plan x", status=200)
         self.events.append(Kind.DECISION, NOW - 10, "declined 2 offers")
 
-    def order(self, make: Callable[[str], Order]) -> "Future[Answer]":
+    def order(self, make: Callable[[str], Order]) -> "Future[ef.Reply]":
         order = make("id")
         assert isinstance(order, DefineService)
         self.defined.append(order)
-        future = self.reply(Given(Verb.UPDATE_START, order.spec.name, None, None, None))
+        future = self.reply(_Update(order.spec.name))
         self.futures.append(future)
         return future
 
-    def command(
-        self,
-        verb: Verb,
-        target: str,
-        phase: str | None = None,
-        step: str | None = None,
-        parameters: Mapping[str, str] | None = None,
-        by: str = "",
-    ) -> "Future[Answer]":
-        given = Given(verb, target, phase, step, parameters)
-        self.commands.append(given)
-        self.by.append(by)
+    def command(self, given: ev.Command) -> "Future[ef.Reply]":
+        self.commands.append(replace(given, by="", service=""))
+        self.by.append(given.by)
         future = self.reply(given)
         self.futures.append(future)
         return future

@@ -2,8 +2,8 @@
 
 from fastapi.testclient import TestClient
 
-from holdfast.core.events import Verb
-from tests.unit.api.pictures import NOW, Given, Source, answered, with_certificates
+from holdfast.core import events as ev
+from tests.unit.api.pictures import NOW, Source, answered, with_certificates
 from tests.unit.api.serving import client_of
 
 
@@ -30,8 +30,8 @@ def test_the_order_is_handed_on() -> None:
     assert client(source).post("/v1/certificates/rotate").status_code == 200
     assert client(source).post("/v1/certificates/rotate?force=true").status_code == 200
     assert source.commands == [
-        Given(Verb.AUTHORITY_ROTATE, "own", parameters={}),
-        Given(Verb.AUTHORITY_ROTATE, "own", parameters={"force": "true"}),
+        ev.RotateCertificates("own"),
+        ev.RotateCertificates("own", force=True),
     ]
     assert client(source).post("/v1/certificates/rotate?force=perhaps").status_code == 400
     refused = Source(reply=answered(409))

@@ -7,7 +7,7 @@ import pytest
 from fastapi.testclient import TestClient
 
 from holdfast.api.health import health
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.causes import reported
@@ -153,10 +153,7 @@ def test_the_order_names_what_was_seen() -> None:
     )
     assert answer.status_code == 200
     (given,) = source.commands
-    assert (given.verb, given.parameters) == (
-        Verb.RECOVER,
-        {"seen": "plan continue recovery\npod replace etcd-0"},
-    )
+    assert given == ev.Recover("all", ("plan continue recovery", "pod replace etcd-0"))
 
 
 def test_data_that_may_be_the_only_copy_is_named() -> None:
@@ -165,10 +162,10 @@ def test_data_that_may_be_the_only_copy_is_named() -> None:
     assert client(source).post(order, json=["pod replace etcd-0"]).status_code == 200
     assert client(source).post("/v1/pod/etcd-0/replace?empty=etcd-0").status_code == 200
     assert client(source).post("/v1/pod/etcd-0/replace").status_code == 200
-    assert [given.parameters for given in source.commands] == [
-        {"seen": "pod replace etcd-0", "empty": "etcd-0\netcd-1"},
-        {"empty": "etcd-0"},
-        None,
+    assert source.commands == [
+        ev.Recover("all", ("pod replace etcd-0",), empty=("etcd-0", "etcd-1")),
+        ev.ReplacePod("etcd-0", empty=("etcd-0",)),
+        ev.ReplacePod("etcd-0"),
     ]
 
 
@@ -194,9 +191,9 @@ def test_a_retired_volume_is_ordered_back() -> None:
     assert api.post("/v1/volumes/volume-old/restore?force=true").status_code == 200
     assert api.post("/v1/volumes/volume-old/restore?force=yes").status_code == 400
     assert api.post("/v1/volumes/volume-new/restore").status_code == 404
-    assert [(given.verb, given.target, given.parameters) for given in source.commands] == [
-        (Verb.VOLUMES_RESTORE, "volume-old", None),
-        (Verb.VOLUMES_RESTORE, "volume-old", {"force": "true"}),
+    assert source.commands == [
+        ev.RestoreVolume("volume-old"),
+        ev.RestoreVolume("volume-old", force=True),
     ]
 
 

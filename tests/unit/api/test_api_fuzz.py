@@ -22,11 +22,12 @@ from schemathesis.specs.openapi.checks import (
 
 from holdfast.api.app import create_app
 from holdfast.api.multi import create_multi_app
-from holdfast.engine.loop import Answer
+from holdfast.core import effects as ef
+from holdfast.core import events as ev
 from holdfast.mesos.inventory import Inventory
 from tests.unit.api.agents import ToldAgents
 from tests.unit.api.many import FRAMEWORK, PATH, ManySource
-from tests.unit.api.pictures import Given, Source, answered
+from tests.unit.api.pictures import Source, answered
 
 EXAMPLES = 12
 """Requests for each of the operations, of which there are more than 30."""
@@ -60,7 +61,7 @@ def _from_the_first_code() -> None:
     _codes[False] = cycle((200, 404, 409))
 
 
-def _each_code_in_turn(given: Given) -> "Future[Answer]":
+def _each_code_in_turn(given: ev.Command) -> "Future[ef.Reply]":
     return answered(next(_codes[given.verb.startswith("plan ")]))(given)
 
 

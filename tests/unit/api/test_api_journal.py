@@ -10,7 +10,6 @@ from holdfast.api import backup_upkeep
 from holdfast.api.app import create_app
 from holdfast.api.multi import create_multi_app
 from holdfast.backup.restic import Found, Unavailable
-from holdfast.core.backups.order import FAILURE
 from holdfast.core.events import Verb
 from tests.unit.api.many import FRAMEWORK, ManySource
 from tests.unit.api.pictures import Source, answered
@@ -86,4 +85,4 @@ def test_a_deletion_that_fails_is_in_the_journal_too(monkeypatch):
     monkeypatch.setattr(backup_upkeep, "remove", refuse)
     source = Source()
     assert client_of(source, Found((NIGHTLY,))).delete(DELETE).status_code == 409
-    assert "was not deleted: it is locked" in source.commands[1].parameters[FAILURE]
+    assert "was not deleted: it is locked" in source.commands[1].failure

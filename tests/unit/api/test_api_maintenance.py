@@ -80,4 +80,4 @@ def test_force_is_told_to_the_engine(action: str) -> None:
     assert api.post(f"/v1/pod/etcd-0/{action}?force=true").status_code == 200
     assert api.post(f"/v1/pod/etcd-0/{action}").status_code == 200
     assert api.post(f"/v1/pod/etcd-0/{action}?force=maybe").status_code == 400
-    assert [order.parameters for order in source.commands] == [{"force": "true"}, None]
+    assert [command.force for command in source.commands] == [True, False]

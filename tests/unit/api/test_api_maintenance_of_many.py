@@ -11,12 +11,14 @@ from holdfast.api.maintenance import add_maintenance
 from holdfast.api.multi import framework_app
 from holdfast.api.process_status import Vitals
 from holdfast.api.source import Services
+from holdfast.core import effects as ef
+from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.maintenance import Answered, Cordon, Window
 from holdfast.core.view import Upkeep, View
-from holdfast.engine.loop import Answer
 from holdfast.engine.timer import Timer
+from tests.commands import reply_with
 from tests.unit.api.many import FRAMEWORK, ManySource
 from tests.unit.api.pictures import NOW, well
 
@@ -34,10 +36,11 @@ def client(
     """And the orders that were given."""
     given: list[Given] = []
 
-    def order(verb: Verb, host: str, _: object, name: str) -> "Future[Answer]":
+    def order(command: ev.Command, name: str) -> "Future[ef.Reply]":
+        verb, host = command.verb, command.target
         given.append((verb, host, name))
-        future: Future[Answer] = Future()
-        future.set_result(Answer(status(name), {"message": f"{verb} {host}"}))
+        future: Future[ef.Reply] = Future()
+        future.set_result(reply_with(status(name), {"message": f"{verb} {host}"}))
         return future
 
     app, router = FastAPI(), APIRouter(prefix="/v1")

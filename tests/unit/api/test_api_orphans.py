@@ -226,7 +226,7 @@ def test_what_is_foreign_goes_only_when_its_owner_is_named(
     assert answer.status_code == 200
     (given,) = source.commands
     assert (given.verb, given.target) == (Verb.VOLUMES_DESTROY, "v-foreign")
-    assert given.parameters == {"owner": "f-other"}
+    assert given.owner == "f-other"
 
 
 def test_what_a_former_id_of_the_framework_made_is_no_strangers() -> None:

@@ -5,11 +5,12 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
+from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.operator.pause import INSIST
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
-from tests.unit.api.pictures import Given, Source, answered, pod, task, well
+from tests.commands import command_for
+from tests.unit.api.pictures import Source, answered, pod, task, well
 from tests.unit.api.serving import client_of
 
 
@@ -36,7 +37,7 @@ def test_the_answer_names_pod_and_tasks(verb: Verb, body: str) -> None:
     assert answer.status_code == 200
     assert answer.json() == {"pod": "etcd-0", "tasks": ["etcd-0-member"]}
     names = body.strip('[]"')
-    assert source.commands == [Given(verb, "etcd-0", parameters={names: ""} if names else {})]
+    assert source.commands == [command_for(verb, "etcd-0", (names,) if names else ())]
 
 
 def test_an_operator_may_insist_on_a_pause() -> None:
@@ -44,8 +45,7 @@ def test_an_operator_may_insist_on_a_pause() -> None:
     answer = client(source).post("/v1/pod/etcd-0/pause?force=true", content='["member"]')
     assert answer.status_code == 200
     assert answer.json()["tasks"] == ["etcd-0-member"]
-    parameters = {"member": "", INSIST: "true"}
-    assert source.commands == [Given(Verb.POD_PAUSE, "etcd-0", parameters=parameters)]
+    assert source.commands == [ev.PausePod("etcd-0", ("member",), force=True)]
     assert client(source).post("/v1/pod/etcd-0/pause?force=yes").status_code == 400
     assert len(source.commands) == 1
 

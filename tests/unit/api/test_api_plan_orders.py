@@ -8,9 +8,11 @@ from fastapi.testclient import TestClient
 
 from holdfast.api import shapes
 from holdfast.api.plan_routes import PARAMETERS_BYTES
+from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.plans.plan import Status
-from tests.unit.api.pictures import Given, Source, answered, backup, canary, step, well
+from tests.commands import command_for
+from tests.unit.api.pictures import Source, answered, backup, canary, step, well
 from tests.unit.api.serving import client_of
 from tests.unit.api.test_api_routes import checked, with_view
 
@@ -53,8 +55,7 @@ def test_an_order_for_a_plan_reaches_the_engine(
     response = client.post(f"/v1/plans/backup/{action}")
     assert response.status_code == 200
     assert checked(shapes.MessageBody, response.json()) == {"message": f"{verb} backup"}
-    given = Given(verb, "backup")
-    assert source.commands == [given._replace(parameters={}) if action == "start" else given]
+    assert source.commands == [command_for(verb, "backup")]
 
 
 @pytest.mark.parametrize("action", OF_PHASES)
@@ -64,7 +65,7 @@ def test_a_phase_is_named_by_its_name_or_id(
 ) -> None:
     phase = client.get("/v1/plans/deploy").json()["phases"][0]["id"] if by_id else "etcd"
     assert client.post(f"/v1/plans/deploy/{action}", params={"phase": phase}).status_code == 200
-    assert source.commands == [Given(ACTIONS[action], "deploy", "etcd")]
+    assert source.commands == [command_for(ACTIONS[action], "deploy", "etcd")]
 
 
 @pytest.mark.parametrize("action", OF_STEPS)
@@ -76,7 +77,7 @@ def test_a_step_is_named_by_its_name_or_id(
     given = (phase["id"], phase["steps"][1]["id"]) if by_id else ("etcd", STEP)
     params = dict(zip(("phase", "step"), given, strict=True))
     assert client.post(f"/v1/plans/deploy/{action}", params=params).status_code == 200
-    assert source.commands == [Given(ACTIONS[action], "deploy", "etcd", STEP)]
+    assert source.commands == [command_for(ACTIONS[action], "deploy", "etcd", STEP)]
 
 
 @pytest.mark.parametrize("status", [208, 400, 404, 409])
@@ -153,7 +154,7 @@ def test_the_old_paths_are_about_the_deploy_plan(
     client: TestClient, source: Source, action: str
 ) -> None:
     assert client.post(f"/v1/plan/{action}?phase=etcd").status_code == 200
-    assert source.commands == [Given(ACTIONS[action], "deploy", "etcd")]
+    assert source.commands == [command_for(ACTIONS[action], "deploy", "etcd")]
     assert client.get("/v1/plan").json() == client.get("/v1/plans/deploy").json()
     assert client.get("/v1/plan").status_code == 202
 
@@ -178,7 +179,7 @@ def test_parameters_reach_the_engine_as_texts(
     headers = {"content-type": "application/x-www-form-urlencoded"}
     response = client.post("/v1/plans/backup/start", content=body, headers=headers)
     assert response.status_code == 200
-    assert source.commands == [Given(Verb.PLAN_START, "backup", parameters=parameters)]
+    assert source.commands == [ev.StartPlan("backup", parameters=parameters)]
 
 
 @pytest.mark.parametrize(

@@ -14,20 +14,21 @@ from pydantic import TypeAdapter
 from holdfast.api import shapes
 from holdfast.api.pods import PodState, pod_state
 from holdfast.api.service_spec import service_spec
+from holdfast.core import effects as ef
+from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.operator.volumes import BY_ORDER, RESTARTED
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod, Predecessor, Retired
 from holdfast.core.view import View
-from holdfast.engine.loop import Answer
 from holdfast.mesos.messages import TaskState
 from holdfast.service.encode import with_all_keys
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.model import Goal, NetworkSpec, Strategy
+from tests.commands import command_for, reply_with
 from tests.unit.api.pictures import (
     NOW,
     SERVICE,
-    Given,
     Source,
     all_well,
     answered,
@@ -285,7 +286,7 @@ def test_an_order_goes_to_the_engine_and_its_words_come_back(
         "tasks": ["etcd-0-member"],
         "message": f"{verb} etcd-0",
     }
-    assert source.commands == [Given(verb, "etcd-0")]
+    assert source.commands == [command_for(verb, "etcd-0")]
     told = client.post(f"/v1/pod/etcd-0/{action}").json()
     assert told == {"pod": "etcd-0", "tasks": ["etcd-0-member"]}
 
@@ -310,20 +311,20 @@ def test_an_engine_that_does_not_answer_is_a_503_and_may_answer_later(
     response = client.post("/v1/pod/etcd-0/restart")
     assert response.status_code == 503
     assert "has not answered within 0.2 s" in response.json()["message"]
-    source.futures[0].set_result(Answer(200, {}))  # would raise, had the API cancelled it
+    source.futures[0].set_result(reply_with(200, {}))  # would raise, had the API cancelled it
 
 
 def test_an_answer_from_another_thread_is_waited_for(client: TestClient, source: Source) -> None:
-    future: Future[Answer] = Future()
+    future: Future[ef.Reply] = Future()
     source.reply = lambda given: future
-    timer = threading.Timer(0.05, future.set_result, [Answer(200, {"message": "late"})])
+    timer = threading.Timer(0.05, future.set_result, [reply_with(200, {"message": "late"})])
     timer.start()
     assert client.post("/v1/pod/etcd-0/restart?message=true").json()["message"] == "late"
     timer.join()
 
 
 def test_an_engine_that_stops_is_a_503(client: TestClient, source: Source) -> None:
-    future: Future[Answer] = Future()
+    future: Future[ef.Reply] = Future()
     future.cancel()
     source.reply = lambda given: future
     response = client.post("/v1/pod/etcd-0/restart")
@@ -402,7 +403,7 @@ def test_destroying_a_volume_is_an_order_to_the_engine(client: TestClient, sourc
     response = client.delete("/v1/volumes/volume-old")
     assert response.status_code == 200
     assert response.json() == {"message": "volumes destroy volume-old"}
-    assert source.commands == [Given(Verb.VOLUMES_DESTROY, "volume-old")]
+    assert source.commands == [ev.DestroyVolume("volume-old")]
 
 
 @pytest.mark.parametrize("name", ["volume-olt", "r/cpus@agent-9", "r%2Fcpus%40agent-9"])
@@ -662,7 +663,7 @@ def test_every_error_is_json_with_a_message(
 
 
 def test_a_fault_of_our_own_is_json_with_a_message_too(client: TestClient, source: Source) -> None:
-    def broken(given: Given) -> "Future[Answer]":
+    def broken(given: ev.Command) -> "Future[ef.Reply]":
         raise RuntimeError("the queue is gone")
 
     source.reply = broken

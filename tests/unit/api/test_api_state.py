@@ -8,11 +8,11 @@ from fastapi.testclient import TestClient
 
 from holdfast.api import shapes
 from holdfast.api.bodies import BODY_BYTES
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.plans.plan import Status
 from holdfast.service.model import ConfigSpec, ServiceSpec, VipSpec
 from holdfast.service.redact import NOT_SHOWN
-from tests.unit.api.pictures import MEMBER, NOW, SERVICE, Given, Source, answered, plan, well
+from tests.unit.api.pictures import MEMBER, NOW, SERVICE, Source, answered, plan, well
 from tests.unit.api.serving import client_of
 from tests.unit.api.test_api_routes import checked, with_view
 
@@ -67,7 +67,7 @@ def test_an_unknown_property_is_named_with_the_nearest(client: TestClient) -> No
 
 def test_refreshing_is_an_order_to_the_engine(client: TestClient, source: Source) -> None:
     assert client.put("/v1/state/refresh").status_code == 200
-    assert source.commands == [Given(Verb.STATE_REFRESH, "records")]
+    assert source.commands == [ev.RefreshState("records")]
 
 
 # -- files ------------------------------------------------------------------------------------
@@ -96,9 +96,7 @@ def test_a_file_is_stored_by_the_engine(client: TestClient, source: Source, size
     content = "x" * size
     response = client.put("/v1/state/files/VERSION", files={"file": ("name", content)})
     assert response.status_code == 200, response.text
-    assert source.commands == [
-        Given(Verb.STATE_STORE_FILE, "VERSION", parameters={"content": content})
-    ]
+    assert source.commands == [ev.StoreFile("VERSION", content=content)]
 
 
 @pytest.mark.parametrize(

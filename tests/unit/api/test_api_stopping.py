@@ -6,12 +6,12 @@ from concurrent.futures import Future
 import pytest
 
 from holdfast.api.source import Unanswered, answered
-from holdfast.engine.loop import Answer
+from holdfast.core import effects as ef
 
 
 def test_an_order_whose_outcome_is_not_known_is_not_called_a_fault_of_the_program() -> None:
     async def ended() -> None:
-        future: Future[Answer] = Future()
+        future: Future[ef.Reply] = Future()
         request = asyncio.create_task(answered(future, "restart node-0", 60.0))
         await asyncio.sleep(0)
         request.cancel()

@@ -6,7 +6,7 @@ from concurrent.futures import Future
 import pytest
 
 from holdfast.api.source import Unanswered, answered
-from holdfast.engine.loop import Answer
+from holdfast.core import effects as ef
 
 
 def test_an_order_that_takes_too_long_may_still_be_carried_out() -> None:
@@ -28,7 +28,7 @@ def test_an_order_given_up_at_the_end_of_the_scheduler_may_have_been_stored() ->
 
 
 def test_an_order_nobody_took_up_changed_nothing() -> None:
-    future: Future[Answer] = Future()
+    future: Future[ef.Reply] = Future()
     future.cancel()
     with pytest.raises(Unanswered, match="Nothing was changed"):
         asyncio.run(answered(future, "pod restart etcd-0", 10))

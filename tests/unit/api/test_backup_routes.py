@@ -11,11 +11,10 @@ from holdfast.api import shapes
 from holdfast.api.app import create_app
 from holdfast.api.orphan_routes import AskMaster, no_master
 from holdfast.backup.restic import Backup, Found
-from holdfast.core.events import Verb
-from holdfast.core.operator.backups import ALL, BACKUP, MADE_BY, OWN, SNAPSHOT, TIME
+from holdfast.core import events as ev
 from holdfast.mesos.inventory import Inventory
 from holdfast.service.model import BackupSpec, Constraint, Goal, Operator, TaskSpec
-from tests.unit.api.pictures import SERVICE, Given, Source, well
+from tests.unit.api.pictures import SERVICE, Source, well
 
 NIGHTLY = Backup("1a2b3c4d", "nightly", "etcd-0", 1700000000.0, "archive")
 TASK = TaskSpec(
@@ -46,8 +45,8 @@ def test_what_is_in_the_repositories_is_listed() -> None:
 def test_a_backup_is_restored_into_its_instance() -> None:
     source = Source()
     assert client_of(source, Found((NIGHTLY,))).post("/v1/backups/1a2b3c4d/restore").is_success
-    parameters = {BACKUP: "nightly", SNAPSHOT: "1a2b3c4d"}
-    assert source.commands == [Given(Verb.POD_RESTORE, "etcd-0", parameters=parameters)]
+    parameters = {"backup": "nightly", "snapshot": "1a2b3c4d"}
+    assert source.commands == [ev.RestorePod("etcd-0", **parameters)]
 
 
 def test_instances_with_copies_go_back_together_or_not_at_all() -> None:
@@ -58,13 +57,13 @@ def test_instances_with_copies_go_back_together_or_not_at_all() -> None:
     for wrong in ("", "?force=true", "?all=etc", "?all=etcd-0"):
         assert client.post(f"/v1/backups/1a2b3c4d/restore{wrong}").status_code == 409
     assert client.post("/v1/backups/1a2b3c4d/restore?all=etcd").is_success
-    chosen = {BACKUP: "nightly", SNAPSHOT: "1a2b3c4d", ALL: "etcd", MADE_BY: "etcd-2"}
-    assert source.commands == [Given(Verb.POD_RESTORE, "etcd-0", parameters=chosen)]
+    chosen = {"backup": "nightly", "snapshot": "1a2b3c4d", "all": "etcd", "instance": "etcd-2"}
+    assert source.commands == [ev.RestorePod("etcd-0", **chosen)]
     each = tuple(replace(NIGHTLY, id=f"0000000{i}", instance=f"etcd-{i}") for i in range(3))
     client = client_of(source, Found(each), min_serving_copies=2)
     assert client.post("/v1/backups/00000002/restore?all=etcd").is_success
-    own = "etcd-0 00000000\netcd-1 00000001\netcd-2 00000002"
-    assert (source.commands[1].parameters or {})[OWN] == own
+    own = {"etcd-0": "00000000", "etcd-1": "00000001", "etcd-2": "00000002"}
+    assert source.commands[1].own == own
     client = client_of(source, Found(each[1:]), min_serving_copies=2)
     answer = client.post("/v1/backups/00000002/restore?all=etcd")
     assert (answer.status_code, "etcd-0 has no backup" in answer.text) == (409, True)
@@ -127,7 +126,7 @@ def test_a_point_in_time_is_handed_on_in_utc() -> None:
     client = client_of(source, Found((NIGHTLY,)), **with_log('load "$RESTORE_TIME"'))
     for given in ("2023-11-15T01:00:00%2B01:00", "2023-11-15T00:00:00"):
         assert client.post(f"/v1/backups/1a2b3c4d/restore?time={given}").is_success
-    times = [given.parameters[TIME] for given in source.commands if given.parameters]
+    times = [given.time for given in source.commands]
     assert times == ["2023-11-15T00:00:00+00:00"] * 2
 
 

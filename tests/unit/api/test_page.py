@@ -15,9 +15,8 @@ from holdfast import __version__
 from holdfast.api.app import create_app
 from holdfast.api.credentials import CredentialsFile
 from holdfast.api.multi import create_multi_app
+from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.operator.data_loss import EMPTY
-from holdfast.core.operator.volumes import FORCE
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.view import Explanation
 from holdfast.engine.event_log import Kind
@@ -26,7 +25,7 @@ from tests.older_executors import as_of
 from tests.unit.api.agents import ToldAgents
 from tests.unit.api.many import FRAMEWORK, ManySource
 from tests.unit.api.page_views import PANIC, large, output, troubled, usage
-from tests.unit.api.pictures import Given, Source, all_well, answered, canary, task, well
+from tests.unit.api.pictures import Source, all_well, answered, canary, task, well
 from tests.unit.api.serving import serving
 from tests.unit.api.test_api_access import KEY, document, pem, write
 
@@ -94,26 +93,26 @@ def test_orders_are_given(page: Page, source: Source) -> None:
     page.order("Start backup")
     page.open("volumes")
     page.order("Restore volume-old")
-    assert [given[:4] for given in source.commands] == [
-        (Verb.POD_RESTART, "etcd-0", None, None),
-        (Verb.POD_PAUSE, "etcd-0", None, None),
-        (Verb.POD_RESUME, "etcd-0", None, None),
-        (Verb.PLAN_INTERRUPT, "deploy", None, None),
+    assert [tuple(given.subject()) for given in source.commands] == [
+        (Verb.POD_RESTART, "etcd-0"),
+        (Verb.POD_PAUSE, "etcd-0"),
+        (Verb.POD_RESUME, "etcd-0"),
+        (Verb.PLAN_INTERRUPT, "deploy"),
         (Verb.PLAN_FORCE_COMPLETE, "deploy", "etcd", "etcd-8:[member]"),
-        (Verb.PLAN_START, "backup", None, None),
-        (Verb.VOLUMES_RESTORE, "volume-old", None, None),
+        (Verb.PLAN_START, "backup"),
+        (Verb.VOLUMES_RESTORE, "volume-old"),
     ]
 
 
 @pytest.mark.parametrize(
     ("place", "name", "given"),
     [
-        ("", "etcd-6", Given(Verb.POD_REPLACE, "etcd-6", parameters={EMPTY: "etcd-6"})),
-        ("volumes", "volume-old", Given(Verb.VOLUMES_DESTROY, "volume-old")),
+        ("", "etcd-6", ev.ReplacePod("etcd-6", empty=("etcd-6",))),
+        ("volumes", "volume-old", ev.DestroyVolume("volume-old")),
     ],
 )
 def test_what_loses_data_asks_for_the_name(
-    page: Page, source: Source, place: str, name: str, given: Given
+    page: Page, source: Source, place: str, name: str, given: ev.Command
 ) -> None:
     verb = str(given.verb).split()[-1].capitalize()
     page.open(place)
@@ -139,7 +138,7 @@ def test_a_refused_order_says_why_and_can_be_forced(page: Page, source: Source) 
     source.reply = answered(200)
     page.button("Restart").click()
     page.button("Close")
-    assert [given.parameters for given in source.commands] == [None, {FORCE: "true"}]
+    assert [given.force for given in source.commands] == [False, True]
 
 
 @pytest.mark.slow
@@ -265,4 +264,4 @@ def test_a_canary_is_found_and_let_go(page: Page, source: Source) -> None:
     page.see("The plan deploy is paused or waits for you")
     page.browser.find_element(By.LINK_TEXT, "see its steps").click()
     page.order("Resume deploy etcd")
-    assert source.commands == [Given(Verb.PLAN_CONTINUE, "deploy", "etcd")]
+    assert source.commands == [ev.ContinuePlan("deploy", "etcd")]

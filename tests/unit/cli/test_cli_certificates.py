@@ -1,7 +1,7 @@
 """`holdfast certificates`: what it prints, and the order it gives."""
 
-from holdfast.core.events import Verb
-from tests.unit.api.pictures import Given, Source, with_certificates
+from holdfast.core import events as ev
+from tests.unit.api.pictures import Source, with_certificates
 from tests.unit.cli.conftest import Run
 
 
@@ -20,6 +20,6 @@ def test_the_authority_is_rotated_a_step(run: Run, source: Source) -> None:
     assert run("certificates", "rotate").exit_code == 0
     assert run("certificates", "rotate", "--force").exit_code == 0
     assert source.commands == [
-        Given(Verb.AUTHORITY_ROTATE, "own", parameters={}),
-        Given(Verb.AUTHORITY_ROTATE, "own", parameters={"force": "true"}),
+        ev.RotateCertificates("own"),
+        ev.RotateCertificates("own", force=True),
     ]

@@ -9,6 +9,7 @@ import requests
 from click.testing import Result
 
 from holdfast.api.multi import create_multi_app
+from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Status
@@ -21,7 +22,6 @@ from holdfast.mesos.messages import TaskState
 from holdfast_cli import backup
 from tests.unit.api.many import FRAMEWORK, ManySource
 from tests.unit.api.pictures import (
-    Given,
     Source,
     all_well,
     answered,
@@ -253,7 +253,7 @@ def test_health_of_a_framework_without_services_says_how_to_add_one(run: Run) ->
 def test_restart_does_not_ask(run: Run, source: Source) -> None:
     result = run("pod", "restart", "etcd-0")
     assert (result.exit_code, result.stdout) == (0, "pod restart etcd-0\n")
-    assert source.commands == [Given(Verb.POD_RESTART, "etcd-0")]
+    assert source.commands == [ev.RestartPod("etcd-0")]
 
 
 def test_replace_says_what_becomes_of_the_data_and_asks(run: Run, source: Source) -> None:
@@ -267,11 +267,11 @@ def test_replace_says_what_becomes_of_the_data_and_asks(run: Run, source: Source
 
 
 @pytest.mark.parametrize(
-    ("arguments", "typed", "parameters"),
+    ("arguments", "typed", "empty"),
     [
-        ((), "etcd-0\n", {"empty": "etcd-0"}),
-        (("--yes-empty", "etcd-0"), "", {"empty": "etcd-0"}),
-        (("--yes",), "", None),
+        ((), "etcd-0\n", ("etcd-0",)),
+        (("--yes-empty", "etcd-0"), "", ("etcd-0",)),
+        (("--yes",), "", ()),
     ],
 )
 def test_replace_happens_once_the_only_copy_is_named(
@@ -279,19 +279,19 @@ def test_replace_happens_once_the_only_copy_is_named(
     source: Source,
     arguments: tuple[str, ...],
     typed: str,
-    parameters: dict[str, str] | None,
+    empty: tuple[str, ...],
 ) -> None:
     result = run("pod", "replace", "etcd-0", *arguments, typed=typed)
     assert result.exit_code == 0
     assert result.stdout.endswith("pod replace etcd-0\n")
-    assert source.commands == [Given(Verb.POD_REPLACE, "etcd-0", parameters=parameters)]
+    assert source.commands == [ev.ReplacePod("etcd-0", empty=empty)]
 
 
 def test_a_letter_does_where_others_have_copies(run: Run, source: Source) -> None:
     source.view = replicated(source.view)
     result = run("pod", "replace", "etcd-0", typed="y\n")
     assert "Enough other running instances have copies of this data." in result.stdout
-    assert source.commands == [Given(Verb.POD_REPLACE, "etcd-0")]
+    assert source.commands == [ev.ReplacePod("etcd-0")]
 
 
 def replicated(view: View) -> View:
@@ -317,8 +317,8 @@ def test_a_volume_is_given_back_once_confirmed(run: Run, source: Source) -> None
     assert run("volumes", "restore", "volume-old", typed="y\n").exit_code == 0
     assert run("volumes", "restore", "volume-old", "--yes", "--force").exit_code == 0
     assert source.commands == [
-        Given(Verb.VOLUMES_RESTORE, "volume-old"),
-        Given(Verb.VOLUMES_RESTORE, "volume-old", parameters={"force": "true"}),
+        ev.RestoreVolume("volume-old"),
+        ev.RestoreVolume("volume-old", force=True),
     ]
 
 
@@ -329,9 +329,9 @@ def test_volumes_grow_at_once_and_shrink_once_confirmed(run: Run, source: Source
     assert run("volumes", "shrink", "etcd", "256", typed="n\n").exit_code == 1
     assert run("volumes", "shrink", "etcd", "256", typed="y\n").exit_code == 0
     assert source.commands == [
-        Given(Verb.VOLUMES_GROW, "etcd-0", parameters={"size": "2048"}),
-        Given(Verb.VOLUMES_GROW, "etcd", parameters={"size": "2048", "path": "data"}),
-        Given(Verb.VOLUMES_SHRINK, "etcd", parameters={"size": "256"}),
+        ev.GrowVolume("etcd-0", size=2048),
+        ev.GrowVolume("etcd", size=2048, path="data"),
+        ev.ShrinkVolume("etcd", size=256),
     ]
 
 
@@ -346,7 +346,7 @@ def test_nothing_but_the_id_destroys_a_volume(run: Run, source: Source, typed: s
 def test_the_id_typed_again_destroys_it(run: Run, source: Source) -> None:
     result = run("volumes", "destroy", "volume-old", typed="volume-old\n")
     assert result.exit_code == 0
-    assert source.commands == [Given(Verb.VOLUMES_DESTROY, "volume-old")]
+    assert source.commands == [ev.DestroyVolume("volume-old")]
 
 
 def test_a_script_gives_the_id_twice(run: Run, source: Source) -> None:
@@ -356,7 +356,7 @@ def test_a_script_gives_the_id_twice(run: Run, source: Source) -> None:
     assert source.commands == []
     right = run("volumes", "destroy", "volume-lost", "--yes-destroy", "volume-lost")
     assert right.exit_code == 0
-    assert source.commands == [Given(Verb.VOLUMES_DESTROY, "volume-lost")]
+    assert source.commands == [ev.DestroyVolume("volume-lost")]
 
 
 def test_a_volume_in_use_is_refused_before_any_question(run: Run, source: Source) -> None:
@@ -414,8 +414,7 @@ def test_recover_gives_up_what_was_named(
     broken(source)
     assert run("recover", *arguments, typed=typed).exit_code == 0
     (given,) = source.commands
-    assert given.verb is Verb.RECOVER
-    assert given.parameters == {"seen": "pod replace etcd-0", "empty": "etcd-0"}
+    assert given == ev.Recover("all", ("pod replace etcd-0",), empty=("etcd-0",))
 
 
 def test_recover_does_the_rest_while_one_waits_for_its_agent(run: Run, source: Source) -> None:
@@ -424,7 +423,7 @@ def test_recover_does_the_rest_while_one_waits_for_its_agent(run: Run, source: S
     source.view = replace(source.view, orders=paused)
     assert run("recover", typed="\ny\n").exit_code == 0
     (given,) = source.commands
-    assert given.parameters == {"seen": "plan continue recovery"}
+    assert given == ev.Recover("all", ("plan continue recovery",))
 
 
 def test_recover_gives_up_no_only_copy_on_one_letter(run: Run, source: Source) -> None:
@@ -436,7 +435,7 @@ def test_recover_gives_up_no_only_copy_on_one_letter(run: Run, source: Source) -
     assert source.commands == []
     source.view = replicated(source.view)
     assert run("recover", typed="y\n").exit_code == 0
-    assert [given.parameters for given in source.commands] == [{"seen": "pod replace etcd-0"}]
+    assert source.commands == [ev.Recover("all", ("pod replace etcd-0",))]
 
 
 def test_recover_for_programs(run: Run, source: Source) -> None:

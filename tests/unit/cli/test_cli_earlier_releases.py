@@ -6,6 +6,7 @@ import pytest
 import requests
 from click.shell_completion import ShellComplete
 
+from holdfast.core import events as ev
 from holdfast_cli import dcos
 from holdfast_cli.earlier_releases.names import without_quorum
 from holdfast_cli.main import main
@@ -37,10 +38,9 @@ def test_without_quorum_confirms_the_replacements_and_names_its_successor(run, s
     (note,) = result.stderr.splitlines()
     assert "--yes-empty" in note
     (given,) = source.commands
-    assert given.parameters == {
-        "seen": "pod replace etcd-0\npod replace etcd-1",
-        "empty": "etcd-0\netcd-1",
-    }
+    assert given == ev.Recover(
+        "all", ("pod replace etcd-0", "pod replace etcd-1"), empty=("etcd-0", "etcd-1")
+    )
 
 
 def test_without_quorum_confirms_no_more_than_it_did(run, source):

@@ -18,11 +18,15 @@ def test_replace_asks_for_the_name(run, source):
     assert "may still run on 10.0.0.7 and write to the external volume d/v_0" in refused.output
     assert (refused.exit_code, source.commands) == (1, [])
     assert run("pod", "replace", "etcd-0", typed="etcd-0\n").exit_code == 0
-    assert [given.parameters for given in source.commands] == [{"stopped": "etcd-0"}]
+    assert [(given.stopped, given.arguments()) for given in source.commands] == [
+        (("etcd-0",), ["stopped"])
+    ]
 
 
 @pytest.mark.parametrize("verb", ["replace", "restart"])
 def test_the_option_must_name_the_instance(run, source, verb):
     assert run("pod", verb, "etcd-0", "--yes-stopped", "etcd-1").exit_code == 2
     assert run("pod", verb, "etcd-0", "--yes-stopped", "etcd-0").exit_code == 0
-    assert [given.parameters for given in source.commands] == [{"stopped": "etcd-0"}]
+    assert [(given.stopped, given.arguments()) for given in source.commands] == [
+        (("etcd-0",), ["stopped"])
+    ]

@@ -8,7 +8,8 @@ from holdfast.core.events import Verb
 from holdfast.core.records.maintenance import Answered, Cordon, Window
 from holdfast.core.view import Upkeep
 from holdfast.service.disruption_model import DisruptionCheck
-from tests.unit.api.pictures import NOW, SERVICE, Given, Source, drained, well
+from tests.commands import command_for
+from tests.unit.api.pictures import NOW, SERVICE, Source, drained, well
 from tests.unit.cli.conftest import Run
 
 DRAINS = "Draining an agent in Mesos stops its tasks at once"
@@ -87,7 +88,7 @@ def test_the_plan_names_batches(run: Run, source: Source) -> None:
 )
 def test_a_host_is_closed_and_opened(run: Run, source: Source, word: str, verb: Verb) -> None:
     assert run("maintenance", word, "host-1").exit_code == 0
-    assert source.commands == [Given(verb, "host-1")]
+    assert source.commands == [command_for(verb, "host-1")]
 
 
 @pytest.mark.parametrize(
@@ -96,4 +97,4 @@ def test_a_host_is_closed_and_opened(run: Run, source: Source, word: str, verb: 
 )
 def test_force_insists(run: Run, source: Source, arguments: tuple[str, ...], verb: Verb) -> None:
     assert run("pod", *arguments, "etcd-0", "--force").exit_code == 0
-    assert source.commands == [Given(verb, "etcd-0", parameters={"force": "true"})]
+    assert source.commands == [command_for(verb, "etcd-0", force=True)]

@@ -6,8 +6,8 @@ from collections.abc import Callable
 import pytest
 from click.testing import Result
 
-from holdfast.core.events import Verb
-from tests.unit.api.pictures import Given, Source, answered
+from holdfast.core import events as ev
+from tests.unit.api.pictures import Source, answered
 
 Run = Callable[..., Result]
 STEP = "etcd-1:[member]"
@@ -63,15 +63,15 @@ def test_with_json_nothing_is_asked(run: Run, source: Source, command: str, opti
 @pytest.mark.parametrize(
     ("command", "given"),
     [
-        ("pause", Given(Verb.PLAN_INTERRUPT, "deploy")),
-        ("resume", Given(Verb.PLAN_CONTINUE, "deploy")),
-        ("force-restart", Given(Verb.PLAN_RESTART, "deploy")),
-        (f"force-restart etcd {STEP}", Given(Verb.PLAN_RESTART, "deploy", "etcd", STEP)),
-        (f"force-complete etcd {STEP}", Given(Verb.PLAN_FORCE_COMPLETE, "deploy", "etcd", STEP)),
+        ("pause", ev.InterruptPlan("deploy")),
+        ("resume", ev.ContinuePlan("deploy")),
+        ("force-restart", ev.RestartPlan("deploy")),
+        (f"force-restart etcd {STEP}", ev.RestartPlan("deploy", "etcd", STEP)),
+        (f"force-complete etcd {STEP}", ev.ForceCompletePlan("deploy", "etcd", STEP)),
     ],
 )
 def test_update_steers_the_deploy_plan(
-    run: Run, source: Source, command: str, given: Given
+    run: Run, source: Source, command: str, given: ev.Command
 ) -> None:
     result = run("update", *command.split())
     assert (result.exit_code, result.stderr) == (0, "")

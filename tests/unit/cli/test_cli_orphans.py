@@ -72,4 +72,4 @@ def test_what_is_foreign_is_freed_only_with_its_owner(served: tuple[Source, str]
     assert not served[0].commands
     named = ("--apply", FOREIGN, "--owner", "f-other")
     assert run(served, *named, typed=f"{FOREIGN}\n").exit_code == 0
-    assert [given.parameters for given in served[0].commands] == [{"owner": "f-other"}]
+    assert [given.owner for given in served[0].commands] == ["f-other"]

@@ -5,9 +5,10 @@ from collections.abc import Callable
 import pytest
 from click.testing import Result
 
+from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.operator.pause import INSIST
-from tests.unit.api.pictures import Given, Source
+from tests.commands import command_for
+from tests.unit.api.pictures import Source
 
 Run = Callable[..., Result]
 
@@ -24,13 +25,12 @@ def test_orders_about_all_tasks_or_some(
     result = run(*group, name, "etcd-0", "-t", "member")
     assert result.exit_code == 0, result.output
     assert source.commands == [
-        Given(verb, "etcd-0", parameters={}),
-        Given(verb, "etcd-0", parameters={"member": ""}),
+        command_for(verb, "etcd-0"),
+        command_for(verb, "etcd-0", tasks=("member",)),
     ]
 
 
 def test_an_operator_may_insist_on_a_pause(run: Run, source: Source) -> None:
     result = run("pod", "pause", "etcd-0", "-t", "member", "--force")
     assert result.exit_code == 0, result.output
-    parameters = {"member": "", INSIST: "true"}
-    assert source.commands == [Given(Verb.POD_PAUSE, "etcd-0", parameters=parameters)]
+    assert source.commands == [ev.PausePod("etcd-0", ("member",), force=True)]

@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 from click.testing import Result
 
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
 from holdfast.core.plans.derive import stopped_words
 from holdfast.core.plans.plan import Plan, Status
-from tests.unit.api.pictures import Given, Source, answered, backup, canary, plan, well
+from tests.unit.api.pictures import Source, answered, backup, canary, plan, well
 
 Run = Callable[..., Result]
 STEP = "etcd-1:[member]"
@@ -33,30 +33,32 @@ def test_plan_list_shows_the_status_of_each_plan(run: Run, source: Source) -> No
 @pytest.mark.parametrize(
     ("command", "given"),
     [
-        ("start backup", Given(Verb.PLAN_START, "backup", parameters={})),
+        ("start backup", ev.StartPlan("backup")),
         (
             "start backup -p NAME=daily -p _E=a=b",
-            Given(Verb.PLAN_START, "backup", parameters={"NAME": "daily", "_E": "a=b"}),
+            ev.StartPlan("backup", parameters={"NAME": "daily", "_E": "a=b"}),
         ),
-        ("stop backup", Given(Verb.PLAN_STOP, "backup")),
-        ("pause deploy", Given(Verb.PLAN_INTERRUPT, "deploy")),
-        ("interrupt deploy etcd", Given(Verb.PLAN_INTERRUPT, "deploy", "etcd")),
-        ("resume deploy", Given(Verb.PLAN_CONTINUE, "deploy")),
-        ("continue deploy etcd", Given(Verb.PLAN_CONTINUE, "deploy", "etcd")),
-        ("restart deploy", Given(Verb.PLAN_RESTART, "deploy")),
-        ("force-restart deploy etcd", Given(Verb.PLAN_RESTART, "deploy", "etcd")),
-        (f"restart deploy etcd {STEP}", Given(Verb.PLAN_RESTART, "deploy", "etcd", STEP)),
-        (f"force deploy etcd {STEP}", Given(Verb.PLAN_FORCE_COMPLETE, "deploy", "etcd", STEP)),
+        ("stop backup", ev.StopPlan("backup")),
+        ("pause deploy", ev.InterruptPlan("deploy")),
+        ("interrupt deploy etcd", ev.InterruptPlan("deploy", "etcd")),
+        ("resume deploy", ev.ContinuePlan("deploy")),
+        ("continue deploy etcd", ev.ContinuePlan("deploy", "etcd")),
+        ("restart deploy", ev.RestartPlan("deploy")),
+        ("force-restart deploy etcd", ev.RestartPlan("deploy", "etcd")),
+        (f"restart deploy etcd {STEP}", ev.RestartPlan("deploy", "etcd", STEP)),
+        (f"force deploy etcd {STEP}", ev.ForceCompletePlan("deploy", "etcd", STEP)),
         (
             f"force-complete deploy etcd {STEP}",
-            Given(Verb.PLAN_FORCE_COMPLETE, "deploy", "etcd", STEP),
+            ev.ForceCompletePlan("deploy", "etcd", STEP),
         ),
     ],
 )
-def test_an_order_reaches_the_engine(run: Run, source: Source, command: str, given: Given) -> None:
+def test_an_order_reaches_the_engine(
+    run: Run, source: Source, command: str, given: ev.Command
+) -> None:
     result = run("plan", *command.split())
     assert (result.exit_code, result.stderr) == (0, "")
-    assert result.stdout == " ".join(filter(None, given[:4])) + "\n"
+    assert result.stdout == " ".join(given.subject()) + "\n"
     assert source.commands == [given]
 
 

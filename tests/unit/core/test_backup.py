@@ -6,8 +6,6 @@ import shlex
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.operator.backups import BACKUP, SNAPSHOT, TIME
-from holdfast.core.operator.volumes import FORCE
 from holdfast.core.plans.plan import Status
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.mesos.messages import TaskState
@@ -51,9 +49,7 @@ def world() -> World:
 
 
 def restore(world: World) -> int:
-    return world.order(
-        ev.Verb.POD_RESTORE, "db-0", parameters={BACKUP: "nightly", SNAPSHOT: "1a2b3c4d"}
-    )
+    return world.order(ev.Verb.POD_RESTORE, "db-0", backup="nightly", snapshot="1a2b3c4d")
 
 
 def test_a_backup_runs_beside_the_server_each_time_it_is_ordered(world: World) -> None:
@@ -85,11 +81,11 @@ def test_a_restored_instance_has_its_data_before_it_serves(world: World) -> None
 
 def test_the_point_in_time_is_told_to_restore_and_to_nobody_else(world: World) -> None:
     world.behaviour["nightly"] = RUNS
-    at = {TIME: "2026-11-24T07:30:00+00:00"}
-    chosen = {BACKUP: "nightly", SNAPSHOT: "1a2b3c4d"}
-    assert world.order(ev.Verb.POD_RESTORE, "db-0", parameters={**chosen, **at}) == 200
+    at = {"time": "2026-11-24T07:30:00+00:00"}
+    chosen = {"backup": "nightly", "snapshot": "1a2b3c4d"}
+    assert world.order(ev.Verb.POD_RESTORE, "db-0", **chosen, **at) == 200
     world.until(lambda: "db-0-backup-nightly" in world.running())
-    assert world.environment("db-0-backup-nightly")["RESTORE_TIME"] == at[TIME]
+    assert world.environment("db-0-backup-nightly")["RESTORE_TIME"] == at["time"]
     pod = world.pod("db-0")
     assert pod_from_json(json.loads(json.dumps(pod_to_json(pod)))) == pod
     world.end("db-0-backup-nightly", TaskState.FINISHED)
@@ -223,7 +219,7 @@ def test_one_that_is_replaced_while_it_is_restored_is_restored_elsewhere(world: 
     world.settle(5)
     world.behaviour["nightly"] = ENDS
     world.forget()
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", parameters={FORCE: "true"}) == 200
+    assert world.order(ev.Verb.POD_REPLACE, "db-0", force=True) == 200
     world.settle(30)
     assert world.names_launched() == ["db-0-backup-nightly", "db-0-server"]
     assert world.status("recovery") is Status.COMPLETE

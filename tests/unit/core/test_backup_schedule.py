@@ -6,8 +6,6 @@ import shlex
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.backups.order import FAILURE, INSTANCE
-from holdfast.core.operator.backups import BACKUP, SNAPSHOT
 from holdfast.core.plans.plan import Status
 from holdfast.core.settings import CoreSettings
 from holdfast.mesos.messages import TaskState
@@ -237,11 +235,11 @@ def test_a_trial_that_fails_is_told_until_one_succeeds() -> None:
 def test_a_backup_that_is_named_is_restored_on_trial_by_its_instance() -> None:
     world = deployed(WEEKLY)
     world.behaviour["nightly"] = ENDS[:1]
-    named = {BACKUP: "nightly", SNAPSHOT: "1a2b3c4d"}
-    assert world.order(ev.Verb.BACKUP_VERIFY, "db-1", parameters=named) == 200
+    named = {"backup": "nightly", "snapshot": "1a2b3c4d"}
+    assert world.order(ev.Verb.BACKUP_VERIFY, "db-1", **named) == 200
     world.settle()
     assert world.names_launched() == ALL[1:2]
-    assert world.order(ev.Verb.BACKUP_VERIFY, "db-1", parameters=named) == 409
+    assert world.order(ev.Verb.BACKUP_VERIFY, "db-1", **named) == 409
     work = json.loads(shlex.split(world.launch_of(ALL[1]).command)[-1])
     assert work["trial"] == "1a2b3c4d"
     world.end(ALL[1], TaskState.FINISHED)
@@ -273,7 +271,7 @@ def test_a_week_of_failures_does_not_end_in_many_backups_at_once() -> None:
 
 def test_the_deletion_of_a_backup_and_its_failure_are_in_the_journal() -> None:
     world = deployed(WEEKLY)
-    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", parameters={INSTANCE: "db-1"}) == 200
-    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", parameters={FAILURE: "locked"}) == 409
+    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", instance="db-1") == 200
+    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", failure="locked") == 409
     told = [entry.text for entry in world.core.ledger.journal.entries][-2:]
     assert told == ["Backup 1a2b3c4d of db-1 is being deleted", "locked"]

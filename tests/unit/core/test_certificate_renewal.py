@@ -15,6 +15,7 @@ from holdfast.core.records.pods import Certified
 from holdfast.core.settings import CoreSettings
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.model import EncryptionType, ServiceSpec, TransportEncryptionSpec
+from tests.commands import status_of
 from tests.unit.core.test_plan_engine import build, task, with_pod
 from tests.unit.core.world import World
 
@@ -174,10 +175,10 @@ def test_what_is_dead_or_has_no_certificate_is_not_due() -> None:
 
 
 def rotating(world: Renewing, **parts: Any) -> list[object]:
-    effects = world.step(ev.Command("c", Verb.AUTHORITY_ROTATE, "own", **parts))
+    effects = world.step(ev.RotateCertificates("own", id="c", **parts))
     (reply,) = [e for e in effects if isinstance(e, ef.Reply)]
     world.answer = str(reply.body["message"])
-    return [reply.status, *(e for e in effects if isinstance(e, ef.RotateAuthority))]
+    return [status_of(reply), *(e for e in effects if isinstance(e, ef.RotateAuthority))]
 
 
 def test_each_step_waits_until_all_are_of_the_one_before() -> None:
@@ -185,7 +186,7 @@ def test_each_step_waits_until_all_are_of_the_one_before() -> None:
     world.again(Signer("1", 1e12, Stage.ALONE))
     assert rotating(world) == [409]
     assert "db-0, db-1, db-2 have certificates from before the last step" in world.answer
-    assert rotating(world, parameters={"force": "true"}) == [200, ef.RotateAuthority("1")]
+    assert rotating(world, force=True) == [200, ef.RotateAuthority("1")]
     for name in ("db-0", "db-1", "db-2"):
         assert rotating(world) == [409]
         assert world.order(Verb.POD_RESTART, name) == 200

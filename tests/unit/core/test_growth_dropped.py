@@ -7,7 +7,6 @@ from enum import StrEnum
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.overrides import ALREADY, OK
 from holdfast.core.plans.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec, TaskSpec, VolumeSpec
@@ -94,7 +93,7 @@ def restarts(world: World) -> None:
 
 
 def deploys_anew(world: World) -> None:
-    assert world.order(ev.Verb.PLAN_RESTART, "deploy") in (OK, ALREADY)
+    assert world.order(ev.Verb.PLAN_RESTART, "deploy") in (200, 208)
 
 
 def rolls_back(world: World) -> None:

@@ -8,7 +8,6 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.events import Verb
 from holdfast.core.tasks.unrecorded import NOWHERE
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.framework.test_scheduler import MultiWorld, hosted
@@ -116,7 +115,7 @@ class Chaos(MultiWorld):
                 self.survive(Chaos.step, ev.DefineService("h", what, what.spec("ours")))
             case _:
                 name = self.random.choice(NAMES)
-                self.survive(Chaos.step, ev.Command("c", Verb.UNINSTALL, name, service=name))
+                self.survive(Chaos.step, ev.UninstallService(name, id="c", service=name))
 
     def rounds(self, number: int) -> None:
         for _ in range(number):

@@ -128,11 +128,11 @@ def test_a_plan_that_begins_anew_leaves_it_alone_unless_its_step_is_named() -> N
 
 def test_restart_keeps_its_work_and_replace_gives_it_up() -> None:
     world = running(database(count=1))
-    assert world.order(ev.Verb.POD_RESTART, "db-0", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_RESTART, "db-0", force=True) == 200
     world.settle()
     assert world.names_launched() == [NODE]
     world.forget()
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_REPLACE, "db-0", force=True) == 200
     world.settle(20)
     assert sorted(set(world.names_launched())) == [FORMAT, NODE], "the new volume is empty"
 
@@ -168,7 +168,7 @@ def test_what_replace_leaves_out_stays_so_when_others_change() -> None:
     spec = database()
     spec = replace(spec, plans=(plan("replace", "node"),))
     world = running(spec)
-    world.order(ev.Verb.POD_REPLACE, "db-0", parameters={"force": "true"})
+    world.order(ev.Verb.POD_REPLACE, "db-0", force=True)
     world.settle(20)
     world.start(changed(spec, "node", env={"VERSION": "2"}))
     world.settle()
@@ -196,10 +196,10 @@ def test_an_update_waits_for_one_that_is_at_work() -> None:
 def test_a_paused_one_that_ends_has_done_nothing() -> None:
     world = World(database())
     world.behaviour["format"] = ENDS
-    assert world.order(ev.Verb.POD_PAUSE, "db-0", parameters={"format": ""}) == 200
+    assert world.order(ev.Verb.POD_PAUSE, "db-0", tasks=("format",)) == 200
     world.settle()
     assert NODE not in world.names_launched(), "nothing is formatted yet"
-    assert world.order(ev.Verb.POD_RESUME, "db-0", parameters={"format": ""}) == 200
+    assert world.order(ev.Verb.POD_RESUME, "db-0", tasks=("format",)) == 200
     world.settle(30)
     assert world.status() is Status.COMPLETE
     assert world.environment(NODE)

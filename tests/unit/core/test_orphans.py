@@ -6,6 +6,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.records.encode import intent_path
 from holdfast.mesos.messages import TaskState
+from tests.commands import status_of
 from tests.unit.core.made_up_offers import offer, service
 from tests.unit.core.test_core import MASTER, Driver, of, operations, reserved_by, with_other_ids
 
@@ -28,8 +29,8 @@ def test_a_named_reservation_is_given_back_and_only_that() -> None:
     reserved = reserved_by(mine, mine.offer(offer(1)))
     other.offer(offer(2), offer(1, reserved=reserved))
     (name,) = names(other, "cpus")
-    reply = of(ef.Reply, other(ev.Command("c", ev.Verb.VOLUMES_DESTROY, name)))[0]
-    assert reply.status == 200
+    reply = of(ef.Reply, other(ev.DestroyVolume(name, id="c")))[0]
+    assert status_of(reply) == 200
     effects = other.offer(offer(1, reserved=reserved))
     assert operations(effects) == ["UNRESERVE"]
     (accept,) = of(ef.Accept, effects)
@@ -45,7 +46,7 @@ def test_an_order_stays_until_what_it_names_is_gone() -> None:
     reserved = reserved_by(mine, mine.offer(offer(1)))
     other.offer(offer(2), offer(1, reserved=reserved))
     (name,) = names(other, "cpus")
-    other(ev.Command("c", ev.Verb.VOLUMES_DESTROY, name))
+    other(ev.DestroyVolume(name, id="c"))
     other.offer(offer(1, reserved=reserved))
     assert operations(other.offer(offer(1, reserved=reserved), after=9)) == ["UNRESERVE"]
     left = [resource for resource in reserved if resource["name"] != "cpus"]
@@ -63,8 +64,8 @@ def test_what_another_principal_reserved_is_left() -> None:
     foreign = [_by(resource, "somebody") for resource in reserved]
     other.offer(offer(2), offer(1, reserved=foreign))
     for name in other.core.view(0).quarantined:
-        reply = of(ef.Reply, other(ev.Command("c", ev.Verb.VOLUMES_DESTROY, name)))[0]
-        assert reply.status == 409
+        reply = of(ef.Reply, other(ev.DestroyVolume(name, id="c")))[0]
+        assert status_of(reply) == 409
         assert "'somebody'" in reply.body["message"]
     assert not other.core.ledger.intents
     assert not operations(other.offer(offer(1, reserved=foreign)))
@@ -91,14 +92,13 @@ def test_what_another_framework_made_is_foreign_whatever_its_principal() -> None
     assert {item.owner for item in found} == {THEIRS}
     (volume,) = names(mine, "volume")
     for named in (None, "framework", "somebody"):
-        parameters = {"owner": named} if named else {}
-        order = ev.Command("c", ev.Verb.VOLUMES_DESTROY, volume, parameters=parameters)
+        order = ev.DestroyVolume(volume, owner=named, id="c")
         (reply,) = of(ef.Reply, mine(order))
-        assert reply.status == 409
+        assert status_of(reply) == 409
         assert f"`--owner {THEIRS}`" in reply.body["message"]
     assert not operations(mine.offer(offer(1, reserved=reserved)))
-    order = ev.Command("c", ev.Verb.VOLUMES_DESTROY, volume, parameters={"owner": THEIRS})
-    assert of(ef.Reply, mine(order))[0].status == 200
+    order = ev.DestroyVolume(volume, owner=THEIRS, id="c")
+    assert status_of(of(ef.Reply, mine(order))[0]) == 200
     assert operations(mine.offer(offer(1, reserved=reserved))) == ["DESTROY", "UNRESERVE"]
 
 
@@ -106,7 +106,7 @@ def test_an_order_is_about_the_volume_of_the_owner_that_it_named() -> None:
     """A volume of the service's own that has the same id, as on a copied disk, is not meant."""
     mine, reserved = neighbours()
     (volume,) = names(mine, "volume")
-    mine(ev.Command("c", ev.Verb.VOLUMES_DESTROY, volume, parameters={"owner": THEIRS}))
+    mine(ev.DestroyVolume(volume, owner=THEIRS, id="c"))
     copied = [_labelled(resource, "framework_id", "framework") for resource in reserved]
     assert not operations(mine.offer(offer(3, reserved=copied)))
 
@@ -158,11 +158,10 @@ def test_a_task_is_killed_by_its_id_unless_a_record_has_it() -> None:
     driver = Driver(service(1))
     driver.run(1)
     known = driver.task_id("db-0")
-    refused = driver(ev.Command("a", ev.Verb.ORPHANS_KILL, known, parameters={"agent": "agent-1"}))
-    assert of(ef.Reply, refused)[0].status == 409
+    refused = driver(ev.KillOrphan(known, agent="agent-1", id="a"))
+    assert status_of(of(ef.Reply, refused)[0]) == 409
     assert not of(ef.Kill, refused)
-    stranger = {"agent": "agent-1"}
-    killed = driver(ev.Command("b", ev.Verb.ORPHANS_KILL, "stranger", parameters=stranger))
+    killed = driver(ev.KillOrphan("stranger", agent="agent-1", id="b"))
     assert of(ef.Kill, killed) == [ef.Kill("stranger", "agent-1")]
     driver.status("stranger", TaskState.KILLED)
 

@@ -340,7 +340,7 @@ def test_what_others_took_at_once_is_taken_for_given_back_after_a_while() -> Non
 def replaced(world: World) -> str:
     """The id of the volume that db-0 left on an agent that is gone."""
     world.lose(1)
-    world.order(Verb.POD_REPLACE, "db-0", parameters={"empty": "db-0"})
+    world.order(Verb.POD_REPLACE, "db-0", empty=("db-0",))
     world.until(lambda: world.status("recovery") is Status.COMPLETE)
     (left,) = world.core.ledger.retired.values()
     return left.reservation.volumes[0].id
@@ -366,7 +366,7 @@ def test_what_is_on_a_lost_machine_can_be_forgotten(by: str) -> None:
 def test_of_several_places_that_an_instance_left_each_is_named_with_its_agent() -> None:
     world = deployed()
     replaced(world)
-    world.order(Verb.POD_REPLACE, "db-0", parameters={"empty": "db-0"})
+    world.order(Verb.POD_REPLACE, "db-0", empty=("db-0",))
     assert world.order(Verb.VOLUMES_FORGET, "db-0") == 409
     first, second = (left.reservation for left in world.core.ledger.retired.values())
     for held in (first, second):

@@ -28,6 +28,7 @@ from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
 from holdfast_executor.contract import TaskLaunch
+from tests.commands import command_for, status_of
 from tests.unit.core.made_up_offers import offer
 
 SETTINGS = LaunchSettings("http://scheduler/executor.pyz", "scheduler", 8080, "0" * 64)
@@ -315,10 +316,10 @@ class World(Process):
 
     def order(self, verb: ev.Verb, target: str, **parts: Any) -> int:
         """The HTTP status of an operator's command."""
-        effects = self.step(ev.Command("c", verb, target, **parts))
+        effects = self.step(command_for(verb, target, id="c", **parts))
         (reply,) = [e for e in effects if isinstance(e, ef.Reply)]
         self.answer = str(reply.body["message"])
-        return reply.status
+        return status_of(reply)
 
     # -- the agents ---------------------------------------------------------------------------
 

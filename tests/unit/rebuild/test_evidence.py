@@ -5,7 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.events import Command, Verb
+from holdfast.core import events as ev
+from holdfast.core.events import Verb
 from holdfast.core.operator.volumes import begin_with
 from holdfast.core.plans.plan import Status
 from holdfast.core.records.pods import BackupSource, Pod, Retired
@@ -31,7 +32,7 @@ def goes_on_with(world, spec, volumes, **choices):
     world.order(Verb.PLAN_CONTINUE, "deploy")
     world.until(lambda: world.status() is Status.COMPLETE)
     for name in world.core.ledger.pods:
-        assert world.order(Verb.POD_RESTART, name, parameters={"force": "true"}) == 200
+        assert world.order(Verb.POD_RESTART, name, force=True) == 200
         world.settle(after=10)
         executor = world.agent_of(f"{name}-server").executors()[world.executor(f"{name}-server")]
         held = {r["disk"]["persistence"]["id"] for r in executor["resources"] if "disk" in r}
@@ -82,7 +83,7 @@ def test_on_one_agent_the_executor_tells_the_new_volumes_from_the_old(tmp_path, 
     goes_on_with(world, spec, volumes)
     (left,) = world.core.ledger.retired.values()
     back = min(volumes["retired"])
-    world.step(Command("c", Verb.VOLUMES_RESTORE, back, parameters={"force": "true"}))
+    world.step(ev.RestoreVolume(back, force=True, id="c"))
     world.settle(rounds=30)
     assert world.volume_ids()["db-0"] == {volume.id for volume in left.reservation.volumes}
     assert "db-0-server" in world.running()

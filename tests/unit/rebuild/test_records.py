@@ -33,7 +33,7 @@ def test_they_are_those_that_were_lost(spec: ServiceSpec) -> None:
 def test_a_volume_that_was_left_behind_is_kept(spec: ServiceSpec) -> None:
     world = deployed(spec)
     (before,) = world.volumes("db-0")
-    assert world.order(Verb.POD_REPLACE, "db-0", parameters={"force": "true"}) == 200
+    assert world.order(Verb.POD_REPLACE, "db-0", force=True) == 200
     world.settle(rounds=30)
     assert world.volumes("db-0") != (before,)
     lines = rebuilt(world, spec)

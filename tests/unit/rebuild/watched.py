@@ -86,7 +86,7 @@ class Watched(World):
         return self.agents[held.agent_id]
 
     def replace(self, pod: str) -> None:
-        assert self.order(Verb.POD_REPLACE, pod, parameters={"force": "true", "empty": pod}) == 200
+        assert self.order(Verb.POD_REPLACE, pod, force=True, empty=(pod,)) == 200
         self.settle(rounds=30)
 
     def volume_ids(self) -> dict[str, set[str]]:

@@ -60,7 +60,7 @@ def test_a_task_that_dies_starts_on_its_volume(name):
 
 def test_a_volume_grows_by_a_disk_with_exactly_its_labels():
     world = upgraded().settle()
-    assert world.order(Verb.VOLUMES_GROW, "db-1", parameters={"size": "250"}) == 200
+    assert world.order(Verb.VOLUMES_GROW, "db-1", size=250) == 200
     world.until(lambda: world.volumes("db-1")[0].size_mb == 250 and world.running() == ALL)
     (grow,), (reserve,) = sent(world, "GROW_VOLUME"), sent(world, "RESERVE")
     assert "reservation" not in labels(grow["volume"])

@@ -1,38 +1,33 @@
-"""Carries out the orders to restore a backup on trial, and to delete one."""
+"""Carries out the commands to restore a backup on trial, and to delete one."""
 
-from collections.abc import Mapping
 from dataclasses import replace
 
-from holdfast.core.operator.backups import BACKUP, SNAPSHOT
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import Conflict
+from holdfast.core.events import DeleteBackup, VerifyBackup
 from holdfast.core.plans.derive import step_name
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.model import TRIAL, backup_task, trial_plan
 
-INSTANCE, FAILURE = "instance", "failure"
-"""Parameters of the order to delete a backup."""
 
-
-def delete_backup(id_: str, parameters: Mapping[str, str]) -> str:
+def delete_backup(command: DeleteBackup) -> str:
     """Return the text for the journal; the API deletes the backup after that is stored.
 
-    If that fails, it gives the order again with the FAILURE. Then this raises CommandRefused.
+    If that fails, it gives the command again with the `failure`. Then this raises Conflict.
     """
-    if FAILURE in parameters:
-        raise CommandRefused(409, parameters[FAILURE])
-    return f"Backup {id_} of {parameters[INSTANCE]} is being deleted"
+    if command.failure:
+        raise Conflict(command.failure)
+    return f"Backup {command.target} of {command.instance} is being deleted"
 
 
-def verify_backup(ledger: Ledger, name: str, parameters: Mapping[str, str], now: float) -> str:
+def verify_backup(ledger: Ledger, command: VerifyBackup, now: float) -> str:
     """Have the instance restore one of its backups on trial. Raises CommandRefused."""
-    backup, snapshot = parameters[BACKUP], parameters[SNAPSHOT]
+    name, backup, snapshot = command.target, command.backup, command.snapshot
     task, plan = backup_task(backup), trial_plan(backup)
     pod = ledger.pods.get(name)
     known = pod.task(task) if pod is not None else None
     if known is not None and known.live:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{name} is making or restoring a backup. Nothing was changed. Repeat the command when"
             " that is complete",
         )

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from holdfast.core.backups.faults import backup_faults, without_repository
 from holdfast.core.effects import Effect, Reply
-from holdfast.core.events import Command, Verb
+from holdfast.core.events import Command, StartPlan
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.plans.derive import custom_plan, step_name
 from holdfast.core.plans.overrides import PlanOverrides
@@ -184,7 +184,7 @@ class BackupSchedule:
         known = custom_plan(self._coordinator.situation(now), self._ledger.service.plan(plan))
         if known.interrupted or known.is_over:
             self._begun[plan] = now
-            effects = self._carry_out(Command("", Verb.PLAN_START, plan, by=BY), now)
+            effects = self._carry_out(StartPlan(plan, by=BY), now)
             yield from (each for each in effects if not isinstance(each, Reply))
 
     def _orders(self, plan: str) -> PlanOverrides:

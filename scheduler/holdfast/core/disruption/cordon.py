@@ -4,7 +4,7 @@ On a closed host instances are stopped as `max-unavailable` allows and wait ther
 nothing new is placed on it, nor where Mesos' schedule has planned maintenance.
 """
 
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import Conflict, Invalid, NotFound
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
@@ -18,9 +18,9 @@ HORIZON_SECONDS = 3600.0
 def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
     """Close the host; what is there is stopped in turn. Returns the words for the operator."""
     if not hostname or "/" in hostname or len(hostname) > 253:
-        raise CommandRefused(400, f"{hostname!r} is not a valid host name; nothing was changed")
+        raise Invalid(f"{hostname!r} is not a valid host name; nothing was changed")
     if hostname in ledger.cordons:
-        raise CommandRefused(409, f"{hostname} is already in maintenance; nothing was changed")
+        raise Conflict(f"{hostname} is already in maintenance; nothing was changed")
     ledger.put_cordon(Cordon(hostname, now))
     names = ledger.names_on_host(hostname)
     if not names:
@@ -38,7 +38,7 @@ def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
 def end_maintenance(ledger: Ledger, hostname: str) -> str:
     """Open the host again: its instances start there on their volumes."""
     if hostname not in ledger.cordons:
-        raise CommandRefused(404, f"{hostname} is not in maintenance; nothing was changed")
+        raise NotFound(f"{hostname} is not in maintenance; nothing was changed")
     ledger.drop_cordon(hostname)
     names = ledger.names_on_host(hostname)
     what = f"{', '.join(sorted(names))} will start there again" if names else "it can be used again"

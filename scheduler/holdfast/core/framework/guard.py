@@ -8,12 +8,11 @@ another. None is so large that it stalls the others.
 from collections.abc import Mapping
 
 from holdfast.core.certificate_renewal import outdated
-from holdfast.core.events import Command, Verb
+from holdfast.core.events import Command, RotateCertificates, Verb
 from holdfast.core.framework.external_volumes import ServiceRecords, still_written
 from holdfast.core.framework.shared_names import derived_names
 from holdfast.core.launch.secrets import Signer
 from holdfast.core.offers.revive import subscribed_roles
-from holdfast.core.operator.volumes import FORCE
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.expansion import beyond_limits
@@ -56,7 +55,7 @@ def kept_for_others(
 
     `signer` makes the certificates of all.
     """
-    if command.verb is Verb.AUTHORITY_ROTATE:
+    if isinstance(command, RotateCertificates):
         return _waits_for_renewal(ledgers, command, signer)
     find = {
         Verb.ORPHANS_KILL: _user_of_task,
@@ -76,10 +75,10 @@ def kept_for_others(
 
 
 def _waits_for_renewal(
-    ledgers: Mapping[str, Ledger], command: Command, signer: Signer | None
+    ledgers: Mapping[str, Ledger], command: RotateCertificates, signer: Signer | None
 ) -> str | None:
     """The authority is everybody's: the others must be as far as the service that is named."""
-    if signer is None or command.parameters.get(FORCE) == "true":
+    if signer is None or command.force:
         return None
     late = [
         f"{pod} of {name}"

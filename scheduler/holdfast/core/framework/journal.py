@@ -6,11 +6,11 @@ is at `commands/<number mod 500>`, which is no path of a service.
 
 from collections import deque
 from collections.abc import Iterable
-from dataclasses import replace
 
 from holdfast.core.effects import Journalled
+from holdfast.core.errors import Outcome
 from holdfast.core.events import Verb
-from holdfast.core.records.journal import KEPT, Entry, entry_from_json, entry_to_json
+from holdfast.core.records.journal import KEPT, STORED_STATUS, Entry, entry_from_json, entry_to_json
 from holdfast.core.records.load import BadRecord, Record, Stored
 
 FOLDER = "commands/"
@@ -50,7 +50,7 @@ class FrameworkJournal:
 
     def removed(self, service: str, entries: Iterable[Entry]) -> dict[str, Record]:
         """Keep what must outlast the journal of a service, which has these entries."""
-        commands = [replace(_command(entry), service=service) for entry in entries]
+        commands = [entry.journalled(service) for entry in entries]
         kept = [
             command
             for verb in (*ADD_OR_REMOVE, *DESTRUCTIVE)
@@ -71,16 +71,13 @@ class FrameworkJournal:
 
 def _did(command: Journalled, verb: Verb) -> bool:
     """Return whether it has this verb and was carried out."""
-    return command.status < 300 and f"{command.what} ".startswith(f"{verb} ")
-
-
-def _command(entry: Entry) -> Journalled:
-    return Journalled(entry.at, entry.by, entry.what, entry.status, entry.text)
+    done = command.status in (STORED_STATUS[Outcome.DONE], STORED_STATUS[Outcome.UNCHANGED])
+    return done and f"{command.what} ".startswith(f"{verb} ")
 
 
 def _read(path: str, data: Record) -> tuple[int, Journalled]:
     try:
         entry = entry_from_json(data)
-        return entry.number, replace(_command(entry), service=str(data["service"]))
+        return entry.number, entry.journalled(str(data["service"]))
     except (KeyError, TypeError, ValueError) as error:
         raise BadRecord(path, error) from error

@@ -11,6 +11,7 @@ from dataclasses import replace
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.core import Core
+from holdfast.core.errors import Outcome
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.external_volumes import sharing_warning
 from holdfast.core.framework.guard import cannot_be_hosted, kept_for_others
@@ -267,8 +268,8 @@ class FrameworkScheduler:
             case ev.Command():
                 signer = self._shortage.shortage.signer if self._shortage else None
                 if (refused := kept_for_others(self._ledgers(), event, signer)) is not None:
-                    self._out.append(ef.Reply(event.id, 409, {"message": refused}))
-                elif event.service in inboxes and event.verb is ev.Verb.ENDPOINT_LEADER:
+                    self._out.append(ef.Reply(event.id, Outcome.CONFLICT, {"message": refused}))
+                elif event.service in inboxes and isinstance(event, ev.SetLeader):
                     service = self._services[event.service]
                     self._carry_out(service, service.set_leader(event, now))
                     inboxes[event.service].append(ev.Tick())  # stored before it is answered
@@ -276,7 +277,7 @@ class FrameworkScheduler:
                     inboxes[event.service].append(event)
                 else:
                     text = f"there is no service {event.service!r}; nothing was changed"
-                    self._out.append(ef.Reply(event.id, 404, {"message": text}))
+                    self._out.append(ef.Reply(event.id, Outcome.NOT_FOUND, {"message": text}))
                 return
             case ev.RoleAnswered():
                 if (asked := self._services.get(event.service)) is not None:
@@ -432,11 +433,13 @@ class FrameworkScheduler:
                 if service is not None:
                     self._carry_out(service, service.started(order.start, now))
             elif (refused := self._cannot_be_hosted(order)) is not None:
-                self._out.append(ef.Reply(order.id, 409, {"message": refused}))
+                self._out.append(ef.Reply(order.id, Outcome.CONFLICT, {"message": refused}))
             elif service is not None and order.sources:
                 text = f"{definition.name} exists already. Only a new service begins with a backup"
                 self._out.append(
-                    ef.Reply(order.id, 409, {"message": f"{text}. Nothing was changed"})
+                    ef.Reply(
+                        order.id, Outcome.CONFLICT, {"message": f"{text}. Nothing was changed"}
+                    )
                 )
             elif service is not None:
                 warning = sharing_warning(definition, self._ledgers())

@@ -10,10 +10,11 @@ from dataclasses import replace
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.core import Core
+from holdfast.core.errors import CommandRefused, Outcome
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored
-from holdfast.core.roles.leaders import INSTANCE, EndpointLeaders
+from holdfast.core.roles.leaders import EndpointLeaders
 from holdfast.core.updates.file_commands import (
     FILE_COMMANDS_PATH,
     file_commands_to_json,
@@ -22,9 +23,8 @@ from holdfast.core.updates.file_commands import (
 )
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.updates.update import (
-    OK,
-    REFUSED,
     StartResult,
+    UpdateAnswer,
     ordered_update,
     other_definition,
     take_start,
@@ -146,18 +146,19 @@ class HostedService:
         if self._leaders.status != before:
             self._view = None
 
-    def set_leader(self, command: ev.Command, now: float) -> Iterator[ef.Effect]:
+    def set_leader(self, command: ev.SetLeader, now: float) -> Iterator[ef.Effect]:
         """Carry out an operator's decision on the leader of an endpoint, and answer it. The
         next `step` yields its records."""
         if self.ledger.uninstalling is not None:
             text = f"{self.ledger.service.name} is being uninstalled and accepts no other commands"
-            yield ef.Reply(command.id, REFUSED, {"message": text})
+            yield ef.Reply(command.id, Outcome.CONFLICT, {"message": text})
             return
-        status, text = self._leaders.set_leader(command.target, command.parameters[INSTANCE])
-        reply = ef.Reply(command.id, status, {"message": text})
-        entry = self.ledger.journal_command(command, reply, now)
-        yield reply
-        yield ef.Journalled(now, entry.by, entry.what, entry.status, entry.text)
+        try:
+            outcome, text = Outcome.DONE, self._leaders.set_leader(command.target, command.instance)
+        except CommandRefused as refusal:
+            outcome, text = refusal.outcome, str(refusal)
+        reply = ef.Reply(command.id, outcome, {"message": text})
+        yield from (reply, self.ledger.journal_command(command.by, command.words(), reply, now))
 
     def _keep_file_commands(self) -> Iterator[ef.Effect]:
         if self._start is None or self.ledger.uninstalling is not None:
@@ -179,7 +180,9 @@ class HostedService:
             f"{name} was added. Its URL ends with /v1/service/{service_key(name)}: there `holdfast"
             " plan show deploy` shows the progress"
         )
-        yield from self._journal(ev.Verb.SERVICE_ADD, order.id, order.by, OK, text, now, warning)
+        yield from self._answer(
+            ev.Verb.SERVICE_ADD, order, UpdateAnswer(Outcome.DONE, text), now, warning
+        )
         yield from self._step(self._known(), now)
 
     def define(
@@ -191,11 +194,10 @@ class HostedService:
         if answer.changed and self._start is not None:
             # Perhaps the file of this scheduler is the service's now.
             take_start(self.ledger, self._start, leads=True)
-        if answer.status == OK and self.hosted is not None:
+        if answer.outcome is Outcome.DONE and self.hosted is not None:
             self.hosted = order.hosted
             yield ef.Write(HOSTED_PATH, hosted_to_json(order.hosted))
-        told = answer.status, answer.text
-        yield from self._journal(ev.Verb.UPDATE_START, order.id, order.by, *told, now, warning)
+        yield from self._answer(ev.Verb.UPDATE_START, order, answer, now, warning)
         yield from self._go_on(now)
 
     def started(self, start: SchedulerStart, now: float) -> Iterator[ef.Effect]:
@@ -221,34 +223,36 @@ class HostedService:
         for each in taken:
             if each.text:
                 yield ef.Log(each.text, warning=each.warning)
-            if each.status:
-                verb = ev.Verb.UPDATE_START
-                yield from self._journal(verb, "", each.by, each.status, each.text, now)
+            if each.outcome is not None:
+                reply = self._reply("", UpdateAnswer(each.outcome, each.text))
+                words = (ev.Verb.UPDATE_START, self.ledger.service.name)
+                yield self.ledger.journal_command(each.by, words, reply, now)
 
-    def _journal(
+    def _answer(
         self,
         verb: ev.Verb,
-        id_: str,
-        by: str,
-        status: int,
-        text: str,
+        command: ev.DefineService,
+        answer: UpdateAnswer,
         now: float,
-        warning: str | None = None,
+        warning: str | None,
     ) -> Iterator[ef.Effect]:
-        """Take an order into the journal, and answer it if it has an id."""
-        if status == OK:
+        """Answer the command, and add it to the journal."""
+        done, name = answer.outcome is Outcome.DONE, self.ledger.service.name
+        if done and warning is not None:
+            yield ef.Log(warning, warning=True)
+        reply = self._reply(command.id, answer, warning)
+        journalled = self.ledger.journal_command(command.by, (verb, name), reply, now)
+        yield reply
+        if done:
+            yield ef.Log(f"operator: {verb} {name}")
+        yield journalled
+
+    def _reply(self, id_: str, answer: UpdateAnswer, warning: str | None = None) -> ef.Reply:
+        text = answer.text
+        if answer.outcome is Outcome.DONE:
             text = ". ".join((text, *self.core.impossible_backups()))
-            if warning is not None:
-                text += f". Warning: {warning}"
-                yield ef.Log(warning, warning=True)
-        reply = ef.Reply(id_, status, {"message": text})
-        command = ev.Command(id_, verb, self.ledger.service.name, by=by)
-        entry = self.ledger.journal_command(command, reply, now)
-        if id_:
-            yield reply
-            if status == OK:
-                yield ef.Log(f"operator: {verb} {command.target}")
-        yield ef.Journalled(now, entry.by, entry.what, entry.status, entry.text)
+            text += "" if warning is None else f". Warning: {warning}"
+        return ef.Reply(id_, answer.outcome, {"message": text})
 
     # -- records ------------------------------------------------------------------------------
 

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from holdfast.core.errors import Conflict
 from holdfast.core.operator.volumes import (
-    CommandRefused,
     begin_with,
     from_backup,
     known_pod,
@@ -15,22 +15,6 @@ from holdfast.core.plans.step_status import planned_tasks
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor
 
-BACKUP, SNAPSHOT, TIME, MADE_BY = "backup", "snapshot", "time", "instance"
-"""The parameters of an order to restore: which backup of svc.yml made what, the point in time to
-return to, and the instance that it was made of, if that is another one."""
-
-ALL = "all"
-"""The parameter of an order that restores all instances of a type: its name."""
-
-OWN = "own"
-"""The parameter of such an order if each has a backup of its own: `INSTANCE SNAPSHOT` per line."""
-
-
-def source_in(parameters: Mapping[str, str]) -> BackupSource:
-    """Return the backup that an order names."""
-    optional = (parameters.get(name, "") for name in (TIME, MADE_BY))
-    return BackupSource(parameters[BACKUP], parameters[SNAPSHOT], *optional)
-
 
 def restore_pod(
     ledger: Ledger, name: str, source: BackupSource, new_id: Callable[[], str], now: float
@@ -38,8 +22,7 @@ def restore_pod(
     """Have an instance begin anew with the data of a backup. Its former volumes are kept."""
     pod = known_pod(ledger, name)
     if pod.reservation is None or pod.deployed is None:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{name} has never been deployed completely. Nothing was changed. Repeat the command"
             " when it has",
         )
@@ -59,8 +42,7 @@ def restore_all(
     """
     going = [pod.name for pod in surplus(ledger.service, ledger.pods) if pod.type == pod_type]
     if going:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{going[0]} is being removed and still has the present data. Nothing was changed."
             " Repeat the command when it has gone",
         )

@@ -1,7 +1,9 @@
 """Carries out operators' commands and answers each."""
 
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
+from typing import Any, TypeVar
 
+from holdfast.core import events as ev
 from holdfast.core.backups.order import delete_backup, verify_backup
 from holdfast.core.certificate_renewal import rotate
 from holdfast.core.disruption.cordon import end_maintenance, start_maintenance
@@ -13,46 +15,43 @@ from holdfast.core.disruption.gate import (
     Rule,
     StopRequest,
 )
-from holdfast.core.effects import Effect, Journalled, Log, Reply, RotateAuthority
-from holdfast.core.events import Command, Verb
+from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
+from holdfast.core.errors import CommandRefused, Conflict, Outcome
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.operator.backups import ALL, OWN, restore_all, restore_pod, source_in
-from holdfast.core.operator.data_loss import EMPTY, DataLoss, loss_of, put_off, refuse_unnamed
+from holdfast.core.operator.backups import restore_all, restore_pod
+from holdfast.core.operator.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
 from holdfast.core.operator.exec import admit_command
-from holdfast.core.operator.pause import INSIST, carry_out, ordered_change, stopped_by
-from holdfast.core.operator.plans import order
+from holdfast.core.operator.pause import carry_out, ordered_change, stopped_by
+from holdfast.core.operator.plans import command_plan
 from holdfast.core.operator.restore import VolumeRestores
 from holdfast.core.operator.state import confirm_records, store_file
 from holdfast.core.operator.volumes import (
-    FORCE,
     ORDERED,
-    OWNER,
-    CommandRefused,
     destroy_volume,
     forget_retired,
-    refuse_known,
     replace_pod,
     restart_pod,
 )
-from holdfast.core.operator.writers import STOPPED, confirm_stopped, refuse_unconfirmed
+from holdfast.core.operator.writers import confirm_stopped, refuse_unconfirmed
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
 from holdfast.core.plans.derive import RECOVERY, all_plans
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import BackupSource
 from holdfast.core.records.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, REPLACE_POD, proposal
 from holdfast.core.recovery.recover import chosen, recover
 from holdfast.core.uninstall import Uninstall
-from holdfast.core.volumes.grow import PATH, SIZE, grow_volumes
+from holdfast.core.volumes.grow import grow_volumes
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.core.volumes.shrink import shrink_volumes
 from holdfast.service.instance_names import type_of
 
 ACTIONS = {
-    Verb.POD_RESTART: Action.RESTART,
-    Verb.POD_REPLACE: Action.REPLACE,
-    Verb.POD_RESTORE: Action.RESTORE,
+    ev.Verb.POD_RESTART: Action.RESTART,
+    ev.Verb.POD_REPLACE: Action.REPLACE,
+    ev.Verb.POD_RESTORE: Action.RESTORE,
 }
 
 NOT_STOPPED = "{name} was not stopped: {why}"
@@ -63,6 +62,20 @@ DENIED = {
     Rule.CHECK: "the disruption check of {name} does not allow stopping it: {why}. Nothing was"
     " changed. Repeat the command later, or now with --force",
 }
+
+
+ALLOWED_WHILE_UNINSTALLING = (ev.UninstallService, ev.ForceCompletePlan, ev.DeleteBackup)
+
+Result = str | tuple[Outcome, str]
+"""The answer to the operator, with the outcome if that may be another than DONE."""
+
+Handler = Callable[[Any, float], Result]
+C = TypeVar("C", bound=ev.Command)
+
+
+def _on(kind: type[C], handler: Callable[[C, float], Result]) -> tuple[type[ev.Command], Handler]:
+    """Return a row of the table of handlers, so that its types are checked."""
+    return kind, handler
 
 
 class _Deferred(Exception):
@@ -102,8 +115,45 @@ class CommandHandler:
         self._sweep = sweep
         self._growth = growth
         self._errors = errors
+        self._handlers = dict(self._table())
 
-    def carry_out(self, command: Command, now: float) -> list[Effect]:
+    def _table(self) -> Iterable[tuple[type[ev.Command], Handler]]:
+        """Return the handler of each command. `HostedService` carries out `SetLeader` itself."""
+        ledger = self._ledger
+        return (
+            _on(ev.RestartPod, self._disrupt),
+            _on(ev.ReplacePod, self._disrupt),
+            _on(ev.RestorePod, self._restore_backup),
+            _on(ev.Recover, self._recover),
+            _on(ev.PausePod, self._pause),
+            _on(ev.ResumePod, self._pause),
+            _on(ev.ExecInPod, lambda c, now: admit_command(ledger, c)),
+            _on(ev.VerifyBackup, lambda c, now: verify_backup(ledger, c, now)),
+            _on(ev.DeleteBackup, lambda c, now: delete_backup(c)),
+            _on(ev.DestroyVolume, self._destroy_volume),
+            _on(ev.ForgetVolume, self._forget_volume),
+            _on(ev.RestoreVolume, self._restore),
+            _on(ev.GrowVolume, lambda c, now: grow_volumes(ledger, c.target, c.path, c.size, now)),
+            _on(
+                ev.ShrinkVolume,
+                lambda c, now: shrink_volumes(ledger, c.target, c.path, c.size, now),
+            ),
+            _on(ev.KillOrphan, self._kill_orphan),
+            _on(ev.UninstallService, lambda c, now: self._uninstall.order(c.target, now)),
+            _on(ev.StartMaintenance, lambda c, now: start_maintenance(ledger, c.target, now)),
+            _on(ev.EndMaintenance, lambda c, now: end_maintenance(ledger, c.target)),
+            _on(ev.StartPlan, self._plan),
+            _on(ev.StopPlan, self._plan),
+            _on(ev.ContinuePlan, self._plan),
+            _on(ev.InterruptPlan, self._plan),
+            _on(ev.RestartPlan, self._plan),
+            _on(ev.ForceCompletePlan, self._plan),
+            _on(ev.RotateCertificates, self._rotate),
+            _on(ev.StoreFile, lambda c, now: store_file(ledger, c.target, c.content)),
+            _on(ev.RefreshState, lambda c, now: confirm_records(ledger)),
+        )
+
+    def carry_out(self, command: ev.Command, now: float) -> list[Effect]:
         """Return what comes of the command, its answer among it.
 
         Nothing when it must be tried again: nothing of it was done yet, and nobody answered.
@@ -111,108 +161,85 @@ class CommandHandler:
         effects: list[Effect] = []
         body: dict[str, str] = {}
         try:
-            status, body["message"] = self._do(command, now)
+            outcome, body["message"] = self._do(command, now)
         except _Deferred:
             return []
         except CommandRefused as refusal:
-            status, body["message"] = refusal.status, str(refusal)
+            outcome, body["message"] = refusal.outcome, str(refusal)
         else:
             effects.append(Log(f"operator: {command.verb} {command.target}"))
             signer = self._gate.shortage.signer
-            if command.verb is Verb.AUTHORITY_ROTATE and signer is not None:
+            if isinstance(command, ev.RotateCertificates) and signer is not None:
                 effects.append(RotateAuthority(signer.id))
             if command.target in self._ledger.pods:
                 body["pod"] = command.target
-        reply = Reply(command.id, status, body)
+        reply = Reply(command.id, outcome, body)
         # Stored with the changes of the command.
-        entry = self._ledger.journal_command(command, reply, now)
-        journalled = Journalled(now, entry.by, entry.what, entry.status, entry.text)
-        return [*effects, reply, journalled]
+        return [
+            *effects,
+            reply,
+            self._ledger.journal_command(command.by, command.words(), reply, now),
+        ]
 
-    def _do(self, command: Command, now: float) -> tuple[int, str]:
-        ledger, target = self._ledger, command.target
-        match command.verb:
-            case Verb.UNINSTALL:
-                return 200, self._uninstall.order(target, now)
-            case Verb.PLAN_FORCE_COMPLETE if self._uninstall.begun:
-                return 200, self._uninstall.force(command, now)
-            case Verb.BACKUP_DELETE:
-                text = delete_backup(target, command.parameters)
-            case _ if self._uninstall.begun:
-                name = ledger.service.name
-                raise CommandRefused(
-                    409, f"{name} is being uninstalled and accepts no other commands"
-                )
-            case Verb.POD_RESTORE if ALL in command.parameters:
-                text = self._restore_all(command, now)
-            case Verb.POD_RESTART | Verb.POD_REPLACE | Verb.POD_RESTORE:
-                text = self._disrupt(command, now)
-            case Verb.BACKUP_VERIFY:
-                text = verify_backup(ledger, target, command.parameters, now)
-            case Verb.RECOVER:
-                text = self._recover(command, now)
-                self._sweep(now)
-            case Verb.POD_PAUSE | Verb.POD_RESUME:
-                text = self._pause(command, now)
-            case Verb.POD_EXEC:
-                text = admit_command(ledger, target, command.parameters)
-            case Verb.VOLUMES_DESTROY:
-                owner = command.parameters.get(OWNER)
-                text = destroy_volume(ledger, target, owner, self._unexpected.quarantined, now)
-                self._sweep(now)
-            case Verb.VOLUMES_RESTORE:
-                text = self._restore(command, now)
-            case Verb.VOLUMES_GROW | Verb.VOLUMES_SHRINK:
-                resize = grow_volumes if command.verb is Verb.VOLUMES_GROW else shrink_volumes
-                wanted = command.parameters
-                text = resize(ledger, target, wanted.get(PATH, ""), int(wanted[SIZE]), now)
-            case Verb.ORPHANS_KILL:
-                refuse_known(ledger, target)
-                self._kill(target, command.parameters.get("agent"), now)
-                text = f"task {target} is being killed"
-            case Verb.MAINTENANCE_START:
-                text = start_maintenance(ledger, target, now)
-            case Verb.MAINTENANCE_END:
-                text = end_maintenance(ledger, target)
-            case Verb.STATE_STORE_FILE:
-                text = store_file(ledger, target, command.parameters)
-            case Verb.AUTHORITY_ROTATE:
-                force = command.parameters.get(FORCE) == "true"
-                text = rotate(ledger, self._gate.shortage.signer, force)
-            case Verb.STATE_REFRESH:
-                text = confirm_records(ledger)
-            case Verb.VOLUMES_FORGET:
-                text = forget_retired(ledger, target, self._unexpected.quarantined)
-            case _:
-                self._coordinator.renew_orders(now)
-                plans = all_plans(self._coordinator.situation(now, errors=self._errors))
-                return order(ledger, plans, command, now)
-        return 200, text
+    def _do(self, command: ev.Command, now: float) -> tuple[Outcome, str]:
+        if self._uninstall.begun and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
+            name = self._ledger.service.name
+            raise Conflict(f"{name} is being uninstalled and accepts no other commands")
+        result = self._handlers[type(command)](command, now)
+        return (Outcome.DONE, result) if isinstance(result, str) else result
 
-    def _disrupt(self, command: Command, now: float) -> str:
+    def _plan(self, command: ev.PlanCommand, now: float) -> Result:
+        if self._uninstall.begun:
+            return self._uninstall.force(command, now)
+        self._coordinator.renew_orders(now)
+        plans = all_plans(self._coordinator.situation(now, errors=self._errors))
+        return command_plan(self._ledger, plans, command, now)
+
+    def _destroy_volume(self, command: ev.DestroyVolume, now: float) -> str:
+        quarantined = self._unexpected.quarantined
+        text = destroy_volume(self._ledger, command.target, command.owner, quarantined, now)
+        self._sweep(now)
+        return text
+
+    def _forget_volume(self, command: ev.ForgetVolume, now: float) -> str:
+        return forget_retired(self._ledger, command.target, self._unexpected.quarantined)
+
+    def _kill_orphan(self, command: ev.KillOrphan, now: float) -> str:
+        """Kill a task by its id, but only if no record explains it."""
+        if (owner := self._ledger.index.owners.get(command.target)) is not None:
+            raise Conflict(
+                f"{command.target} belongs to {owner}; nothing was changed. Use `holdfast pod"
+                " restart` or `holdfast pod replace`"
+            )
+        self._kill(command.target, command.agent, now)
+        return f"task {command.target} is being killed"
+
+    def _rotate(self, command: ev.RotateCertificates, now: float) -> str:
+        return rotate(self._ledger, self._gate.shortage.signer, command.force)
+
+    def _disrupt(self, command: ev.RestartPod | ev.ReplacePod | ev.RestorePod, now: float) -> str:
         """Restart, replace or restore an instance, unless the others or its check forbid that."""
         name = command.target
         writers = self._writers(name)
-        if command.verb is Verb.POD_REPLACE:
+        if isinstance(command, ev.ReplacePod):
             refuse_unconfirmed(self._ledger, name, writers, _stopped(command))
         confirmed = writers if name in _stopped(command) else []
         if confirmed and not self._has_reservation(name):
             return confirm_stopped(self._ledger, name, confirmed)
-        if command.verb is Verb.POD_REPLACE and name not in _named(command):
+        if isinstance(command, ev.ReplacePod) and name not in command.empty:
             later = put_off(self._ledger, self._loss(name), now)
             if later is not None:  # its check is asked then
                 confirm_stopped(self._ledger, name, confirmed)
                 return later
-        skip = FORCE_SKIPS if command.parameters.get(FORCE) == "true" else ()
+        skip = FORCE_SKIPS if command.force else ()
         self._pass_gate(ACTIONS[command.verb], name, now, skip=skip)
         confirm_stopped(self._ledger, name, confirmed)
-        if command.verb is Verb.POD_RESTART:
+        if isinstance(command, ev.RestartPod):
             text = restart_pod(self._ledger, name)
             if (why := self._coordinator.former_because(name)) is not None:
                 text += f". {FORMER[0].upper()}{FORMER[1:]}, because {why}"
-        elif command.verb is Verb.POD_RESTORE:
-            source = source_in(command.parameters)
-            text = restore_pod(self._ledger, name, source, self._new_id, now)
+        elif isinstance(command, ev.RestorePod):
+            text = restore_pod(self._ledger, name, _source(command), self._new_id, now)
             self._sweep(now)
         else:
             text = replace_pod(self._ledger, name, self._new_id, now)
@@ -235,24 +262,25 @@ class CommandHandler:
         pod = self._ledger.pods.get(name)
         return pod is not None and pod.reservation is not None
 
-    def _restore_all(self, command: Command, now: float) -> str:
-        """Restore all instances of a type, as an operator has confirmed by its name."""
-        pod_type = command.parameters[ALL]
+    def _restore_backup(self, command: ev.RestorePod, now: float) -> str:
+        """Restore one instance, or all of a type that the operator has confirmed by its name."""
+        pod_type = command.all
+        if not pod_type:
+            return self._disrupt(command, now)
         for index in range(self._ledger.service.pod(pod_type).count):
             self._pass_gate(Action.RESTORE_ALL, f"{pod_type}-{index}", now)
-        source = source_in(command.parameters)
-        own = dict(line.split() for line in command.parameters.get(OWN, "").splitlines())
+        source, own = _source(command), command.own or {}
         text = restore_all(self._ledger, pod_type, source, own, self._new_id, now)
         self._sweep(now)
         return text
 
-    def _pause(self, command: Command, now: float) -> str:
+    def _pause(self, command: ev.PausePod | ev.ResumePod, now: float) -> str:
         """Pause tasks of an instance, if its check does not forbid that, or resume them."""
         name = command.target
         change = ordered_change(self._ledger, command)
         stopped = stopped_by(self._ledger, change) if change.pause else ()
         if change.changed:
-            skip = FORCE_SKIPS if command.parameters.get(INSIST) == "true" else ()
+            skip = FORCE_SKIPS if isinstance(command, ev.PausePod) and command.force else ()
             self._pass_gate(Action.PAUSE, name, now, skip=skip, tasks=stopped)
         if stopped:
             self._gate.checks.done(name)
@@ -280,24 +308,25 @@ class CommandHandler:
             if denial.reason.until is None:
                 raise _Deferred
             why = self._gate.checks.forget(name, action.value.kind, ORDERED.code)
-        raise CommandRefused(409, DENIED.get(denial.rule, NOT_STOPPED).format(name=name, why=why))
+        raise Conflict(DENIED.get(denial.rule, NOT_STOPPED).format(name=name, why=why))
 
-    def _recover(self, command: Command, now: float) -> str:
+    def _recover(self, command: ev.Recover, now: float) -> str:
         self._recovery.renew(now)
         orders = self._ledger.orders.get(RECOVERY)
         proposed = proposal(self._recovery.verdicts.values(), orders, self._growth.proposed)
-        actions = chosen(proposed, command.parameters["seen"].splitlines())
+        actions = chosen(proposed, command.seen)
         resumes = any(action.order == CONTINUE_PLAN for action in actions)
         writers = {a.target: self._writers(a.target) for a in actions if a.order == REPLACE_POD}
         for name, found in writers.items():
             self._pass_gate(Action.RECOVER, name, now, skip=(Rule.RECOVERY,) if resumes else ())
             refuse_unconfirmed(self._ledger, name, found, _stopped(command))
-            refuse_unnamed(self._loss(name), _named(command), now)
+            refuse_unnamed(self._loss(name), command.empty, now)
         told = [confirm_stopped(self._ledger, name, w) for name, w in writers.items() if w]
         # An instance that has left its agent already needs only the confirmation.
         rest = [a for a in actions if a.order != REPLACE_POD or self._has_reservation(a.target)]
         if rest or not told:
             told.append(recover(self._ledger, rest, self._new_id, now))
+        self._sweep(now)
         return "; ".join(told)
 
     def _loss(self, name: str) -> DataLoss | None:
@@ -305,13 +334,13 @@ class CommandHandler:
         down = {*self._gate.down.current(type_of(name)), *self._gate.down.going()}
         return loss_of(self._ledger.service, self._ledger.pods, down, self._unreachable.away, name)
 
-    def _restore(self, command: Command, now: float) -> str:
+    def _restore(self, command: ev.RestoreVolume, now: float) -> str:
         """Give a retired volume back, if neither the others nor its check forbid that.
 
         What runs on another volume is stopped only once this one has been offered. Instances that
         return together all stop: neither budget nor checks apply, as when a backup was restored.
         """
-        insists = command.parameters.get(FORCE) == "true"
+        insists = command.force
         returning = self._restores.find(command.target, alone=insists)
         action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
         pod = self._ledger.pods.get(returning[0].pod)
@@ -335,14 +364,15 @@ class CommandHandler:
         return text
 
 
-def _named(command: Command) -> list[str]:
-    """Return the instances that the order lets begin with an EMPTY volume."""
-    return command.parameters.get(EMPTY, "").splitlines()
+def _source(command: ev.RestorePod) -> BackupSource:
+    return BackupSource(command.backup, command.snapshot, command.time, command.instance)
 
 
-def _stopped(command: Command) -> list[str]:
-    """Return the instances of which the order says that their unreachable tasks have stopped.
+def _stopped(command: ev.Command) -> tuple[str, ...]:
+    """Return the instances whose unreachable tasks have stopped, according to the command.
 
     To give up the data of an instance by name says that, too: its machine is lost.
     """
-    return command.parameters.get(STOPPED, "").splitlines() + _named(command)
+    if isinstance(command, ev.ReplacePod | ev.Recover):
+        return command.stopped + command.empty
+    return command.stopped if isinstance(command, ev.RestartPod) else ()

@@ -5,19 +5,14 @@ from dataclasses import dataclass, replace
 
 from immutables import Map
 
+from holdfast.core.errors import Conflict
 from holdfast.core.offers.unreachable_agents import away_since
-from holdfast.core.operator.volumes import CommandRefused
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.recovery.copies import only_copy, serving
 from holdfast.core.tasks.status import never_started
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
-
-EMPTY = "empty"
-"""The parameter of an order: the instances, one a line, that may begin with an EMPTY volume though
-they may have the only copy of their data."""
-
 
 PATIENCE_SECONDS = 600.0
 """For so long its agent must have been out of reach before an instance is replaced by an order that
@@ -107,7 +102,7 @@ def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
 def _at_once(pod: str) -> str:
     return (
         f"To replace it now and lose that data, type `holdfast pod replace {pod} --yes-empty {pod}`"
-        f" (over HTTP: ?{EMPTY}={pod})"
+        f" (over HTTP: ?empty={pod})"
     )
 
 
@@ -115,8 +110,7 @@ def refuse_unnamed(loss: DataLoss | None, named: Collection[str], now: float) ->
     """Refuse to give up what may be the only copy, and is out of reach, unless it is named."""
     if loss is None or not loss.must_be_named or loss.pod in named:
         return
-    raise CommandRefused(
-        409,
+    raise Conflict(
         f"{loss.words(now)} Nothing was changed. Wait for the agent. {_at_once(loss.pod)}",
     )
 

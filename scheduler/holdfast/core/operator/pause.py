@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from holdfast.core.events import Command, Verb
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import NotFound
+from holdfast.core.events import PausePod, ResumePod
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
@@ -18,11 +18,6 @@ from holdfast.mesos.messages import TaskState
 
 PAUSED, PAUSING, RESUMING = "PAUSED", "PAUSING", "RESUMING"
 """How tasks and steps are shown (dcos-commons, GoalStateOverride)."""
-
-
-INSIST = "--force"
-"""The parameter of an order that is carried out although its disruption check says no: "true".
-The others are names of tasks, and none of these begins so."""
 
 
 def shown(task: Task | None, wanted: bool) -> str | None:
@@ -71,19 +66,17 @@ class PauseChange:
         return "paused" if self.pause else "resumed"
 
 
-def ordered_change(ledger: Ledger, command: Command) -> PauseChange:
+def ordered_change(ledger: Ledger, command: PausePod | ResumePod) -> PauseChange:
     """Return what the order comes to: all tasks of the pod instance when it names none.
 
     Raises CommandRefused.
     """
-    name, pause = command.target, command.verb is Verb.POD_PAUSE
-    given = [task for task in command.parameters if task != INSIST]
+    name, given, pause = command.target, command.tasks, isinstance(command, PausePod)
     known = _task_names(ledger, name)
     chosen = [known_name for known_name in known if not given or known_name in _short(name, given)]
     unknown = set(_short(name, given)) - set(known)
     if unknown:
-        raise CommandRefused(
-            404,
+        raise NotFound(
             f"{name} has no task {', '.join(sorted(unknown))}; it has {', '.join(known)}."
             " Nothing was changed",
         )
@@ -135,7 +128,7 @@ def _task_names(ledger: Ledger, name: str) -> list[str]:
     if name in ledger.instance_names():
         launched = [t.name for t in ledger.service.pod(ledger.instance(name)[0]).tasks] + launched
     if not launched:
-        raise CommandRefused(404, f"there is no pod instance {name}; nothing was changed")
+        raise NotFound(f"there is no pod instance {name}; nothing was changed")
     return list(dict.fromkeys(launched))
 
 

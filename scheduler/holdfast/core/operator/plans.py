@@ -5,10 +5,11 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core.operator.volumes import CommandRefused, stopped
+from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
+from holdfast.core.operator.volumes import stopped
 from holdfast.core.plans import overrides as of_plans
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, step_name
-from holdfast.core.plans.overrides import ALREADY, OK, PlanOverrides
+from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.plans.step_status import RESTART
 from holdfast.core.records.causes import Cause, CauseCode
@@ -24,48 +25,43 @@ PARAMETER = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 STOPPED = Cause(CauseCode.PLAN_STOPPED, "its plan was stopped by the operator")
 
 
-def order(
-    ledger: Ledger, plans: Sequence[Plan], command: ev.Command, now: float
-) -> tuple[int, str]:
-    """Carry out a command on a plan: the HTTP status and the words for the operator.
-
-    208 says that there was nothing to do. Raises CommandRefused.
-    """
+def command_plan(
+    ledger: Ledger, plans: Sequence[Plan], command: ev.PlanCommand, now: float
+) -> tuple[Outcome, str]:
+    """Carry out a command on a plan, and return the answer. Raises CommandRefused."""
     plan = next((plan for plan in plans if plan.name == command.target), None)
     if plan is None:
         names = ", ".join(plan.name for plan in plans)
-        raise CommandRefused(404, f"there is no plan {command.target}; the plans are {names}")
+        raise NotFound(f"there is no plan {command.target}; the plans are {names}")
     phase, step = _element(plan, command)
     custom = plan.name not in BUILT_IN
     known = ledger.orders.get(plan.name, PlanOverrides(plan.name, interrupted=custom))
     if plan.name == DEPLOY and known.about != ledger.target_id:
         known = replace(known, about=ledger.target_id, forced=frozenset(), canaries={})
     what = " ".join(filter(None, (plan.name, command.phase, command.step)))
-    status = OK
-    match command.verb:
-        case ev.Verb.PLAN_CONTINUE:
-            new, status = of_plans.proceed(known, plan, phase)
+    outcome = Outcome.DONE
+    match command:
+        case ev.ContinuePlan():
+            new, outcome = of_plans.proceed(known, plan, phase)
             text = f"{what} was resumed"
-        case ev.Verb.PLAN_INTERRUPT:
-            new, status = of_plans.interrupt(known, plan, phase)
+        case ev.InterruptPlan():
+            new, outcome = of_plans.interrupt(known, plan, phase)
             text = f"{what} was paused: it starts no new steps; running ones finish"
-        case ev.Verb.PLAN_FORCE_COMPLETE:
-            new, status = of_plans.force_complete(known, plan, phase, step)
-            if status == OK and not _can_be_forced(plan, step):
-                raise CommandRefused(
-                    409,
+        case ev.ForceCompletePlan():
+            new, outcome = of_plans.force_complete(known, plan, phase, step)
+            if outcome is Outcome.DONE and not _can_be_forced(plan, step):
+                raise Conflict(
                     f"steps of {plan.name} cannot be marked as complete. To pause it, use"
                     " `interrupt`",
                 )
             text = f"{what} was marked as complete, whatever its tasks do"
-        case ev.Verb.PLAN_START | ev.Verb.PLAN_STOP if not custom:
+        case ev.StartPlan() | ev.StopPlan() if not custom:
             return _steer(ledger, known, plan, command)
-        case ev.Verb.PLAN_START:
+        case ev.StartPlan():
             _check_parameters(ledger.service, plan, command)
             missing = missing_parameters(ledger.service, plan.name, command.parameters)
             if missing.needed:
-                raise CommandRefused(
-                    400,
+                raise Invalid(
                     f"{plan.name} needs {', '.join(missing.needed)}: its commands end at once"
                     f" without. Nothing was changed. {_given(plan.name, missing.needed)}",
                 )
@@ -78,14 +74,17 @@ def order(
                     f" they need it, type `holdfast plan stop {plan.name}`."
                     f" {_given(plan.name, missing.empty)}"
                 )
-        case ev.Verb.PLAN_STOP:
+        case ev.StopPlan():
             new = of_plans.stop(known)
             ended = _change_one_off(ledger, plan.name, lambda task: stopped(task, STOPPED))
             text = f"{what} was stopped. The next start begins at its first step"
             if ended:
                 text += f". {', '.join(ended)} {'is' if len(ended) == 1 else 'are'} being stopped"
-        case ev.Verb.PLAN_RESTART:
-            new, status, finished = _restart(ledger, known, plan, phase, step)
+        case ev.RestartPlan():
+            new, outcome, finished = _restart(ledger, known, plan, phase, step)
+            if outcome is Outcome.UNCHANGED and plan.name != DECOMMISSION:
+                why = "`holdfast explain` says what it waits for"
+                return outcome, f"{what} has not started yet, so nothing was changed; {why}"
             text = f"{what} was restarted: its tasks are launched again, in the plan's order"
             if finished:
                 text += (
@@ -93,36 +92,29 @@ def order(
                     " existing data; to run one again, restart its step by name"
                 )
         case _:
-            raise CommandRefused(400, f"{command.verb} is not a command for plans")
-    if status == ALREADY and command.verb is ev.Verb.PLAN_RESTART and plan.name != DECOMMISSION:
-        why = "`holdfast explain` says what it waits for"
-        return ALREADY, f"{what} has not started yet, so nothing was changed; {why}"
-    if status == ALREADY:
-        return ALREADY, f"{what} is already in that state; nothing was changed"
+            raise Invalid(f"{command.verb} is not a command for plans")
+    if outcome is Outcome.UNCHANGED:
+        return Outcome.UNCHANGED, f"{what} is already in that state; nothing was changed"
     ledger.put_orders(new)
-    return OK, text
+    return Outcome.DONE, text
 
 
-def _element(plan: Plan, command: ev.Command) -> tuple[Phase | None, Step | None]:
+def _element(plan: Plan, command: ev.PlanCommand) -> tuple[Phase | None, Step | None]:
     if command.phase is None:
         if command.step is not None:
-            raise CommandRefused(400, "a step needs its phase, too")
+            raise Invalid("a step needs its phase, too")
         return None, None
     phase = plan.phase(command.phase)
     if phase is None:
         names = ", ".join(phase.name for phase in plan.phases) or "none"
-        raise CommandRefused(
-            404, f"plan {plan.name} has no phase {command.phase}; its phases are {names}"
-        )
+        raise NotFound(f"plan {plan.name} has no phase {command.phase}; its phases are {names}")
     if command.step is None:
         return phase, None
     for step in phase.steps:
         if step.name == command.step:
             return phase, step
     names = ", ".join(step.name for step in phase.steps)
-    raise CommandRefused(
-        404, f"phase {phase.name} has no step {command.step}; its steps are {names}"
-    )
+    raise NotFound(f"phase {phase.name} has no step {command.step}; its steps are {names}")
 
 
 def _can_be_forced(plan: Plan, step: Step | None) -> bool:
@@ -137,25 +129,25 @@ def _can_be_forced(plan: Plan, step: Step | None) -> bool:
 
 
 def _steer(
-    ledger: Ledger, known: PlanOverrides, plan: Plan, command: ev.Command
-) -> tuple[int, str]:
+    ledger: Ledger, known: PlanOverrides, plan: Plan, command: ev.PlanCommand
+) -> tuple[Outcome, str]:
     """Start or stop a plan that begins by itself: it goes on where it is, or is interrupted.
 
     Unlike in dcos-commons it is not taken back to its beginning, where a step that formats a volume
     would do so once more.
     """
-    if command.parameters:
-        raise CommandRefused(400, f"{plan.name} takes no parameters. Nothing was changed")
-    if command.verb is ev.Verb.PLAN_START:
-        new, status = of_plans.proceed(known, plan, None)
+    if isinstance(command, ev.StartPlan):
+        if command.parameters:
+            raise Invalid(f"{plan.name} takes no parameters. Nothing was changed")
+        new, outcome = of_plans.proceed(known, plan, None)
         text = f"{plan.name} was resumed; steps that are COMPLETE are not repeated"
     else:
-        new, status = of_plans.interrupt(known, plan, None)
+        new, outcome = of_plans.interrupt(known, plan, None)
         text = f"{plan.name} was paused: it starts no new steps; running ones finish"
-    if status == ALREADY:
-        return OK, f"{plan.name} is already in that state; nothing was changed"
+    if outcome is Outcome.UNCHANGED:
+        return Outcome.DONE, f"{plan.name} is already in that state; nothing was changed"
     ledger.put_orders(new)
-    return OK, text
+    return Outcome.DONE, text
 
 
 def _given(plan: str, names: Collection[str]) -> str:
@@ -164,20 +156,18 @@ def _given(plan: str, names: Collection[str]) -> str:
     return f"To start it with them, type `holdfast plan start {plan} {given}`"
 
 
-def _check_parameters(service: ServiceSpec, plan: Plan, command: ev.Command) -> None:
+def _check_parameters(service: ServiceSpec, plan: Plan, command: ev.StartPlan) -> None:
     for name in command.parameters:
         if not PARAMETER.fullmatch(name):
-            raise CommandRefused(
-                400, f"{name!r} is not a valid parameter name: use letters, digits and _"
-            )
+            raise Invalid(f"{name!r} is not a valid parameter name: use letters, digits and _")
         if (why := refused_parameter(service, plan.name, name)) is not None:
-            raise CommandRefused(400, f"{why}. Nothing was changed")
+            raise Invalid(f"{why}. Nothing was changed")
 
 
 def _restart(
     ledger: Ledger, known: PlanOverrides, plan: Plan, phase: Phase | None, step: Step | None
-) -> tuple[PlanOverrides, int, list[str]]:
-    """Return the new orders, the status, and the names of the tasks that do not run again.
+) -> tuple[PlanOverrides, Outcome, list[str]]:
+    """Return the new overrides, the outcome, and the names of the tasks that do not run again.
 
     A task that has finished would do its work over the data it left, such as format it. Only who
     names its step can mean that.
@@ -191,7 +181,7 @@ def _restart(
         if plan.name != RECOVERY or a_step.status is not Status.COMPLETE
     ]
     if plan.name == DECOMMISSION or all(s.status is Status.PENDING for s in chosen):
-        return known, ALREADY, []
+        return known, Outcome.UNCHANGED, []
     kept: dict[str, None] = {}
     for a_step in chosen:
         if plan.name == RECOVERY:
@@ -204,7 +194,7 @@ def _restart(
     new = of_plans.restart(known, phase, step)
     if plan.name not in BUILT_IN and phase is None:
         new = replace(new, run=new.run + 1)
-    return new, OK, list(kept)
+    return new, Outcome.DONE, list(kept)
 
 
 def _finished(ledger: Ledger, step: Step) -> set[str]:

@@ -9,9 +9,9 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 
 from holdfast.core.disruption.cordon import closed
+from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.operator.volumes import (
     REPLACE,
-    CommandRefused,
     predecessor,
     replace_pod,
     what_is_kept,
@@ -83,7 +83,7 @@ class VolumeRestores:
                 self._refuse_unwanted(each)
                 self._refuse_place(each)
             elif why := closed(self._ledger, each.reservation.hostname):
-                raise CommandRefused(409, _cannot_return(each, why))
+                raise Conflict(_cannot_return(each, why))
         return returning
 
     def _together(self, left: Retired) -> list[Retired]:
@@ -98,8 +98,7 @@ class VolumeRestores:
         names = {each.pod for each in returning}
         first = f"{left.former.type}-0"
         if len(returning) > 1 and first not in names:
-            raise CommandRefused(
-                409,
+            raise Conflict(
                 f"the volume that {first} left with {left.pod} was destroyed, and the instances"
                 " return to former data only together. Nothing was changed, and the volume is kept."
                 " Restore a backup instead",
@@ -108,8 +107,7 @@ class VolumeRestores:
             return [left]
         spec = self._ledger.service.pod(left.former.type)
         if len(returning) == 1 and spec.count > 1 and spec.min_serving_copies is not None:
-            raise CommandRefused(
-                409,
+            raise Conflict(
                 f"no other instance has its data of that time any more. Alone, {left.pod} would"
                 " join the others, and they would overwrite the volume. Nothing was changed, and"
                 " the volume is kept. Restore a backup instead",
@@ -129,11 +127,10 @@ class VolumeRestores:
         if left is None:
             user = ledger.index.volumes.get(volume_id)
             if user is not None:
-                raise CommandRefused(
-                    409, f"{user} already uses volume {volume_id}; there is nothing to restore"
+                raise Conflict(
+                    f"{user} already uses volume {volume_id}; there is nothing to restore"
                 )
-            raise CommandRefused(
-                404,
+            raise NotFound(
                 f"there is no retired volume {volume_id}; `holdfast volumes list` shows all."
                 " Nothing was changed. A quarantined volume is unknown to the records: only"
                 " newer records bring it back",
@@ -143,8 +140,7 @@ class VolumeRestores:
     def _refuse_destroyed(self, left: Retired) -> None:
         ordered = [v.id for v in left.reservation.volumes if v.id in self._ledger.intents]
         if ordered:
-            raise CommandRefused(
-                409,
+            raise Conflict(
                 f"volume {', '.join(ordered)} of {left.pod} is marked for destruction, and"
                 f" {left.pod} cannot run with a part of its data. Nothing was changed",
             )
@@ -156,8 +152,7 @@ class VolumeRestores:
         type_, number = left.former.type, left.former.index + 1
         spec = next((each for each in self._ledger.service.pods if each.type == type_), None)
         has = f"there is no pod {type_}" if spec is None else f"`count` of {type_} is {spec.count}"
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"svc.yml does not ask for {left.pod}: {has}. Nothing was changed, and the volume is"
             f" kept. Raise `count` to at least {number}, then repeat the command",
         )
@@ -171,7 +166,7 @@ class VolumeRestores:
             spec.placement, left.reservation, others
         )
         if refusal is not None:
-            raise CommandRefused(409, _cannot_return(left, refusal))
+            raise Conflict(_cannot_return(left, refusal))
 
     def are_there(self, returning: Sequence[Retired], now: float) -> bool:
         """Return whether the agents have offered all volumes that they must offer, and room for the
@@ -223,8 +218,7 @@ class VolumeRestores:
         )
         if look.lacks is not None:
             why = f"agent {host}, which has the volume, has no room for {left.pod} ({look.lacks})"
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{why}. Nothing was changed, and the volume is kept. Repeat the command when that has"
             " changed",
         )

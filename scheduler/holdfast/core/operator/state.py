@@ -1,8 +1,6 @@
 """Stores small files for operators, and checks that this scheduler still owns the records."""
 
-from collections.abc import Mapping
-
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import Conflict, Invalid
 from holdfast.core.records.ledger import Ledger
 
 FILE_BYTES = 1024
@@ -12,16 +10,13 @@ FILES = 100
 """How many there may be, so that they cannot fill ZooKeeper."""
 
 
-def store_file(ledger: Ledger, name: str, parameters: Mapping[str, str]) -> str:
+def store_file(ledger: Ledger, name: str, content: str) -> str:
     """Keep a file of the service, in place of the one of that name. Raises CommandRefused."""
-    content = parameters["content"]
     size = len(content.encode())
     if size > FILE_BYTES:
-        raise CommandRefused(400, f"{name} has {size} bytes; at most {FILE_BYTES} are allowed")
+        raise Invalid(f"{name} has {size} bytes; at most {FILE_BYTES} are allowed")
     if name not in ledger.files and len(ledger.files) >= FILES:
-        raise CommandRefused(
-            409, f"there are already {FILES} files, the maximum; {name} was not stored"
-        )
+        raise Conflict(f"there are already {FILES} files, the maximum; {name} was not stored")
     ledger.put_file(name, content)
     return f"{name} was stored, {size} bytes"
 

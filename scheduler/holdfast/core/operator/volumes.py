@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
+from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.placement.owner import POD, RESOURCE_ID
 from holdfast.core.plans.pod_plans import spared_tasks
 from holdfast.core.records.causes import Cause, CauseCode
@@ -30,26 +31,12 @@ BY_ORDER = Cause(CauseCode.OPERATOR_REPLACE, "replaced by the operator")
 
 RESTARTED = Cause(CauseCode.OPERATOR_RESTART, "restarted by the operator")
 
-FORCE = "force"
-"""The parameter of an order that is carried out although too many would be down: "true"."""
-
-OWNER = "owner"
-"""The parameter of an order to destroy what is foreign: whose it is."""
-
-
-class CommandRefused(Exception):
-    """The order cannot be carried out; `status` is the HTTP status that says so."""
-
-    def __init__(self, status: int, text: str) -> None:
-        super().__init__(text)
-        self.status = status
-
 
 def restart_pod(ledger: Ledger, name: str, reason: Cause = RESTARTED) -> str:
     """Kill the tasks of a pod instance and start them again on the same volumes."""
     pod = known_pod(ledger, name)
     if not pod.tasks:
-        raise CommandRefused(409, f"{name} was never launched; there is nothing to restart")
+        raise Conflict(f"{name} was never launched; there is nothing to restart")
     tasks = tuple(replace(stopped(task, reason), stopping=reason) for task in pod.tasks)
     ledger.put_pod(replace(pod, tasks=tasks, restart=None, replace_at=None))
     where = pod.reservation.hostname if pod.reservation else "?"
@@ -81,7 +68,7 @@ def replace_pod(
     """
     pod = known_pod(ledger, name)
     if pod.reservation is None:
-        raise CommandRefused(409, f"{name} has no reservation yet; there is nothing to replace")
+        raise Conflict(f"{name} has no reservation yet; there is nothing to replace")
     if pod.source is not None:
         return begin_with(ledger, pod, pod.source, new_id, now)
     retired = Retired(new_id(), replace(pod, replace_at=None), reason, now)
@@ -179,26 +166,22 @@ def destroy_volume(
     """
     user = ledger.index.volumes.get(volume_id) or _held_by_executor(ledger, volume_id)
     if user is not None:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{user} uses volume {volume_id}. Nothing was changed. To release it first, type"
             f" `holdfast pod replace {user}`",
         )
     retired = {v.id for left in ledger.retired.values() for v in left.reservation.volumes}
     if volume_id not in retired and volume_id not in quarantined:
-        raise CommandRefused(
-            404, f"there is no volume {volume_id}; `holdfast volumes list` shows all"
-        )
+        raise NotFound(f"there is no volume {volume_id}; `holdfast volumes list` shows all")
     item = quarantined.get(volume_id)
     if item is not None and item.principal not in (None, ledger.service.principal):
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{volume_id} was reserved by principal {item.principal!r}, not by this service's"
             f" {ledger.service.principal!r}. Nothing was changed. Only that principal can free it",
         )
     foreign = item.owner if item is not None and volume_id not in retired else None
     if owner != foreign:
-        raise CommandRefused(409, _not_of(volume_id, owner, foreign, ledger.service.name))
+        raise Conflict(_not_of(volume_id, owner, foreign, ledger.service.name))
     ledger.put_intent(DestroyIntent(volume_id, now, foreign))
     whose = f", which belongs to {foreign}," if foreign else ""
     if item is not None and item.kind != "volume":
@@ -250,8 +233,7 @@ def forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quaran
         or any(volume.id == target for volume in left.reservation.volumes)
     ]
     if not found:
-        raise CommandRefused(
-            404,
+        raise NotFound(
             f"there is nothing retired with the name {target}; `holdfast volumes list` shows what"
             " can be forgotten. Nothing was changed",
         )
@@ -261,21 +243,19 @@ def forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quaran
             f"{each.volumes[0].id if each.volumes else each.resource_id} (agent {each.hostname})"
             for each in held
         )
-        raise CommandRefused(
-            409, f"{target} left several reservations: name one of {ids}. Nothing was changed"
+        raise Conflict(
+            f"{target} left several reservations: name one of {ids}. Nothing was changed"
         )
     (left,) = found
     where = left.reservation.hostname
     if any(task.live for task in left.tasks):
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"a task of {left.pod} still runs on {where}. Nothing was changed. Repeat the"
             " command when it has stopped",
         )
     for writer in unreachable_writers(ledger, left.pod):
         if writer.retired == left.id:
-            raise CommandRefused(
-                409,
+            raise Conflict(
                 f"{left.pod}: {writer.words(left.pod)}. Nothing was changed. Make sure that it has"
                 f" stopped, type `holdfast pod restart {left.pod} --yes-stopped {left.pod}`, then"
                 " repeat the command",
@@ -290,17 +270,6 @@ def forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quaran
     )
 
 
-def refuse_known(ledger: Ledger, task_id: str) -> None:
-    """Only what no record explains is killed by its id."""
-    owner = ledger.index.owners.get(task_id)
-    if owner is not None:
-        raise CommandRefused(
-            409,
-            f"{task_id} belongs to {owner}; nothing was changed. Use `holdfast pod restart` or"
-            " `holdfast pod replace`",
-        )
-
-
 def known_pod(ledger: Ledger, name: str) -> Pod:
     """Return the record of the instance. Raises CommandRefused without one."""
     pod = ledger.pods.get(name)
@@ -308,7 +277,5 @@ def known_pod(ledger: Ledger, name: str) -> Pod:
         return pod
     wanted = [f"{spec.type}-{index}" for spec, index in ledger.service.instances()]
     if name in wanted:
-        raise CommandRefused(404, f"{name} was never launched; nothing was changed")
-    raise CommandRefused(
-        404, f"there is no pod instance {name}; the instances are {', '.join(wanted)}"
-    )
+        raise NotFound(f"{name} was never launched; nothing was changed")
+    raise NotFound(f"there is no pod instance {name}; the instances are {', '.join(wanted)}")

@@ -3,14 +3,10 @@
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import Writer, what_to_do
-
-STOPPED = "stopped"
-"""The parameter of a command: the instances, one a line, that may start because the unreachable
-tasks on their external volumes have stopped."""
 
 
 def refuse_unconfirmed(
@@ -18,10 +14,9 @@ def refuse_unconfirmed(
 ) -> None:
     """Refuse to replace an instance beside these writers, unless it is named."""
     if writers and name not in named:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{name} was not replaced: {what_to_do(ledger, name, writers)} (over HTTP:"
-            f" ?{STOPPED}={name}). Nothing was changed",
+            f" ?stopped={name}). Nothing was changed",
         )
 
 

@@ -1,17 +1,15 @@
 """Operators' overrides of plans, the only part of a plan that is stored.
 
-Pure functions from one set of orders to the next. The result codes are those of dcos-commons
-(PlansQueries): 208 where there is nothing to do.
+Pure functions from one set of overrides to the next. The outcome is UNCHANGED in the same cases
+as in dcos-commons (PlansQueries).
 """
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from holdfast.core.errors import Outcome
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
-
-OK = 200
-ALREADY = 208
 
 Json = Mapping[str, Any]
 
@@ -56,41 +54,45 @@ class PlanOverrides:
         return f"{self.plan}/{self.run}"
 
 
-def proceed(orders: PlanOverrides, plan: Plan, phase: Phase | None) -> tuple[PlanOverrides, int]:
+def proceed(
+    orders: PlanOverrides, plan: Plan, phase: Phase | None
+) -> tuple[PlanOverrides, Outcome]:
     """`plan continue`: let the plan, or the phase, go on; a canary phase takes one step more.
 
     For a whole plan it does not let canaries go: those are named by their phase.
     """
     if phase is None:
         if not orders.interrupted:
-            return orders, ALREADY
-        return replace(orders, interrupted=False), OK
+            return orders, Outcome.UNCHANGED
+        return replace(orders, interrupted=False), Outcome.DONE
     if phase.name in orders.phases:
-        return replace(orders, phases=orders.phases - {phase.name}), OK
+        return replace(orders, phases=orders.phases - {phase.name}), Outcome.DONE
     canary = orders.canaries.get(phase.name)
     if canary is not None and canary.held and phase.status is not Status.COMPLETE:
         released = replace(canary, released=canary.released + 1)
-        return replace(orders, canaries={**orders.canaries, phase.name: released}), OK
-    return orders, ALREADY
+        return replace(orders, canaries={**orders.canaries, phase.name: released}), Outcome.DONE
+    return orders, Outcome.UNCHANGED
 
 
-def interrupt(orders: PlanOverrides, plan: Plan, phase: Phase | None) -> tuple[PlanOverrides, int]:
+def interrupt(
+    orders: PlanOverrides, plan: Plan, phase: Phase | None
+) -> tuple[PlanOverrides, Outcome]:
     """`plan interrupt`: take up no more steps. What runs, or is starting, goes on.
 
     A plan that is complete may have new steps at any time: it takes up none of these either.
     """
     if phase is None:
         if orders.interrupted:
-            return orders, ALREADY
-        return replace(orders, interrupted=True), OK
+            return orders, Outcome.UNCHANGED
+        return replace(orders, interrupted=True), Outcome.DONE
     if phase.name in orders.phases:
-        return orders, ALREADY
-    return replace(orders, phases=orders.phases | {phase.name}), OK
+        return orders, Outcome.UNCHANGED
+    return replace(orders, phases=orders.phases | {phase.name}), Outcome.DONE
 
 
 def force_complete(
     orders: PlanOverrides, plan: Plan, phase: Phase | None, step: Step | None
-) -> tuple[PlanOverrides, int]:
+) -> tuple[PlanOverrides, Outcome]:
     """`plan force-complete`: count steps as done, whatever they are."""
     chosen = {
         (a_phase.name, a_step.name)
@@ -100,8 +102,8 @@ def force_complete(
         if (step is None or a_step.name == step.name) and a_step.status is not Status.COMPLETE
     }
     if not chosen:
-        return orders, ALREADY
-    return replace(orders, forced=orders.forced | chosen), OK
+        return orders, Outcome.UNCHANGED
+    return replace(orders, forced=orders.forced | chosen), Outcome.DONE
 
 
 def start(

@@ -5,16 +5,25 @@ stored in one transaction with what the command changed. Values of parameters ar
 """
 
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from holdfast.core.effects import Reply
-from holdfast.core.events import Command
+from holdfast.core.effects import Journalled, Reply
+from holdfast.core.errors import Outcome
 
 KEPT = 500
 TEXT_LENGTH = 1000
 NAME_LENGTH = 200
+
+STORED_STATUS = {
+    Outcome.DONE: 200,
+    Outcome.UNCHANGED: 208,
+    Outcome.INVALID: 400,
+    Outcome.NOT_FOUND: 404,
+    Outcome.CONFLICT: 409,
+}
+"""The number that stands for each outcome in a stored entry."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +37,9 @@ class Entry:
     status: int
     text: str
 
+    def journalled(self, service: str = "") -> Journalled:
+        return Journalled(self.at, self.by, self.what, self.status, self.text, service)
+
 
 class Journal:
     """The last commands, the oldest first."""
@@ -36,26 +48,19 @@ class Journal:
         ordered = sorted(entries, key=lambda entry: entry.number)
         self.entries: deque[Entry] = deque(ordered, maxlen=KEPT)
 
-    def note(self, command: Command, reply: Reply, now: float) -> Entry:
-        """Take in a command with its answer."""
+    def note(self, by: str, words: Sequence[str], reply: Reply, now: float) -> Entry:
+        """Add the command that these words describe, with its answer."""
         number = self.entries[-1].number + 1 if self.entries else 0
         entry = Entry(
             number=number,
             at=now,
-            by=command.by[:NAME_LENGTH],
-            what=_what(command),
-            status=reply.status,
+            by=by[:NAME_LENGTH],
+            what=" ".join(word[:NAME_LENGTH] for word in words if word),
+            status=STORED_STATUS[reply.outcome],
             text=str(reply.body.get("message", ""))[:TEXT_LENGTH],
         )
         self.entries.append(entry)
         return entry
-
-
-def _what(command: Command) -> str:
-    parts = [command.verb.value, command.target, command.phase, command.step]
-    if command.parameters:
-        parts.append(f"with {', '.join(command.parameters)}")
-    return " ".join(part[:NAME_LENGTH] for part in parts if part)
 
 
 def journal_path(entry: Entry) -> str:

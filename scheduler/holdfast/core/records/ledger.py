@@ -1,13 +1,12 @@
 """All records of one service in memory, and which of them changed and must be stored."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from immutables import Map
 
-from holdfast.core.effects import Reply
-from holdfast.core.events import Command
+from holdfast.core.effects import Journalled, Reply
 from holdfast.core.plans.derive import surplus
 from holdfast.core.plans.overrides import PlanOverrides, orders_to_json
 from holdfast.core.plans.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
@@ -256,10 +255,12 @@ class Ledger:
             del self.paused[pod]
         self._write(paused_path(pod), {"tasks": sorted(tasks)} if tasks else None)
 
-    def journal_command(self, command: Command, reply: Reply, now: float) -> Entry:
-        entry = self.journal.note(command, reply, now)
+    def journal_command(
+        self, by: str, words: Sequence[str], reply: Reply, now: float
+    ) -> Journalled:
+        entry = self.journal.note(by, words, reply, now)
         self._write(journal_path(entry), entry_to_json(entry))
-        return entry
+        return entry.journalled()
 
     def put_uninstalling(self, record: Uninstalling) -> None:
         self.uninstalling = record

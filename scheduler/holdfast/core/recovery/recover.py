@@ -3,7 +3,8 @@
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from holdfast.core.operator.volumes import CommandRefused, replace_pod
+from holdfast.core.errors import Conflict
+from holdfast.core.operator.volumes import replace_pod
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.ledger import Ledger
@@ -20,8 +21,7 @@ def chosen(actions: Collection[ProposedCommand], names: Collection[str]) -> list
     known = {action.name for action in actions}
     if not known.issuperset(names) or (known and not names):
         found = ", ".join(action.name for action in actions) or "nothing"
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"the situation has changed, so nothing was done. What is needed now: {found}. Check"
             " it, then repeat the command",
         )

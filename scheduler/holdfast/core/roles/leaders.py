@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from holdfast.core import effects as ef
+from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
 from holdfast.core.records.pods import Pod, Task
@@ -13,9 +14,6 @@ from holdfast.core.roles.status import RoleStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.model import ServiceSpec
-
-INSTANCE = "instance"
-"""The parameter of the operator's command."""
 
 
 def listening_tasks(
@@ -52,15 +50,15 @@ class EndpointLeaders:
         if endpoint in self._elections:
             self._elections[endpoint] = with_answer(self._elections[endpoint], answer, now)
 
-    def set_leader(self, endpoint: str, instance: str) -> tuple[int, str]:
-        """Carry out an operator's decision. Return the HTTP status and the answer."""
+    def set_leader(self, endpoint: str, instance: str) -> str:
+        """Carry out an operator's decision, and return the answer. Raises CommandRefused."""
         election = self._elections.get(endpoint)
         if election is None:
-            return 404, f"there is no endpoint {endpoint!r} with a `role`; nothing was changed"
+            raise NotFound(f"there is no endpoint {endpoint!r} with a `role`; nothing was changed")
         if not election.known:
-            return 409, "not all instances were asked yet; nothing was changed. Try again soon"
+            raise Conflict("not all instances were asked yet; nothing was changed. Try again soon")
         if instance not in election.seen or not election.seen[instance].claims:
-            return 409, (
+            raise Conflict(
                 f"{instance} does not say that it leads; nothing was changed. This command elects"
                 " nobody: first promote the instance with the tools of the service"
             )
@@ -68,7 +66,7 @@ class EndpointLeaders:
         text = f"{instance} gets the clients of {endpoint}"
         if election.withheld:
             text += f". Stop or demote {', '.join(election.withheld)}, which may still take writes"
-        return 200, text
+        return text
 
     def step(self, now: float) -> Iterator[ef.Effect]:
         """Take in which tasks run. Yield the record if it has changed, and lines for the log."""

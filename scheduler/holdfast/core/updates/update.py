@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
+from holdfast.core.errors import Outcome
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.ledger import Ledger
@@ -17,9 +18,6 @@ from holdfast.service.encode import config_id
 from holdfast.service.model import ServiceSpec
 from holdfast.service.problems import Problem
 from holdfast.service.update_warnings import update_warnings
-
-OK = 200
-REFUSED = 409
 
 MOST_NAMED = 6
 """Differences that a message names, at the most."""
@@ -65,9 +63,9 @@ def _listed(problems: Iterable[Problem]) -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class UpdateAnswer:
-    """What an operator is told who ordered an update; `status` is that of HTTP."""
+    """The answer to an operator's command to update."""
 
-    status: int
+    outcome: Outcome
     text: str
     changed: bool = False
 
@@ -104,26 +102,26 @@ def ordered_update(
     """
     former, name = ledger.service, ledger.service.name
     if ledger.uninstalling is not None:
-        return UpdateAnswer(REFUSED, _ending(ledger))
+        return UpdateAnswer(Outcome.CONFLICT, _ending(ledger))
     if seen is not None and seen != ledger.target_id:
         text = f"the definition of {name} has changed since you looked; nothing was changed"
         return UpdateAnswer(
-            REFUSED, f"{text}. Check with `holdfast plan preview`, then repeat the command"
+            Outcome.CONFLICT, f"{text}. Check with `holdfast plan preview`, then repeat the command"
         )
     wanted = as_ordered(ledger, definition)
     refused = update(ledger, wanted, Source.UPDATE, policy)
     if refused:
         why = "; ".join(refused)
-        return UpdateAnswer(REFUSED, f"the update of {name} was refused: {why}")
+        return UpdateAnswer(Outcome.CONFLICT, f"the update of {name} was refused: {why}")
     if ledger.service is former:
         text = f"{name} already has that definition; nothing was changed"
-        return UpdateAnswer(OK, f"{text}. `holdfast update status` shows the progress")
+        return UpdateAnswer(Outcome.DONE, f"{text}. `holdfast update status` shows the progress")
     for start in list(ledger.starts.values()):
         ledger.put_start(start.after_order(ledger.target_id))
     text = f"{name} is being updated: {named(former, ledger.service)}"
     if ledger.orders.get(DEPLOY, PlanOverrides(DEPLOY)).interrupted:
         text += ". Updates are paused. To begin, type `holdfast update resume`"
-    return UpdateAnswer(OK, text, changed=True)
+    return UpdateAnswer(Outcome.DONE, text, changed=True)
 
 
 def _settled(ledger: Ledger) -> tuple[()]:
@@ -138,13 +136,13 @@ def _settled(ledger: Ledger) -> tuple[()]:
 class StartResult:
     """What came of a start: a line for the log, empty when there is nothing to tell.
 
-    A `warning` is for an operator to act on. `status` is that of the answer to an order, 0 when the
-    start was none, and `by` the scheduler that gave it.
+    A `warning` is for an operator to act on. If the start asked for an update, `outcome` is how
+    that ended, and `by` the scheduler that asked.
     """
 
     text: str = ""
     warning: bool = False
-    status: int = 0
+    outcome: Outcome | None = None
     by: str = ""
 
 
@@ -190,13 +188,13 @@ def _ordered(ledger: Ledger, start: SchedulerStart) -> StartResult:
     ledger.put_start(replace(start, refused=refused))
     if refused:
         text = _refusal(ledger, start, refused)
-        return StartResult(text, warning=True, status=REFUSED, by=start.scheduler)
+        return StartResult(text, warning=True, outcome=Outcome.CONFLICT, by=start.scheduler)
     text = f"{name} is being updated to the changed svc.yml of {start.scheduler}: {changed}"
     for problem in warnings:
         text += f". {problem.path} {problem.message}"
     if warnings:
         text += ". To pause it, type `holdfast update pause`"
-    return StartResult(text, bool(warnings), OK, start.scheduler)
+    return StartResult(text, bool(warnings), Outcome.DONE, start.scheduler)
 
 
 def _refusal(ledger: Ledger, start: SchedulerStart, refused: tuple[str, ...]) -> str:

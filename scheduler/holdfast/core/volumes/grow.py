@@ -2,16 +2,13 @@
 
 from dataclasses import replace
 
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import Conflict
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.volumes.named import find_volumes, held_by
 from holdfast.mesos.scalars import scalar_text
-
-PATH, SIZE = "path", "size"
-"""The parameters of an order: the path of the volume, where an instance has several, and MB."""
 
 
 def grow_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: float) -> str:
@@ -52,7 +49,7 @@ def take_back(ledger: Ledger, owner: str, path: str, size_mb: int, now: float) -
     if not waiting:
         least = min(volume.size_mb for volume in held.values())
         text = f"volume {path} of {owner} has {scalar_text(least)} MB already. Nothing was changed"
-        raise CommandRefused(409, text)
+        raise Conflict(text)
     ledger.put_sizes({size_key(n, path): OrderedSize(size_mb, now) for n in (owner, *waiting)})
     for name in waiting:
         stop_growing(ledger, name)

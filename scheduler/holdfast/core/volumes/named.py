@@ -1,6 +1,6 @@
 """Finds the volumes that an operator names in an order about their size."""
 
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Volume
 from holdfast.service.instance_names import type_of
@@ -21,25 +21,22 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> tuple[str, str]:
         target = user
     names = [*(spec.type for spec in ledger.service.pods), *ledger.instance_names()]
     if target not in names:
-        raise CommandRefused(
-            404,
+        raise NotFound(
             f"{target} is no volume in use, pod instance or pod type; nothing was changed. There"
             f" are {', '.join(names)}",
         )
     volumes = {volume.path: volume for volume in specs_of(ledger, target)}
     if not volumes:
-        raise CommandRefused(409, f"{target} has no volumes; nothing was changed")
+        raise Conflict(f"{target} has no volumes; nothing was changed")
     if not path and len(volumes) == 1:
         (path,) = volumes
     if path not in volumes:
         what = f"has no volume {path} in svc.yml" if path else "has several volumes"
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"{target} {what}: name one of {', '.join(volumes)} with --path. Nothing was changed",
         )
     if volumes[path].kind is VolumeKind.MOUNT:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"volume {path} of {target} is a whole disk, whose size cannot change. Nothing was"
             " changed. To move to larger disks, set a larger `size` in svc.yml, update, and type"
             " `holdfast pod replace` for one instance after the other: the service copies its data",

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from holdfast.core.operator.volumes import CommandRefused
+from holdfast.core.errors import Conflict
 from holdfast.core.placement.difference import Json, sized
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.causes import Cause, CauseCode
@@ -34,17 +34,16 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
     if not large:
         most = max((volume.size_mb for volume in held.values()), default=0)
         text = f"volume {path} of {owner} has {scalar_text(most)} MB. Nothing was changed"
-        raise CommandRefused(409, text)
+        raise Conflict(text)
     (least,) = (spec.size_mb for spec in specs_of(ledger, owner) if spec.path == path)
     if size_mb < least:
-        raise CommandRefused(
-            409,
+        raise Conflict(
             f"svc.yml asks for at least {least} MB. Nothing was changed. Set a smaller `size` there"
             " first: that alone changes no volume",
         )
     for name, volume in large.items():
         if (why := _does_not_fit(ledger, volume, size_mb)) is not None:
-            raise CommandRefused(409, f"volume {path} of {name} {why}. Nothing was changed")
+            raise Conflict(f"volume {path} of {name} {why}. Nothing was changed")
     orders: dict[str, OrderedSize | None] = {size_key(name, path): None for name in held}
     orders[size_key(owner, path)] = OrderedSize(size_mb, now)
     orders |= {size_key(name, path): OrderedSize(size_mb, now, shrinks=True) for name in large}

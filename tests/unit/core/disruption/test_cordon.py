@@ -14,6 +14,7 @@ from holdfast.core.recovery.failure import Cause
 from holdfast.core.recovery.proposal import proposal
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.failure_model import ReplacementPolicy
+from tests.commands import status_of
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
 
@@ -233,21 +234,19 @@ def test_an_order_is_judged_by_the_news_that_came_with_it() -> None:
     world = deployed()
     task_id = world.task("db-1", "node").id
     failed = TaskStatus(task_id, TaskState.FAILED, agent_id="agent-2", uuid="uuid")
-    effects = world.step(
-        ev.Command("first", ev.Verb.POD_RESTART, "db-0"), ev.StatusReceived(failed)
-    )
+    effects = world.step(ev.RestartPod("db-0", id="first"), ev.StatusReceived(failed))
     (refused,) = (effect for effect in effects if isinstance(effect, ef.Reply))
-    assert refused.status == 409
+    assert status_of(refused) == 409
     assert "db-1 is already down or stopping" in refused.body["message"]
 
 
 def test_of_two_orders_at_once_the_second_counts_what_the_first_takes_down() -> None:
     world = deployed()
     effects = world.step(
-        ev.Command("first", ev.Verb.POD_RESTART, "db-0"),
-        ev.Command("second", ev.Verb.POD_RESTART, "db-1"),
+        ev.RestartPod("db-0", id="first"),
+        ev.RestartPod("db-1", id="second"),
     )
-    replies = {effect.id: effect.status for effect in effects if isinstance(effect, ef.Reply)}
+    replies = {effect.id: status_of(effect) for effect in effects if isinstance(effect, ef.Reply)}
     assert replies == {"first": 200, "second": 409}
 
 

@@ -13,12 +13,12 @@ from holdfast.core.disruption.disruption_check import (
     PATIENCE_SECONDS,
     VALID_SECONDS,
 )
-from holdfast.core.operator.pause import INSIST
 from holdfast.core.plans.plan import Status
 from holdfast.mesos.messages import InverseOffer, TaskState, Unavailability
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import Goal, ServiceSpec, Strategy
+from tests.commands import command_for, status_of
 from tests.unit.core.recovery.test_policy import host, is_replaced
 from tests.unit.core.test_plan_engine import DATA, build, changed, plan, task, with_pod
 from tests.unit.core.world import World
@@ -54,7 +54,7 @@ class Guarded(World):
         return self.core.view(self.now).explanations[name].reason
 
     def command(self, verb: ev.Verb, target: str, **parts: Any) -> None:
-        self.step(ev.Command(f"c{len(self.replies)}", verb, target, **parts))
+        self.step(command_for(verb, target, id=f"c{len(self.replies)}", **parts))
 
 
 def world_of(spec: ServiceSpec, agents: int = 3) -> Guarded:
@@ -139,7 +139,7 @@ def test_what_is_stopped_makes_answers_about_its_type_void() -> None:
     spec = guarded(3, max_unavailable=3)
     world = updating(spec)
     (question,) = world.asked
-    world.command(ev.Verb.POD_RESTART, "db-2", parameters={"force": "true"})
+    world.command(ev.Verb.POD_RESTART, "db-2", force=True)
     world.step(ev.DisruptionAnswered(question.id, "db", True))
     assert world.killed == ["db-2-node"], "that yes was given when db-2 still ran"
     world.settle(2)
@@ -205,13 +205,13 @@ def test_an_order_is_answered_once_the_check_has(verb: ev.Verb) -> None:
     assert world.asked[0].question["action"] == verb.removeprefix("pod ")
     world.tell(False, "no quorum")
     (refused,) = world.replies
-    assert refused.status == 409
+    assert status_of(refused) == 409
     assert "does not allow stopping it: no quorum. Nothing was changed" in refused.body["message"]
     assert "--force" in refused.body["message"]
     assert world.killed == []
     world.command(verb, "db-0")
     world.tell(True)
-    assert world.replies[-1].status == 200
+    assert status_of(world.replies[-1]) == 200
     assert world.killed == ["db-0-node"]
 
 
@@ -222,13 +222,13 @@ def test_a_pause_waits_for_a_yes_and_a_resume_for_nobody() -> None:
     question = world.tell(False, "no quorum").question
     assert (question["action"], question["tasks"]) == ("pause", ["node"])
     (refused,) = world.replies
-    assert refused.status == 409
+    assert status_of(refused) == 409
     assert "does not allow stopping it: no quorum. Nothing was changed" in refused.body["message"]
     assert world.core.ledger.paused == {}
     assert world.killed == []
     world.command(ev.Verb.POD_PAUSE, "db-0")
     world.tell(True)
-    assert world.replies[-1].status == 200
+    assert status_of(world.replies[-1]) == 200
     assert world.killed == ["db-0-node"]
     world.settle(4)
     assert world.order(ev.Verb.POD_RESUME, "db-0") == 200
@@ -238,9 +238,9 @@ def test_a_pause_waits_for_a_yes_and_a_resume_for_nobody() -> None:
 def test_of_a_pause_all_are_asked_about_that_it_stops() -> None:
     spec = build(task("node"), task("proxy", essential=False), count=1, disruption_check=CHECK)
     world = world_of(spec)
-    world.command(ev.Verb.POD_PAUSE, "db-0", parameters={"proxy": ""})
+    world.command(ev.Verb.POD_PAUSE, "db-0", tasks=("proxy",))
     assert world.tell(False, "no").question["tasks"] == ["proxy"]
-    world.command(ev.Verb.POD_PAUSE, "db-0", parameters={"node": ""})
+    world.command(ev.Verb.POD_PAUSE, "db-0", tasks=("node",))
     assert world.tell(True).question["tasks"] == ["node", "proxy"]
     world.settle(6)
     assert sorted(world.killed) == ["db-0-node", "db-0-proxy"]
@@ -248,8 +248,8 @@ def test_of_a_pause_all_are_asked_about_that_it_stops() -> None:
 
 def test_a_pause_of_what_does_not_run_or_that_is_wrong_asks_nobody() -> None:
     world = world_of(guarded())
-    assert world.order(ev.Verb.POD_PAUSE, "db-0", parameters={"nothing": ""}) == 404
-    assert world.order(ev.Verb.POD_PAUSE, "db-0", parameters={INSIST: "true"}) == 200
+    assert world.order(ev.Verb.POD_PAUSE, "db-0", tasks=("nothing",)) == 404
+    assert world.order(ev.Verb.POD_PAUSE, "db-0", force=True) == 200
     assert world.killed == ["db-0-node"]
     world.behaviour["node"] = (TaskState.FAILED,)
     world.end("db-1-node")
@@ -259,7 +259,7 @@ def test_a_pause_of_what_does_not_run_or_that_is_wrong_asks_nobody() -> None:
 
 def test_an_operator_who_insists_is_obeyed_at_once() -> None:
     world = world_of(guarded())
-    assert world.order(ev.Verb.POD_RESTART, "db-0", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_RESTART, "db-0", force=True) == 200
     assert world.asked == []
     assert world.killed == ["db-0-node"]
 
@@ -267,7 +267,7 @@ def test_an_operator_who_insists_is_obeyed_at_once() -> None:
 def test_whoever_insists_on_a_restart_overrules_the_step_that_waits() -> None:
     world = updating()
     world.tell(False, "not now")
-    assert world.order(ev.Verb.POD_RESTART, "db-0", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_RESTART, "db-0", force=True) == 200
     world.settle(4)
     assert world.names_launched() == ["db-0-node"]
     assert list(world.steps().values()) == [Status.COMPLETE, Status.PENDING]
@@ -278,7 +278,7 @@ def test_whoever_insists_on_a_restart_overrules_the_end_that_waits() -> None:
     world = world_of(spec)
     world.start(with_pod(spec, count=1))
     world.settle(2)
-    assert world.order(ev.Verb.POD_RESTART, "db-1", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_RESTART, "db-1", force=True) == 200
     world.settle(4)
     assert "db-1" not in world.core.ledger.pods
     assert world.launched == []

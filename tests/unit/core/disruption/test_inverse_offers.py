@@ -14,6 +14,7 @@ from holdfast.core.recovery.failure import Cause
 from holdfast.core.recovery.proposal import proposal
 from holdfast.mesos.messages import InverseOffer, Unavailability
 from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy
+from tests.commands import status_of
 from tests.unit.core.made_up_offers import offer, service
 from tests.unit.core.world import MASTER, World
 
@@ -306,13 +307,13 @@ def test_an_order_that_takes_down_too_many_is_refused_unless_forced(verb: ev.Ver
     assert "--force" in world.answer
     assert not world.killed
     assert world.order(verb, "db-1") == 200, "what is down already costs nothing"
-    assert world.order(verb, "db-0", parameters={"force": "true"}) == 200
+    assert world.order(verb, "db-0", force=True) == 200
     world.settle(2)
     assert "db-0-node" in world.killed
 
 
 def test_two_orders_at_once_are_not_both_carried_out() -> None:
     world = deployed()
-    commands = [ev.Command(str(n), ev.Verb.POD_RESTART, f"db-{n}") for n in range(3)]
+    commands = [ev.RestartPod(f"db-{n}", id=str(n)) for n in range(3)]
     replies = [e for e in world.step(*commands) if isinstance(e, ef.Reply)]
-    assert [reply.status for reply in replies] == [200, 409, 409]
+    assert [status_of(reply) for reply in replies] == [200, 409, 409]

@@ -21,7 +21,7 @@ def test_the_commands_outlast_the_service_and_a_restart_but_not_the_framework():
     world.until(lambda: world.well("db"))
     volume = world.core.ledger.pods["node-0"].reservation.volumes[0].id
     by_ann = {"service": "db", "by": "ann"}
-    assert world.order(Verb.POD_REPLACE, "node-0", parameters={"empty": "node-0"}, **by_ann) == 200
+    assert world.order(Verb.POD_REPLACE, "node-0", empty=("node-0",), **by_ann) == 200
     world.until(lambda: world.well("db"))
     assert world.order(Verb.VOLUMES_DESTROY, volume, **by_ann) == 200
     assert world.order(Verb.VOLUMES_DESTROY, "none", **by_ann) == 404

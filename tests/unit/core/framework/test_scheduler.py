@@ -20,6 +20,7 @@ from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.status import CrashBackoff
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import Hosted, hosted_to_json
+from tests.commands import command_for, status_of
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import MASTER, SETTINGS, Agent, World
 
@@ -72,12 +73,12 @@ class MultiWorld(World):
         return self._answered(effects)
 
     def command(self, verb: Verb, target: str, service: str) -> int:
-        return self._answered(self.step(ev.Command("c", verb, target, service=service)))
+        return self._answered(self.step(command_for(verb, target, id="c", service=service)))
 
     def _answered(self, effects: list[ef.Effect]) -> int:
         (reply,) = [e for e in effects if isinstance(e, ef.Reply)]
         self.answer = str(reply.body["message"])
-        return reply.status
+        return status_of(reply)
 
     def round(self, after: float = 1.0) -> None:
         number = next(self._offer_numbers)
@@ -250,7 +251,7 @@ def test_roles_are_told_once_more_when_an_older_word_may_have_come_late() -> Non
 def test_wishes_for_offers_name_the_role(two: MultiWorld) -> None:
     two.settle(20)
     assert two.multi.suppressed_roles == two.multi.roles
-    effects = two.step(ev.Command("c", Verb.POD_REPLACE, "node-0", service="one"), after=1.0)
+    effects = two.step(ev.ReplacePod("node-0", id="c", service="one"), after=1.0)
     effects += two.step(after=1.0)
     revived = [e.roles for e in effects if isinstance(e, ef.Revive)]
     assert revived
@@ -259,7 +260,7 @@ def test_wishes_for_offers_name_the_role(two: MultiWorld) -> None:
 
 
 def test_a_failed_call_goes_back_to_whoever_made_it(two: MultiWorld) -> None:
-    effects = two.step(ev.Command("c", Verb.POD_RESTART, "node-0", service="one"))
+    effects = two.step(ev.RestartPod("node-0", id="c", service="one"))
     (kill,) = [e for e in effects if isinstance(e, ef.Kill)]
     assert kill.task_id.startswith("one__")
     two.step(ev.CallFailed(kill, "no answer", sent=True))
@@ -291,7 +292,7 @@ def test_a_task_given_up_with_its_service_is_killed_should_it_show_up(two: Multi
     view = two.multi.view(two.now).services["one"]
     for held in {left.reservation.hostname for left in view.retired.values()}:
         phase = f"unreserve-resources-{held}"
-        two.step(ev.Command("f", Verb.PLAN_FORCE_COMPLETE, "deploy", phase, service="one"))
+        two.step(ev.ForceCompletePlan("deploy", phase, id="f", service="one"))
     two.until(lambda: "one" not in two.multi.view(two.now).services)
     two.start()
     status = TaskStatus(task_id, TaskState.RUNNING, agent_id="agent-1", uuid="uuid")
@@ -313,20 +314,18 @@ def test_no_service_frees_what_another_one_has(two: MultiWorld) -> None:
     tasks = two.task_ids("/team/two")
     assert len(volumes) == len(tasks) == 2
     before = two.store.load()
-    orders = [(Verb.ORPHANS_KILL, id_) for id_ in tasks]
-    orders += [(Verb.VOLUMES_DESTROY, name) for name in (*volumes, *names)]
-    orders += [(Verb.VOLUMES_RESTORE, name) for name in volumes]
-    for verb, target in orders:
-        effects = two.step(ev.Command("c", verb, target, service="one"))
+    commands = [ev.KillOrphan(id_, "agent-1") for id_ in tasks]
+    commands += [ev.DestroyVolume(name) for name in (*volumes, *names)]
+    commands += [ev.RestoreVolume(name) for name in volumes]
+    for command in commands:
+        effects = two.step(replace(command, id="c", service="one"))
         assert two._answered(effects) == 409
-        assert target in two.answer
+        assert command.target in two.answer
         assert "of the service /team/two. Nothing was changed" in two.answer
         assert not [e for e in effects if isinstance(e, ef.Kill)]
     assert two.store.load() == before
     assert two.command(Verb.VOLUMES_DESTROY, left.reservation.volumes[0].id, "/team/two") == 200
-    stranger = ev.Command(
-        "c", Verb.ORPHANS_KILL, "stranger", parameters={"agent": "agent-1"}, service="one"
-    )
+    stranger = ev.KillOrphan("stranger", agent="agent-1", id="c", service="one")
     killed = [e for e in two.step(stranger) if isinstance(e, ef.Kill)]
     assert killed == [ef.Kill("stranger", "agent-1")]
 
@@ -495,14 +494,14 @@ def test_the_answer_of_a_disruption_check_reaches_whoever_asked() -> None:
         what = Hosted(name, yaml, {"NAME": name, "MORE": ""}, {})
         world._answered(world.step(ev.DefineService("h", what, what.spec("ours"))))
     world.until(lambda: world.well("one", "two"))
-    orders = [ev.Command(name, Verb.POD_RESTART, "node-0", service=name) for name in ("one", "two")]
+    orders = [ev.RestartPod("node-0", id=name, service=name) for name in ("one", "two")]
     asked = [e for e in world.step(*orders) if isinstance(e, ef.AskDisruption)]
     assert [(e.service, e.check.url) for e in asked] == [
         ("one", "http://one/"),
         ("two", "http://two/"),
     ]
     effects = world.step(ev.DisruptionAnswered(asked[1].id, "two", True))
-    assert [(e.id, e.status) for e in effects if isinstance(e, ef.Reply)] == [("two", 200)]
+    assert [(e.id, status_of(e)) for e in effects if isinstance(e, ef.Reply)] == [("two", 200)]
     assert world.killed == ["node-0-server"]
     assert not world.step(ev.DisruptionAnswered(asked[0].id, "gone", True), after=0.1)
 

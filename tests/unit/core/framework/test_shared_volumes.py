@@ -69,7 +69,7 @@ def type_what_it_says(world):
     words = re.search("`holdfast (.*?)`", world.answer)[1].split()
     verb, target, rest = Verb(" ".join(words[:2])), words[2], words[3:]
     if rest[:1] == ["--yes-stopped"]:
-        return world.order(verb, target, service="old", parameters={"stopped": rest[1]})
+        return world.order(verb, target, stopped=(rest[1],), service="old")
     return world.order(verb, target, service="old", phase=rest[0] if rest else None)
 
 
@@ -134,10 +134,7 @@ def test_a_retired_record_blocks_a_volume_that_its_service_still_names():
 def test_a_volume_is_refused_while_recovery_could_start_its_former_writer_again():
     world = cut_off(running())
     assert define(world, "old", volume="other") == 200
-    assert (
-        world.order(Verb.POD_RESTART, "node-0", service="old", parameters={"stopped": "node-0"})
-        == 200
-    )
+    assert world.order(Verb.POD_RESTART, "node-0", stopped=("node-0",), service="old") == 200
     assert define(world, "new") == 409
     assert "may start again" in world.answer
 

@@ -87,7 +87,7 @@ def in_need(spec: ServiceSpec, agents: int = 2, **behaviour: tuple[TaskState, ..
 
 def test_what_serves_is_not_given_up_for_one_that_could_not_start() -> None:
     world = in_need(build(task("a", volumes=DATA)))
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", parameters={"force": "true"}) == 409
+    assert world.order(ev.Verb.POD_REPLACE, "db-0", force=True) == 409
     assert (
         "db-0 was not stopped, because it could not start again: it waits for secret"
         in world.answer

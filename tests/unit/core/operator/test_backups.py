@@ -7,7 +7,6 @@ import shlex
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.operator.backups import ALL, BACKUP, MADE_BY, OWN, SNAPSHOT
 from holdfast.core.plans.plan import Status
 from holdfast.core.records.pods import BackupSource
 from holdfast.mesos.messages import TaskState
@@ -57,8 +56,8 @@ def world() -> World:
 
 
 def restore(world: World) -> int:
-    chosen = {BACKUP: "nightly", SNAPSHOT: "1a2b3c4d", ALL: "db", MADE_BY: "db-2"}
-    return world.order(ev.Verb.POD_RESTORE, "db-0", parameters=chosen)
+    chosen = {"backup": "nightly", "snapshot": "1a2b3c4d", "all": "db", "instance": "db-2"}
+    return world.order(ev.Verb.POD_RESTORE, "db-0", **chosen)
 
 
 def test_each_gets_its_own_data_back_unless_one_backs_up_for_all() -> None:
@@ -68,16 +67,22 @@ def test_each_gets_its_own_data_back_unless_one_backs_up_for_all() -> None:
     world.forget()
     away = world.agent_of("db-2-server")
     away.reachable = False
-    own = "".join(f"db-{index} 0000000{index}\n" for index in range(3))
-    chosen = {BACKUP: "nightly", SNAPSHOT: "00000002", ALL: "db", MADE_BY: "db-2", OWN: own}
-    assert world.order(ev.Verb.POD_RESTORE, "db-0", parameters=chosen) == 200
+    own = {f"db-{index}": f"0000000{index}" for index in range(3)}
+    chosen = {
+        "backup": "nightly",
+        "snapshot": "00000002",
+        "all": "db",
+        "instance": "db-2",
+        "own": own,
+    }
+    assert world.order(ev.Verb.POD_RESTORE, "db-0", **chosen) == 200
     world.settle(10)
     assert world.names_launched() == [], "the former db-2 may run"
     away.reachable = True
     world.behaviour["nightly"] = RUNS
     restores = {f"db-{index}-backup-nightly" for index in range(3)}
     world.until(lambda: world.running() == restores)
-    assert [work_of(world, name)["snapshot"] for name in sorted(restores)] == own.split()[1::2]
+    assert [work_of(world, name)["snapshot"] for name in sorted(restores)] == [*own.values()]
     assert work_of(world, "db-1-backup-nightly")["folder"] == "db/db-1/nightly"
     for name in restores:
         world.end(name, TaskState.FINISHED)
@@ -190,7 +195,7 @@ def test_one_that_is_replaced_before_its_first_data_is_there_begins_with_it_else
     world = World(model(SVC_YML), 6, {"db-0": SOURCE})
     world.behaviour = {"format": ENDS, "nightly": FAILS}
     world.until(lambda: RESTORED in world.running())
-    assert world.order(ev.Verb.POD_REPLACE, "db-0", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_REPLACE, "db-0", force=True) == 200
     world.behaviour["nightly"] = ENDS
     world.forget()
     world.settle(40)
@@ -201,7 +206,7 @@ def test_one_that_is_replaced_before_its_first_data_is_there_begins_with_it_else
 def test_one_that_is_about_to_begin_empty_waits_for_the_data_after_all(world: World) -> None:
     """It has lost its place before, and waits for an offer when the others are restored."""
     world.free_cpus = 0.0
-    assert world.order(ev.Verb.POD_REPLACE, "db-1", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_REPLACE, "db-1", force=True) == 200
     world.settle(5)
     world.behaviour["nightly"] = RUNS
     assert restore(world) == 200

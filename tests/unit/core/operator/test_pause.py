@@ -87,7 +87,7 @@ def test_only_the_tasks_named_are_paused_by_either_name() -> None:
     for given in ("helper", "db-0-helper"):
         world = deployed()
         server = world.task("db-0", "server").id
-        assert world.order(Verb.POD_PAUSE, "db-0", parameters={given: ""}) == 200
+        assert world.order(Verb.POD_PAUSE, "db-0", tasks=(given,)) == 200
         settle_paused(world, "helper")
         assert world.task("db-0", "server").id == server
         assert world.task("db-0", "server").running
@@ -162,18 +162,18 @@ def test_the_operator_is_warned_of_others_that_are_down() -> None:
 @pytest.mark.parametrize(
     ("verb", "pod", "tasks", "status"),
     [
-        (Verb.POD_PAUSE, "db-9", {}, 404),
-        (Verb.POD_PAUSE, "db-0", {"nothing": ""}, 404),
-        (Verb.POD_RESUME, "db-0", {}, 200),
-        (Verb.POD_RESUME, "db-0", {"server": ""}, 200),
+        (Verb.POD_PAUSE, "db-9", (), 404),
+        (Verb.POD_PAUSE, "db-0", ("nothing",), 404),
+        (Verb.POD_RESUME, "db-0", (), 200),
+        (Verb.POD_RESUME, "db-0", ("server",), 200),
     ],
 )
 def test_what_cannot_be_done_changes_nothing(
-    verb: Verb, pod: str, tasks: dict[str, str], status: int
+    verb: Verb, pod: str, tasks: tuple[str, ...], status: int
 ) -> None:
     world = deployed()
     before = kept(world)
-    assert world.order(verb, pod, parameters=tasks) == status
+    assert world.order(verb, pod, tasks=tasks) == status
     assert "othing was changed" in world.answer
     assert kept(world) == before
 
@@ -216,14 +216,14 @@ def test_twice_is_once() -> None:
 
 def test_a_step_is_shown_as_paused_only_when_all_of_it_is() -> None:
     world = deployed()
-    world.order(Verb.POD_PAUSE, "db-0", parameters={"server": ""})
+    world.order(Verb.POD_PAUSE, "db-0", tasks=("server",))
     settle_paused(world)
     pod, paused = world.pod("db-0"), world.core.ledger.paused["db-0"]
     assert step_shown(pod, ("server",), paused) == PAUSED
     assert step_shown(pod, ("server", "helper"), paused) is None
     assert step_shown(pod, ("helper",), paused) is None
     assert step_shown(None, ("server",), paused) is None
-    world.step(ev.Command("c", Verb.POD_PAUSE, "db-0"))
+    world.step(ev.PausePod("db-0", id="c"))
     pod, paused = world.pod("db-0"), world.core.ledger.paused["db-0"]
     assert step_shown(pod, ("server", "helper"), paused) == PAUSING
 

@@ -11,6 +11,7 @@ from holdfast.core.plans.plan import Status
 from holdfast.core.records.pods import Retired
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import AfterReplaceSpec, Goal, ServiceSpec, VolumeSpec
+from tests.commands import status_of
 from tests.unit.core.made_up_offers import UNIQUE_HOST
 from tests.unit.core.recovery.test_policy import host, lost
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task, with_pod
@@ -37,17 +38,17 @@ def left(world: World, name: str = "db-0") -> Retired:
 
 
 def give_up(world: World, name: str = "db-0") -> int:
-    return world.order(Verb.POD_REPLACE, name, parameters={"empty": name})
+    return world.order(Verb.POD_REPLACE, name, empty=(name,))
 
 
-def restore(world: World, volume_id: str, **parameters: str) -> int:
+def restore(world: World, volume_id: str, force: bool = False) -> int:
     """The answer to the order, which may have to wait for an offer of the volume's agent."""
     world.replied.clear()
-    world.step(ev.Command("c", Verb.VOLUMES_RESTORE, volume_id, parameters=parameters))
+    world.step(ev.RestoreVolume(volume_id, force, id="c"))
     while "c" not in world.replied:
         world.round()
     world.answer = str(world.replied["c"].body["message"])
-    return world.replied["c"].status
+    return status_of(world.replied["c"])
 
 
 # Giving up
@@ -63,8 +64,8 @@ def test_what_is_out_of_reach_is_given_up_at_once_by_name_alone() -> None:
     world = deployed(single(), agents=2)
     lost(world, "db-0")
     world.now += 12
-    for parameters in ({}, {"force": "true"}, {"empty": "db-1"}):
-        assert world.order(Verb.POD_REPLACE, "db-0", parameters=parameters) == 200
+    for parameters in ({}, {"force": True}, {"empty": ("db-1",)}):
+        assert world.order(Verb.POD_REPLACE, "db-0", **parameters) == 200
         assert "db-0 will be replaced in 10 min if its agent is not back by then" in world.answer
         assert "db-0 starts with an EMPTY volume" in world.answer
         assert "unreachable for 12 s and may come back" in world.answer
@@ -121,11 +122,11 @@ def test_such_an_order_can_be_called_off() -> None:
 def test_recovery_does_not_give_it_up_either() -> None:
     world = deployed(single(), agents=2)
     lost(world, "db-0")
-    seen = {"seen": "pod replace db-0"}
-    assert world.order(Verb.RECOVER, "all", parameters=seen) == 409
+    seen = {"seen": ("pod replace db-0",)}
+    assert world.order(Verb.RECOVER, "all", **seen) == 409
     assert "EMPTY volume" in world.answer
     assert not world.core.ledger.retired
-    assert world.order(Verb.RECOVER, "all", parameters={**seen, "empty": "db-0"}) == 200
+    assert world.order(Verb.RECOVER, "all", **seen, empty=("db-0",)) == 200
     assert left(world).reason.text == "replaced by the operator"
 
 
@@ -133,8 +134,8 @@ def test_one_order_that_gives_up_too_much_stops_all_others() -> None:
     world = deployed(build(task("node", volumes=DATA), count=2), agents=4)
     for name in ("db-0", "db-1"):
         lost(world, name)
-    seen = {"seen": "pod replace db-0\npod replace db-1", "empty": "db-0"}
-    assert world.order(Verb.RECOVER, "all", parameters=seen) == 409
+    seen = {"seen": ("pod replace db-0", "pod replace db-1"), "empty": ("db-0",)}
+    assert world.order(Verb.RECOVER, "all", **seen) == 409
     assert not world.core.ledger.retired
 
 
@@ -267,7 +268,7 @@ def test_the_budget_is_kept_unless_by_force() -> None:
     lost(world, "db-1")
     assert restore(world, data) == 409
     assert "max-unavailable" in world.answer
-    assert restore(world, data, force="true") == 200
+    assert restore(world, data, force=True) == 200
 
 
 def test_one_off_tasks_do_not_run_again_on_its_data() -> None:
@@ -333,7 +334,7 @@ def test_another_instance_may_have_taken_its_host() -> None:
     assert world.order(Verb.POD_REPLACE, "db-1") == 200
     world.settle()
     assert host(world, "db-1") == number
-    assert restore(world, data, force="true") == 409
+    assert restore(world, data, force=True) == 409
     assert f"hostname host-{number} already has 1 of at most 1" in world.answer
 
 

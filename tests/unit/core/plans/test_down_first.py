@@ -130,7 +130,7 @@ def test_who_restarts_an_instance_while_an_update_waits_gets_what_he_changed() -
     world.start(changed(spec, cmd="new"))
     world.settle(3)
     assert not world.launched
-    assert world.order(ev.Verb.POD_RESTART, "db-2", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_RESTART, "db-2", force=True) == 200
     assert "former" not in world.answer
     world.settle(4)
     assert versions(world) == ["run node", "run node", "new"]
@@ -142,7 +142,7 @@ def test_nothing_waits_for_itself() -> None:
     world = deployed(spec)
     world.end("db-0-node")
     world.settle(6)
-    assert world.order(ev.Verb.POD_RESTART, "db-1", parameters={"force": "true"}) == 200
+    assert world.order(ev.Verb.POD_RESTART, "db-1", force=True) == 200
     world.settle(4)
     world.start(changed(spec, cmd="new"))
     world.settle(2)

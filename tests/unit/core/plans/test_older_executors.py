@@ -143,7 +143,7 @@ def test_a_failed_essential_task_comes_back_although_another_task_holds_the_exec
 @pytest.mark.parametrize(("version", "status"), [("0.1.0", 409), ("0.2.0", 200)])
 def test_exec_is_refused_where_nobody_would_answer(version, status):
     world = upgraded(version, service())
-    assert world.order(Verb.POD_EXEC, "db-0", parameters={"server": "ls"}) == status
+    assert world.order(Verb.POD_EXEC, "db-0", task="server", program="ls") == status
     assert ("`holdfast pod restart db-0`" in world.answer) == (status == 409)
 
 

@@ -6,9 +6,8 @@ from dataclasses import replace
 from hypothesis import given
 from hypothesis import strategies as st
 
+from holdfast.core.errors import Outcome
 from holdfast.core.plans.overrides import (
-    ALREADY,
-    OK,
     Canary,
     PlanOverrides,
     force_complete,
@@ -39,31 +38,31 @@ FINISHED = Plan("deploy", Strategy.PARALLEL, (DONE,))
 
 def test_interrupt_and_continue_a_plan() -> None:
     stopped, code = interrupt(NONE, PLAN, None)
-    assert (stopped.interrupted, code) == (True, OK)
-    assert interrupt(stopped, PLAN, None) == (stopped, ALREADY)
-    assert interrupt(NONE, FINISHED, None) == (stopped, OK), "it may have work later"
-    assert proceed(stopped, PLAN, None) == (NONE, OK)
-    assert proceed(NONE, PLAN, None) == (NONE, ALREADY)
-    assert proceed(stopped, FINISHED, None) == (NONE, OK)
+    assert (stopped.interrupted, code) == (True, Outcome.DONE)
+    assert interrupt(stopped, PLAN, None) == (stopped, Outcome.UNCHANGED)
+    assert interrupt(NONE, FINISHED, None) == (stopped, Outcome.DONE), "it may have work later"
+    assert proceed(stopped, PLAN, None) == (NONE, Outcome.DONE)
+    assert proceed(NONE, PLAN, None) == (NONE, Outcome.UNCHANGED)
+    assert proceed(stopped, FINISHED, None) == (NONE, Outcome.DONE)
 
 
 def test_interrupt_and_continue_a_phase() -> None:
     stopped, code = interrupt(NONE, PLAN, OPEN)
-    assert (stopped.phases, code) == (frozenset({"open"}), OK)
-    assert interrupt(stopped, PLAN, OPEN) == (stopped, ALREADY)
+    assert (stopped.phases, code) == (frozenset({"open"}), Outcome.DONE)
+    assert interrupt(stopped, PLAN, OPEN) == (stopped, Outcome.UNCHANGED)
     held, code = interrupt(NONE, PLAN, DONE)
-    assert (held.phases, code) == (frozenset({"done"}), OK), "it may have work later"
-    assert proceed(held, PLAN, DONE) == (NONE, OK)
-    assert proceed(stopped, PLAN, OPEN) == (NONE, OK)
-    assert proceed(NONE, PLAN, OPEN) == (NONE, ALREADY)
-    assert proceed(stopped, PLAN, DONE) == (stopped, ALREADY)
+    assert (held.phases, code) == (frozenset({"done"}), Outcome.DONE), "it may have work later"
+    assert proceed(held, PLAN, DONE) == (NONE, Outcome.DONE)
+    assert proceed(stopped, PLAN, OPEN) == (NONE, Outcome.DONE)
+    assert proceed(NONE, PLAN, OPEN) == (NONE, Outcome.UNCHANGED)
+    assert proceed(stopped, PLAN, DONE) == (stopped, Outcome.UNCHANGED)
     both = replace(stopped, interrupted=True)
     assert proceed(both, PLAN, None)[0].phases == {"open"}, "each is let go by itself"
 
 
 def test_canaries_take_two_words_and_only_with_their_phase() -> None:
     orders = PlanOverrides("deploy", canaries={"open": Canary(("a", "b"))})
-    assert proceed(orders, PLAN, None) == (orders, ALREADY)
+    assert proceed(orders, PLAN, None) == (orders, Outcome.UNCHANGED)
     held = [orders.canaries["open"].held]
     codes = []
     for _ in range(3):
@@ -71,7 +70,7 @@ def test_canaries_take_two_words_and_only_with_their_phase() -> None:
         held.append(orders.canaries["open"].held)
         codes.append(code)
     assert held == [("a", "b"), ("b",), (), ()]
-    assert codes == [OK, OK, ALREADY]
+    assert codes == [Outcome.DONE, Outcome.DONE, Outcome.UNCHANGED]
 
 
 def test_interrupted_canary_phase_goes_on_before_it_takes_a_step() -> None:
@@ -87,10 +86,10 @@ def test_force_complete() -> None:
     wanted = frozenset({("open", "open-1")})
     for parts in ((OPEN, step), (OPEN, None), (None, None)):
         forced, code = force_complete(NONE, PLAN, *parts)
-        assert (forced.forced, code) == (wanted, OK)
-    assert force_complete(NONE, PLAN, OPEN, OPEN.steps[0]) == (NONE, ALREADY)
-    assert force_complete(NONE, PLAN, DONE, None) == (NONE, ALREADY)
-    assert force_complete(NONE, FINISHED, None, None) == (NONE, ALREADY)
+        assert (forced.forced, code) == (wanted, Outcome.DONE)
+    assert force_complete(NONE, PLAN, OPEN, OPEN.steps[0]) == (NONE, Outcome.UNCHANGED)
+    assert force_complete(NONE, PLAN, DONE, None) == (NONE, Outcome.UNCHANGED)
+    assert force_complete(NONE, FINISHED, None, None) == (NONE, Outcome.UNCHANGED)
 
 
 def test_start_begins_a_run_and_goes_on_with_one_that_is_under_way() -> None:

@@ -230,7 +230,7 @@ def test_restarts_by_order_follow_each_other_when_each_has_stayed_ready() -> Non
     assert world.status("recovery") is Status.COMPLETE
     assert world.order(VERB.POD_RESTART, "db-1") == 200
     world.settle(4)
-    assert world.order(VERB.POD_RESTART, "db-2", parameters={"force": "true"}) == 200
+    assert world.order(VERB.POD_RESTART, "db-2", force=True) == 200
 
 
 def test_two_that_started_again_are_not_taken_down_together() -> None:

@@ -1,23 +1,83 @@
 """The journal of commands: stored with what they change, bounded, and without values."""
 
+import pytest
+
+from holdfast.api.source import STATUS
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.effects import Reply
-from holdfast.core.events import Command, Verb
+from holdfast.core.errors import Outcome
 from holdfast.core.records.journal import KEPT, TEXT_LENGTH, Journal, journal_path
 from holdfast.state.memory import MemoryStore
+from tests.commands import COMMAND_TYPES, reply_with
 from tests.unit.core.operator.test_state import new_core
 
 
-def given(number: int, by: str = "ann") -> tuple[Command, Reply]:
-    id_ = str(number)
-    return Command(id_, Verb.POD_RESTART, f"pod-{number}", by=by), Reply(id_, 200, {"message": ""})
+def given(number):
+    return "ann", ev.RestartPod(f"pod-{number}").words(), reply_with(200, {"message": ""})
+
+
+# Written out, because they are the stored format.
+STORED = {
+    "pod restart a": ev.RestartPod("a"),
+    "pod restart a with stopped, force": ev.RestartPod("a", ("a",), force=True),
+    "pod replace a with empty, stopped, force": ev.ReplacePod("a", ("a",), ("a",), force=True),
+    "recover all with seen": ev.Recover("all", ()),
+    "recover all with seen, empty, stopped": ev.Recover("all", ("x",), ("a",), ("a",)),
+    "restore a with backup, snapshot": ev.RestorePod("a", "b", "s"),
+    "restore a with backup, snapshot, force, all, instance, own, time": ev.RestorePod(
+        "a", "b", "s", force=True, all="t", instance="i", own={"a": "s"}, time="0"
+    ),
+    "backup verify a with backup, snapshot": ev.VerifyBackup("a", "b", "s"),
+    "backup delete s with instance": ev.DeleteBackup("s", instance="a"),
+    "backup delete s with failure": ev.DeleteBackup("s", failure="locked"),
+    "pod pause a": ev.PausePod("a"),
+    "pod pause a with y, x, --force": ev.PausePod("a", ("y", "x", "y"), force=True),
+    "pod resume a with x": ev.ResumePod("a", ("x", "x")),
+    "pod exec a with server": ev.ExecInPod("a", "server", "ls"),
+    "volumes destroy v": ev.DestroyVolume("v"),
+    "volumes destroy v with owner": ev.DestroyVolume("v", "other"),
+    "volumes forget v": ev.ForgetVolume("v"),
+    "volumes restore v with force": ev.RestoreVolume("v", force=True),
+    "volumes grow v with size, path": ev.GrowVolume("v", 1, "data"),
+    "volumes shrink v with size": ev.ShrinkVolume("v", 0),
+    "orphans kill t with agent": ev.KillOrphan("t", None),
+    "uninstall db": ev.UninstallService("db"),
+    "maintenance start h": ev.StartMaintenance("h"),
+    "maintenance end h": ev.EndMaintenance("h"),
+    "plan start p with B, A": ev.StartPlan("p", parameters={"B": "1", "A": "2"}),
+    "plan stop p": ev.StopPlan("p"),
+    "plan continue p phase": ev.ContinuePlan("p", "phase"),
+    "plan interrupt p": ev.InterruptPlan("p"),
+    "plan restart p phase step": ev.RestartPlan("p", "phase", "step"),
+    "plan force-complete p phase": ev.ForceCompletePlan("p", "phase"),
+    "endpoint leader e with instance": ev.SetLeader("e", "a"),
+    "authority rotate own with force": ev.RotateCertificates("own", force=True),
+    "state store-file f with content": ev.StoreFile("f", ""),
+    "state refresh records": ev.RefreshState("records"),
+}
+
+
+@pytest.mark.parametrize("what", STORED)
+def test_a_command_is_stored_in_these_words(what):
+    assert Journal().note("ann", STORED[what].words(), reply_with(200, {}), 1.0).what == what
+
+
+def test_every_outcome_is_stored_as_the_status_that_the_api_answers():
+    stored = [Journal().note("", (), Reply("", each, {}), 1.0).status for each in Outcome]
+    assert stored == [STATUS[each] for each in Outcome] == [200, 208, 400, 404, 409]
+
+
+def test_every_verb_has_a_command_and_every_command_a_handler():
+    assert set(ev.Verb) - set(COMMAND_TYPES) == {ev.Verb.SERVICE_ADD, ev.Verb.UPDATE_START}
+    handled = new_core(MemoryStore())._commands._handlers
+    assert set(COMMAND_TYPES.values()) - set(handled) == {ev.SetLeader}
 
 
 def test_a_command_is_stored_with_its_change_and_read_again() -> None:
     store = MemoryStore()
     core = new_core(store)
-    order = Command("1", Verb.STATE_STORE_FILE, "VERSION", parameters={"content": "x"}, by="ann")
+    order = ev.StoreFile("VERSION", content="x", id="1", by="ann")
     effects = core.step([order], 7.0)
     writes = [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
     assert {"files/VERSION", "journal/000"} <= {path for path, _ in writes}
@@ -29,7 +89,7 @@ def test_a_command_is_stored_with_its_change_and_read_again() -> None:
 
 def test_a_refused_command_is_journalled_too() -> None:
     core = new_core(MemoryStore())
-    effects = core.step([Command("1", Verb.POD_RESTART, "nothing-0", by="bob")], 7.0)
+    effects = core.step([ev.RestartPod("nothing-0", id="1", by="bob")], 7.0)
     (told,) = [effect for effect in effects if isinstance(effect, ef.Journalled)]
     assert (told.by, told.what, told.status) == ("bob", "pod restart nothing-0", 404)
     assert "no pod instance nothing-0" in told.text
@@ -37,7 +97,7 @@ def test_a_refused_command_is_journalled_too() -> None:
 
 def test_values_of_parameters_are_nowhere_in_it() -> None:
     core = new_core(MemoryStore())
-    order = Command("1", Verb.PLAN_START, "backup", parameters={"TOKEN": "hunter2"})
+    order = ev.StartPlan("backup", parameters={"TOKEN": "hunter2"}, id="1")
     effects = core.step([order], 7.0)
     kept = [e for e in effects if isinstance(e, ef.Journalled | ef.Log)]
     records = [e for e in effects if isinstance(e, ef.Write) and e.path.startswith("journal/")]
@@ -64,8 +124,9 @@ def test_it_goes_on_where_it_was_in_whatever_order_it_is_read() -> None:
 
 def test_long_words_are_cut() -> None:
     entry = Journal().note(
-        Command("1", Verb.POD_RESTART, "x" * 9999, by="y" * 9999),
-        Reply("1", 404, {"message": "z" * 9999}),
+        "y" * 9999,
+        ev.RestartPod("x" * 9999).words(),
+        reply_with(404, {"message": "z" * 9999}),
         1.0,
     )
     assert len(entry.text) == TEXT_LENGTH
@@ -74,5 +135,5 @@ def test_long_words_are_cut() -> None:
 
 def test_two_commands_of_one_step_are_two_entries() -> None:
     core = new_core(MemoryStore())
-    core.step([ev.Command(str(n), Verb.STATE_REFRESH, "records") for n in range(2)], 1.0)
+    core.step([ev.RefreshState("records", id=str(n)) for n in range(2)], 1.0)
     assert [entry.number for entry in core.ledger.journal.entries] == [0, 1]

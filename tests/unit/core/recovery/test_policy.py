@@ -302,7 +302,7 @@ def test_unreachable_under_another_name_is_no_new_failure() -> None:
 
 
 def order_recovery(world: World, *seen: str) -> int:
-    return world.order(ev.Verb.RECOVER, "all", parameters={"seen": "\n".join(seen)})
+    return world.order(ev.Verb.RECOVER, "all", seen=tuple(seen))
 
 
 def test_all_that_is_broken_is_mended_at_one_word() -> None:

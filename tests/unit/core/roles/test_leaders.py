@@ -45,10 +45,7 @@ def follow(world, *answers):
 
 
 def settle(world, instance, endpoint="primary"):
-    parameters = {"instance": instance}
-    command = ev.Command(
-        "c", ev.Verb.ENDPOINT_LEADER, endpoint, parameters=parameters, service="db"
-    )
+    command = ev.SetLeader(endpoint, instance, id="c", service="db")
     return world._answered(world.step(command))
 
 

@@ -18,6 +18,7 @@ from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import Goal, ServiceSpec, VolumeSpec
 from holdfast.state.memory import MemoryStore
+from tests.commands import status_of
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task, with_pod
 from tests.unit.core.world import MASTER, SETTINGS, World
 
@@ -68,7 +69,7 @@ class Service:
         hosted = Hosted(definition.name, "", {}, {})
         self.told = self.step(ev.DefineService("order", hosted, definition, "ann", seen))
         (reply,) = [effect for effect in self.told if isinstance(effect, ef.Reply)]
-        return reply.status, str(reply.body["message"])
+        return status_of(reply), str(reply.body["message"])
 
     @property
     def single(self) -> HostedService:
@@ -283,7 +284,7 @@ def test_the_api_cannot_have_the_scheduler_run_a_command(service: Service) -> No
 
 
 def test_nothing_is_stored_about_an_order_after_the_end(service: Service) -> None:
-    service.step(ev.Command("end", ev.Verb.UNINSTALL, FIRST.name, service=FIRST.name))
+    service.step(ev.UninstallService(FIRST.name, id="end", service=FIRST.name))
     for _ in range(3):
         service.step(ev.Tick())
     service.step(ev.FrameworkRemoved())
@@ -362,8 +363,8 @@ def test_going_back_is_possible_though_the_update_added_volumes_and_instances() 
     world.until(lambda: len(volumes_of(world, "db-0")) == 2)
     world.end("db-0-node")
     ledger = world.core.ledger
-    assert ordered_update(ledger, with_pod(first, count=2), None).status == 409
-    assert ordered_update(ledger, first, None).status == 200
+    assert status_of(ordered_update(ledger, with_pod(first, count=2), None)) == 409
+    assert status_of(ordered_update(ledger, first, None)) == 200
     world.store.commit(ledger.take_writes())
     world.start(first)
     world.until(lambda: world.status() is Status.COMPLETE)
@@ -378,7 +379,7 @@ def test_going_back_does_not_give_up_an_instance_that_has_a_place() -> None:
     world.start(with_pod(version(2), count=2))
     world.until(lambda: "db-1" in world.core.ledger.pods)
     answer = ordered_update(world.core.ledger, first, None)
-    assert answer.status == 409
+    assert status_of(answer) == 409
     assert "`allow-decommission: true`" in answer.text
 
 

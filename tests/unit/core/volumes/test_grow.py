@@ -16,7 +16,7 @@ from tests.unit.core.world import FAILS, RUNS, World
 
 
 def grow(world: World, name: str, size: int, **more: str) -> int:
-    return world.order(Verb.VOLUMES_GROW, name, parameters={"size": str(size), **more})
+    return world.order(Verb.VOLUMES_GROW, name, size=size, **more)
 
 
 def size_of(world: World, name: str) -> float:

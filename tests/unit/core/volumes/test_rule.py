@@ -96,7 +96,7 @@ def test_an_operator_may_have_to_agree() -> None:
     assert "90 of 100 MB" in str(proposed)
     assert proposed.command == "volumes grow db-0 150 --path data"
     assert len([text for text in world.warnings if "150 MB" in text]) == 1
-    assert world.order(Verb.RECOVER, "all", parameters={"seen": proposed.command}) == 200
+    assert world.order(Verb.RECOVER, "all", seen=(proposed.command,)) == 200
     world.until(lambda: size_of(world, "db-0") == 150)
     world.settle(after=5)
     assert not world.core.view(world.now).growth

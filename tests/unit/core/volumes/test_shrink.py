@@ -16,7 +16,7 @@ from tests.unit.core.world import World
 
 
 def shrink(world: World, name: str, size: int) -> int:
-    return world.order(Verb.VOLUMES_SHRINK, name, parameters={"size": str(size)})
+    return world.order(Verb.VOLUMES_SHRINK, name, size=size)
 
 
 def use(world: World, megabytes: float) -> None:
