@@ -14,6 +14,7 @@ import pytest
 import requests
 
 from holdfast import __version__
+from holdfast.ready_made import shipped_version
 from holdfast_package import artifacts
 from holdfast_package.artifacts import Artifact
 from tests import collecting
@@ -87,6 +88,16 @@ def test_the_scheduler_starts_with_each_python(built: Built, tmp_path: Path, ver
     done = run([interpreter, "-I", program, "svc.yml"], tmp_path)
     assert done.returncode == 1
     assert "svc.yml" in done.stderr
+
+
+def test_the_scheduler_knows_the_ready_made_services(built: Built, tmp_path: Path) -> None:
+    """Or an upgrade that changes one of them would restart its tasks."""
+    svc_yml = SERVICES / "etcd" / "svc.yml"
+    code = "from holdfast.ready_made import Path, shipped_version as of; "
+    code += f"print(of(Path({str(svc_yml)!r})))"
+    program = [sys.executable, "-I", str(built[1]["scheduler"].path), "-c", code]
+    done = run(program, tmp_path, PEX_INTERPRETER="1")
+    assert done.stdout.split() == [shipped_version(svc_yml)], done.stderr
 
 
 def test_another_python_is_refused_by_name(built: Built, tmp_path: Path) -> None:

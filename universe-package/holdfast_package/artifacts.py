@@ -83,10 +83,18 @@ def _scheduler(folder: Path) -> Path:
     requires, wheels, path = _scheduler_requires(), folder / "wheels", folder / "scheduler.pex"
     for version in PYTHONS:
         _download(wheels, version, _WHEELS, requires)
+    # pex follows no links. Without these files the scheduler would take a ready-made definition
+    # for the operator's own, and restart the tasks when a release changes it.
+    shutil.copytree(
+        ROOT / "services",
+        folder / "linked" / "holdfast" / "ready_made" / "services",
+        ignore=shutil.ignore_patterns("__pycache__"),
+    )
     _run(
         *("pex", *requires, "--pre-resolved-dists", str(wheels)),
         *("--entry-point", "holdfast.daemon.main:main"),
         *("--package=holdfast@scheduler", "--package=holdfast_executor@executor"),
+        f"--sources-directory={folder / 'linked'}",
         *(f"--platform={_target(version)}" for version in PYTHONS),
         f"--interpreter-constraint=CPython>={PYTHONS[0]},<3.{int(PYTHONS[-1][2:]) + 1}",
         *("--python-shebang", "/usr/bin/env python3", "--no-compile"),
