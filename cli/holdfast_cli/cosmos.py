@@ -102,6 +102,11 @@ class Cosmos:
         if kind == "BadVersionUpdate":
             valid = ", ".join(data.get("validVersions", ())) or "none"
             raise Invalid(f"{message} It can change to: {valid}. Nothing was changed.")
+        if kind == "VersionUpgradeNotSupportedInOpen":
+            raise Refused(
+                "Only Cosmos of DC/OS Enterprise changes the version of a package. Nothing was"
+                " changed. Use `./package upgrade`: see docs/upgrading.md."
+            )
         raise Refused(f"Cosmos refuses: {message}")
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from holdfast_cli import dcos_package
-from holdfast_package import artifacts, credentials, package, render, server
+from holdfast_package import artifacts, credentials, package, render, server, upgrade
 from holdfast_package.artifacts import ROOT
 
 HERE = Path(__file__).parents[1]
@@ -100,6 +100,37 @@ def render_command(repository: Path, options_file: Path | None, app_id: str | No
         raise click.ClickException(str(error)) from None
     json.dump(app, sys.stdout, indent=2)
     click.echo()
+
+
+@main.command("upgrade")
+@click.argument("repository", type=click.Path(path_type=Path))
+@click.argument("app_file", metavar="APP", type=click.Path(path_type=Path))
+@click.argument("destination", type=click.Path(file_okay=False, path_type=Path))
+@click.option(
+    "--options",
+    "options_file",
+    type=click.Path(path_type=Path),
+    help="A file with options of the package to change; all others keep their values.",
+)
+def upgrade_command(
+    repository: Path, app_file: Path, destination: Path, options_file: Path | None
+) -> None:
+    """Write the requests for Marathon that move APP to the release in REPOSITORY, and back.
+
+    APP is a file with the app as Marathon shows it. DESTINATION gets upgrade.json, roll-back.json
+    and former.json. Nothing is sent.
+    """
+    try:
+        options = dcos_package.read_options(options_file) if options_file else {}
+        app = upgrade.read_app(app_file)
+        requests = upgrade.requests(app, render.read_package(repository), options)
+        destination.mkdir(parents=True, exist_ok=True)
+        for name, body in requests.items():
+            (destination / name).touch(0o600)
+            (destination / name).write_text(f"{json.dumps(body, indent=2)}\n")
+            click.echo(destination / name)
+    except (dcos_package.PackageError, OSError) as error:
+        raise click.ClickException(str(error)) from None
 
 
 if __name__ == "__main__":

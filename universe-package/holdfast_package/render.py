@@ -65,6 +65,23 @@ def app(
     return {**found, **({"id": app_id} if app_id else {}), "labels": labels}
 
 
+def installed(labels: Mapping[str, str]) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the package and the options that Cosmos keeps in the labels of an app. Raises
+    PackageError.
+    """
+    try:
+        envelope = json.loads(base64.b64decode(labels["DCOS_PACKAGE_DEFINITION"]))
+        data = base64.b64decode(envelope["data"])
+        if envelope["metadata"].get("Content-Encoding") == "gzip":
+            data = gzip.decompress(data)
+        return json.loads(data), json.loads(base64.b64decode(labels["DCOS_PACKAGE_OPTIONS"]))
+    except (KeyError, TypeError, ValueError, OSError, EOFError) as error:
+        raise PackageError(
+            f"the labels DCOS_PACKAGE_DEFINITION and DCOS_PACKAGE_OPTIONS cannot be read"
+            f" ({error!r}); expected them as `dcos package install` sets them"
+        ) from None
+
+
 def _labels(package: Mapping[str, Any], options: Mapping[str, Any], source: str) -> dict[str, str]:
     """Return the labels that Cosmos adds to every app, to identify the installed package later."""
     envelope = {"metadata": {"Content-Type": _PACKAGE_TYPE, "Content-Encoding": "gzip"}}

@@ -132,6 +132,7 @@ MISFIT = {"message": "too many", "instance": {"pointer": "/nodes/count"}}
             9,
             "It can change to: 3.0",
         ),
+        (400, {"type": "VersionUpgradeNotSupportedInOpen"}, 5, "`./package upgrade`"),
         (409, {"type": "Conflict", "message": "locked"}, 5, "Cosmos refuses: locked"),
         (404, b"<html>", 3, "is not Cosmos (HTTP 404)"),
         (401, b"<html>", 7, "dcos auth login"),

@@ -1,0 +1,82 @@
+"""The requests that `./package upgrade` writes for Marathon, and what it refuses."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from holdfast_cli.dcos_package import PackageError
+from holdfast_package import package, render, upgrade
+from holdfast_package.artifacts import Artifact
+from tests.unit.packaging.test_render import FILES, HERE, URL
+
+VERSION = "2026-01-02T03:04:05.000Z"
+OPTIONS = {"security": {"unprotected": True}, "nodes": {"mem": 128}}
+
+
+def release(version):
+    files = FILES | {
+        "scheduler": Artifact(Path(f"holdfast-scheduler-{version}.pex"), ""),
+        "services": Artifact(Path(f"holdfast-services-{version}.tar.gz"), ""),
+    }
+    return package.definition(package.read(HERE), files, URL) | {"version": version}
+
+
+def installed():
+    return render.app(release("1.0"), OPTIONS, source=URL) | {"version": VERSION}
+
+
+def test_a_package_keeps_its_options_and_what_was_edited_in_marathon():
+    app = installed() | {"mem": 2048}
+    app["env"] |= {"NODE_COUNT": "5", "TASKCFG_ALL_A": "b"}
+    written = upgrade.requests(app, release("2.0"), {"nodes": {"cpus": 2}})
+    after = app | written["upgrade.json"]
+    assert (after["mem"], after["env"]) == (2048, app["env"] | {"NODE_CPUS": "2"})
+    options = OPTIONS | {"nodes": {"mem": 128, "cpus": 2}}
+    assert render.installed(after["labels"]) == (release("2.0"), options)
+    assert "./holdfast-scheduler-2.0.pex services/" in after["cmd"]
+    assert "./holdfast-scheduler-2.0.pex --roll-back services/" in written["roll-back.json"]["cmd"]
+    assert written["former.json"] == {"version": VERSION}
+
+
+def test_an_app_of_ones_own_changes_only_in_the_files_of_holdfast():
+    other = {"uri": "http://other/etcd-0.1.0.tar.gz"}
+    fetch = [other, {"uri": "http://old/holdfast-scheduler-0.1.0.pex", "executable": True}]
+    app = {"cmd": "./holdfast-scheduler-0.1.0.pex a-0.1.0.yml", "fetch": fetch, "version": VERSION}
+    assert upgrade.requests(app, release("2.0"), {})["upgrade.json"] == {
+        "cmd": "./holdfast-scheduler-2.0.pex a-0.1.0.yml",
+        "fetch": [other, {"uri": f"{URL}/holdfast-scheduler-2.0.pex", "executable": True}],
+    }
+
+
+@pytest.mark.parametrize(
+    ("edits", "options", "words"),
+    [
+        ({"cmd": "sleep 1"}, {}, "starts no holdfast-scheduler"),
+        ({"cmd": "./holdfast-scheduler-2.0.pex"}, {}, "already runs"),
+        ({"cmd": "./holdfast-scheduler-1.0.pex other.yml"}, {}, "edited in Marathon"),
+        ({"fetch": []}, {}, "edited in Marathon"),
+        ({"fetch": [], "labels": {}}, {}, "has no holdfast-scheduler"),
+        ({"labels": {"DCOS_PACKAGE_NAME": "holdfast"}}, {}, "cannot be read"),
+        ({"labels": {}}, OPTIONS, "has no options"),
+        ({}, {"service": {"name": "other"}}, "change the name"),
+        ({}, {"security": {"unprotected": False}}, "security: expected one of"),
+    ],
+)
+def test_what_cannot_be_upgraded_is_refused(edits, options, words):
+    with pytest.raises(PackageError, match=words):
+        upgrade.requests(installed() | edits, release("2.0"), options)
+
+
+def test_the_app_is_read_from_marathon_and_from_dcos(tmp_path):
+    file = tmp_path / "app.json"
+    for body in ({"app": installed()}, installed()):
+        file.write_text(json.dumps(body))
+        assert upgrade.read_app(file) == installed()
+    file.write_text('{"message": "App does not exist"}')
+    with pytest.raises(PackageError, match="expected a scheduler's app"):
+        upgrade.read_app(file)
+
+
+def test_the_package_offers_no_downgrade_that_needs_roll_back():
+    assert not {"*", "0.1.0", "0.2.0"} & set(release("2.0")["downgradesTo"])
