@@ -35,9 +35,9 @@ from holdfast.core.records.ledger import GIVEN_UP_PATH, Ledger
 from holdfast.core.records.load import Record, Stored, open_ledger
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.settings import USUAL, CoreSettings
-from holdfast.core.tasks.status import operation_acknowledged, runs
+from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.core.tasks.tracker import TaskKiller
-from holdfast.core.tasks.unrecorded import Unrecorded, newest
+from holdfast.core.tasks.unrecorded import Unrecorded, newest, runs
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import Offer, TaskStatus
 from holdfast.service.hosted import Hosted

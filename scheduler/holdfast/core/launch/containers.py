@@ -7,6 +7,7 @@ executor's is theirs. With an image each task has a container of its own inside 
 from collections.abc import Sequence
 from typing import Any
 
+from holdfast.core.instances.limits import raised_limits
 from holdfast.core.records.pods import Port
 from holdfast.mesos.operations import as_labels
 from holdfast.service.external_volumes import PORTWORX, external_volume_name
@@ -25,9 +26,6 @@ Json = dict[str, Any]
 
 MESOS = "MESOS"
 """The containerizer that is meant, not Docker's (ContainerInfo.Type)."""
-
-_RESTRICTED = frozenset({"RLIMIT_MEMLOCK", "RLIMIT_MSGQUEUE", "RLIMIT_NICE", "RLIMIT_RTPRIO"})
-"""Limits of which agents themselves have next to nothing, so that they cannot pass it on."""
 
 
 def executor_container(service: str, pod: PodSpec, index: int, ports: Sequence[Port]) -> Json:
@@ -93,19 +91,6 @@ def _linux_info(ipc_mode: IpcMode | None, shm_size: int | None, seccomp: Seccomp
     elif seccomp.profile is not None:
         info["seccomp"] = {"profile_name": seccomp.profile}
     return info
-
-
-def raised_limits(pod: PodSpec) -> list[RLimitSpec]:
-    """Return what Mesos, which is root, must let the executor have for its tasks.
-
-    It is not asked for others, such as that of open files: what the agent has is enough as a rule,
-    and a container does not start at all where Mesos may not raise a limit (CAP_SYS_RESOURCE).
-    """
-    return [
-        RLimitSpec(limit.name, limit.hard, limit.hard)
-        for limit in pod.rlimits
-        if limit.name in _RESTRICTED and limit.hard != 0 and not pod.image
-    ]
 
 
 def _rlimit_info(limits: Sequence[RLimitSpec]) -> Json:

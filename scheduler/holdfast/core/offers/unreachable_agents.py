@@ -176,18 +176,6 @@ class UnreachableAgents:
         self._ledger.look_again(name)
 
 
-def away_since(pod: Pod, away: Map[str, float]) -> float | None:
-    """Since when the data of the instance is out of reach; None while its agent is there."""
-    if pod.reservation is None:
-        return None
-    since = [task.since for task in pod.tasks if task.uncertain]
-    if pod.drained:
-        since.append(max(task.since for task in pod.tasks))
-    if pod.reservation.agent_id in away:
-        since.append(away[pod.reservation.agent_id])
-    return min(since, default=None)
-
-
 def vacant(held: Reservation, pool: AgentPool) -> bool:
     """Return whether the agent is another id of the one on record, and nothing uses what is held
     there.

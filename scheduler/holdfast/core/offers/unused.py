@@ -5,10 +5,10 @@ from dataclasses import replace
 
 from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import PoolKey
+from holdfast.core.plans.availability import never_started
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.tasks.status import never_started
 from holdfast.service.model import PodSpec
 
 SETTLE_SECONDS = 3.0

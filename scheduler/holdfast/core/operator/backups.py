@@ -10,10 +10,9 @@ from holdfast.core.operator.volumes import (
     known_pod,
     replace_pod,
 )
-from holdfast.core.plans.derive import surplus
 from holdfast.core.plans.step_status import planned_tasks
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource, Pod, Predecessor
+from holdfast.core.records.pods import BackupSource, Pod, Predecessor, surplus
 
 
 def restore_pod(

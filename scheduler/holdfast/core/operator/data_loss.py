@@ -6,11 +6,10 @@ from dataclasses import dataclass, replace
 from immutables import Map
 
 from holdfast.core.errors import Conflict
-from holdfast.core.offers.unreachable_agents import away_since
+from holdfast.core.plans.availability import away_since, never_started
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.recovery.copies import only_copy, serving
-from holdfast.core.tasks.status import never_started
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 

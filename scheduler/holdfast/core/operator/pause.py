@@ -5,9 +5,8 @@ readiness check that fails, so that no plan goes past it. Which tasks are to be 
 each pod instance, and outlives everything until they are resumed. As in dcos-commons.
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
-from typing import Any
 
 from holdfast.core.errors import NotFound
 from holdfast.core.events import PausePod, ResumePod
@@ -145,11 +144,3 @@ def _relaunched(task: Task, cause: Cause, changed: bool) -> Task:
     if not changed or task.dead:
         return task
     return replace(task, stopping=cause, failures=0, not_before=0.0)
-
-
-def paused_from_json(data: Mapping[str, Any]) -> frozenset[str]:
-    """Return the names in a record of paused tasks.
-
-    Raises KeyError or TypeError when it is none.
-    """
-    return frozenset(data["tasks"])

@@ -4,12 +4,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from holdfast.core.launch.executor_release import lacks_in_words
-from holdfast.core.plans.derive import often
 from holdfast.core.plans.older_executor import Lack, executor_lack
 from holdfast.core.plans.step_status import Aim, is_delayed, is_done, is_under_way
 from holdfast.core.records.causes import Cause, CauseCode, has_code
-from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.tasks.cause import how_failed
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed
 from holdfast.service.model import Goal, PodSpec
@@ -234,12 +233,3 @@ def _delayed(work: Work, pod: Pod | None, tasks: Iterable[str], now: float) -> W
         return None
     worst = max(failed, key=lambda task: task.not_before)
     return Wait(f"{how_failed(worst)} and is retried after a pause", worst.not_before)
-
-
-def how_failed(task: Task) -> str:
-    """Return how often the task has failed, and why it did last."""
-    why = task.failed.text if task.failed else task.message.text
-    if task.failed and task.failed.kind is FailureKind.AGENT_LOST:  # which is not counted
-        return f"{task.name} failed {often(task.failures)}, and then {why}"
-    last = "last: " if why and task.failures > 1 else ""
-    return f"{task.name} failed {often(task.failures)}{f' ({last}{why})' if why else ''}"

@@ -1,5 +1,7 @@
 """Tells which pod instances are down or not ready for long enough."""
 
+from immutables import Map
+
 from holdfast.core.plans.pod_plans import replace_steps
 from holdfast.core.plans.step_status import (
     any_plan_tasks,
@@ -9,7 +11,7 @@ from holdfast.core.plans.step_status import (
     vital_tasks,
 )
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
 from holdfast.service.model import Goal
 
 PATIENCE_SECONDS = 300.0
@@ -93,3 +95,20 @@ def _has_yet_to_take_over(ledger: Ledger, pod: Pod) -> bool:
         spec.task(name).goal is Goal.RUNNING and pod.task(name) is None
         for name in planned_tasks(ledger.service, pod.type, pod.index)
     )
+
+
+def away_since(pod: Pod, away: Map[str, float]) -> float | None:
+    """Since when the data of the instance is out of reach; None while its agent is there."""
+    if pod.reservation is None:
+        return None
+    since = [task.since for task in pod.tasks if task.uncertain]
+    if pod.drained:
+        since.append(max(task.since for task in pod.tasks))
+    if pod.reservation.agent_id in away:
+        since.append(away[pod.reservation.agent_id])
+    return min(since, default=None)
+
+
+def never_started(pod: Pod) -> bool:
+    """Return whether no code of the last launch can have run."""
+    return bool(pod.tasks) and all(task.state in NEVER_STARTED for task in pod.tasks)

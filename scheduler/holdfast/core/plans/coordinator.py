@@ -19,7 +19,7 @@ from holdfast.core.launch.secrets import Shortage
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.plans.actions import Start, Stop, Wait, how_failed, next_move
+from holdfast.core.plans.actions import Start, Stop, Wait, next_move
 from holdfast.core.plans.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.plans.claims import Job, is_recoverys, jobs_of, paused_by
 from holdfast.core.plans.derive import (
@@ -45,6 +45,7 @@ from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import possible_writers, what_to_do
+from holdfast.core.tasks.cause import how_failed
 from holdfast.service.model import PodSpec, Strategy
 
 CANARY_STRATEGIES = frozenset({Strategy.SERIAL_CANARY, Strategy.PARALLEL_CANARY})

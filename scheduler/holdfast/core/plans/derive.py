@@ -27,7 +27,8 @@ from holdfast.core.plans.step_status import (
     step_status,
     unwell,
 )
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, surplus
+from holdfast.core.tasks.cause import often
 from holdfast.service.model import Goal, PhaseSpec, PlanSpec, PodSpec, ServiceSpec, Strategy
 
 DEPLOY = "deploy"
@@ -160,11 +161,6 @@ def update_fails(situation: PlanInputs, pod: Pod) -> str:
         if spec.task(name).essential and keeps_failing(spec.task(name), task):
             return f"{name} of {pod.name} has failed {often(task.failures)} since the update"
     return ""
-
-
-def often(failures: int) -> str:
-    """Say how often something failed."""
-    return "once" if failures == 1 else f"{failures} times in a row"
 
 
 def deploy_orders(situation: PlanInputs) -> PlanOverrides:
@@ -368,17 +364,6 @@ def leaving_steps(
         if any(other >= number for other in open_) and (pod.name, name) not in orders.forced:
             status = single_status(spec, pod, names, LEAVE, now)
         yield Step(name, pod.name, names, status)
-
-
-def surplus(service: ServiceSpec, pods: Mapping[str, Pod]) -> list[Pod]:
-    """Return the pod instances nobody asks for any more, in the order in which they are to go.
-
-    Unknown types first, by name; then the types from the last to the first; higher indexes first.
-    """
-    order = {spec.type: number for number, spec in enumerate(service.pods)}
-    counts = {spec.type: spec.count for spec in service.pods}
-    unwanted = [pod for pod in pods.values() if pod.index >= counts.get(pod.type, 0)]
-    return sorted(unwanted, key=lambda p: (-order.get(p.type, len(order)), p.type, -p.index))
 
 
 def step_name(pod: str, tasks: tuple[str, ...]) -> str:

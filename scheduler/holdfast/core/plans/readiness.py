@@ -5,9 +5,9 @@ is asked once the time is over, and its answer counts.
 """
 
 from holdfast.core.offers.requirement import Reason
-from holdfast.core.plans.actions import how_failed
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.tasks.cause import how_failed
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos.messages import TaskState

@@ -5,7 +5,12 @@ from dataclasses import asdict
 from typing import Any
 from urllib.parse import quote
 
-from holdfast.core.records.causes import NO_MESSAGE, Cause, cause_from_json, cause_to_json
+from holdfast.core.records.causes import (
+    NO_MESSAGE,
+    Cause,
+    cause_from_json,
+    cause_to_json,
+)
 from holdfast.core.records.failures import failure_from_json, failure_to_json
 from holdfast.core.records.pods import (
     BackupSource,
@@ -278,3 +283,11 @@ def intent_to_json(intent: DestroyIntent) -> dict[str, Any]:
 def intent_from_json(data: Json) -> DestroyIntent:
     """Raises KeyError or TypeError when `data` is not such a record."""
     return DestroyIntent(volume_id=data["volume_id"], at=data["at"], owner=data["owner"])
+
+
+def paused_from_json(data: Mapping[str, Any]) -> frozenset[str]:
+    """Return the names in a record of paused tasks.
+
+    Raises KeyError or TypeError when it is none.
+    """
+    return frozenset(data["tasks"])

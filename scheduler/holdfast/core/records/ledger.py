@@ -7,7 +7,6 @@ from typing import Any
 from immutables import Map
 
 from holdfast.core.effects import Journalled, Reply
-from holdfast.core.plans.derive import surplus
 from holdfast.core.plans.overrides import PlanOverrides, orders_to_json
 from holdfast.core.plans.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
 from holdfast.core.records import encode as records
@@ -16,7 +15,7 @@ from holdfast.core.records.backups import BackupRecord, backup_path, backup_to_j
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.index import Index, PeerAddresses
 from holdfast.core.records.journal import Entry, Journal, entry_to_json, journal_path
-from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import ReplacementHistory, history_to_json
 from holdfast.core.records.sizes import (
     SIZES_PATH,

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from holdfast.core.operator.pause import paused_from_json
 from holdfast.core.plans.overrides import orders_from_json
 from holdfast.core.records import encode as records
 from holdfast.core.records.backups import BACKUPS, backup_from_json
+from holdfast.core.records.encode import paused_from_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.journal import entry_from_json
 from holdfast.core.records.ledger import (

@@ -14,7 +14,7 @@ from immutables import Map
 from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.failures import LastFailure
 from holdfast.mesos.messages import TaskState
-from holdfast.service.model import ANY_ROLE, VolumeKind, VolumeSpec
+from holdfast.service.model import ANY_ROLE, ServiceSpec, VolumeKind, VolumeSpec
 
 Json = Mapping[str, Any]
 
@@ -440,3 +440,14 @@ class DestroyIntent:
     volume_id: str
     at: float
     owner: str | None = None
+
+
+def surplus(service: ServiceSpec, pods: Mapping[str, Pod]) -> list[Pod]:
+    """Return the pod instances nobody asks for any more, in the order in which they are to go.
+
+    Unknown types first, by name; then the types from the last to the first; higher indexes first.
+    """
+    order = {spec.type: number for number, spec in enumerate(service.pods)}
+    counts = {spec.type: spec.count for spec in service.pods}
+    unwanted = [pod for pod in pods.values() if pod.index >= counts.get(pod.type, 0)]
+    return sorted(unwanted, key=lambda p: (-order.get(p.type, len(order)), p.type, -p.index))

@@ -5,9 +5,10 @@ from dataclasses import replace
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.offers.requirement import Reason
-from holdfast.core.offers.unreachable_agents import UnreachableAgents, away_since
+from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.operator.volumes import ORDERED, replace_pod
 from holdfast.core.outbox import Outbox
+from holdfast.core.plans.availability import away_since
 from holdfast.core.plans.derive import RECOVERY, paused_recovery
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records import causes

@@ -4,7 +4,7 @@ kinds."""
 import re
 from dataclasses import dataclass, replace
 
-from holdfast.core.launch.containers import raised_limits
+from holdfast.core.instances.limits import raised_limits
 from holdfast.core.records.causes import Cause, CauseCode, reported
 from holdfast.core.records.failures import FailureKind, LastFailure, next_failure
 from holdfast.core.records.pods import Pod, Task
@@ -156,3 +156,17 @@ def _fetched(spec: PodSpec) -> str:
             " does not trust the certificate of its API, or its disk is full"
         )
     return " or ".join(map(without_logins, spec.uris))
+
+
+def often(failures: int) -> str:
+    """Say how often something failed."""
+    return "once" if failures == 1 else f"{failures} times in a row"
+
+
+def how_failed(task: Task) -> str:
+    """Return how often the task has failed, and why it did last."""
+    why = task.failed.text if task.failed else task.message.text
+    if task.failed and task.failed.kind is FailureKind.AGENT_LOST:  # which is not counted
+        return f"{task.name} failed {often(task.failures)}, and then {why}"
+    last = "last: " if why and task.failures > 1 else ""
+    return f"{task.name} failed {often(task.failures)}{f' ({last}{why})' if why else ''}"

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from holdfast.core.effects import AcknowledgeOperation
 from holdfast.core.plans.step_status import at_goal
 from holdfast.core.records.causes import DRAINED, Cause
-from holdfast.core.records.pods import DEAD, NEVER_STARTED, UNCERTAIN, Mount, Pod, Task
+from holdfast.core.records.pods import NEVER_STARTED, UNCERTAIN, Mount, Pod, Task
 from holdfast.core.tasks.cause import (
     CHECKED,
     ended_with_agent,
@@ -240,16 +240,6 @@ def _failed(task: Task, now: float, backoff: CrashBackoff) -> Task:
     steady = now - task.launched > STEADY_SECONDS
     failures = 1 if steady else task.failures + 1
     return replace(task, failures=failures, not_before=now + backoff.after(failures))
-
-
-def never_started(pod: Pod) -> bool:
-    """Return whether no code of the last launch can have run."""
-    return bool(pod.tasks) and all(task.state in NEVER_STARTED for task in pod.tasks)
-
-
-def runs(status: TaskStatus) -> bool:
-    """Return whether the status says that the task runs or is about to."""
-    return status.state not in DEAD and status.state not in UNCERTAIN
 
 
 def operation_acknowledged(status: OperationStatus) -> Iterator[AcknowledgeOperation]:

@@ -18,8 +18,8 @@ from holdfast.core.records.writers import seen_running
 from holdfast.core.recovery.replace import owe_restarts
 from holdfast.core.tasks.cause import fetch_failed
 from holdfast.core.tasks.reconciler import Reconciler
-from holdfast.core.tasks.status import CrashBackoff, pod_after, runs
-from holdfast.core.tasks.unrecorded import NOWHERE
+from holdfast.core.tasks.status import CrashBackoff, pod_after
+from holdfast.core.tasks.unrecorded import NOWHERE, runs
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.instance_names import executor_id
 

@@ -8,8 +8,7 @@ and no second instance of its name is started beside it.
 from collections.abc import Iterable, Iterator
 
 from holdfast.core.effects import Log
-from holdfast.core.records.pods import UNCERTAIN
-from holdfast.core.tasks.status import runs
+from holdfast.core.records.pods import DEAD, UNCERTAIN
 from holdfast.mesos.messages import TaskStatus
 
 ROLL_CALL = "roll-call"
@@ -83,3 +82,8 @@ class Unrecorded:
 def newest(ids: Iterable[str]) -> dict[str, None]:
     """As many of the ids, each once, as are remembered: the last ones."""
     return dict.fromkeys([*dict.fromkeys(ids)][-MOST_GIVEN_UP:])
+
+
+def runs(status: TaskStatus) -> bool:
+    """Return whether the status says that the task runs or is about to."""
+    return status.state not in DEAD and status.state not in UNCERTAIN

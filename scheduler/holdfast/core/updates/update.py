@@ -4,10 +4,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from holdfast.core.errors import Outcome
+from holdfast.core.plans.availability import never_started
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.tasks.status import never_started
 from holdfast.core.updates.existing import StoredService, existing
 from holdfast.core.updates.start import SchedulerStart, StartMeaning, meaning, same
 from holdfast.service.admission.admit import Source

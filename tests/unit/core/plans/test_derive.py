@@ -10,11 +10,10 @@ from holdfast.core.plans.derive import (
     decommission_plan,
     deploy_plan,
     recovery_plan,
-    surplus,
 )
 from holdfast.core.plans.overrides import Canary, PlanOverrides
 from holdfast.core.plans.plan import Plan, Status
-from holdfast.core.records.pods import Pod, Reservation, Task, Volume
+from holdfast.core.records.pods import Pod, Reservation, Task, Volume, surplus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     Goal,

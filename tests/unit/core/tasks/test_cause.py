@@ -4,7 +4,6 @@ import pytest
 
 from holdfast.core.effects import ReadFetchError
 from holdfast.core.events import FetchErrorRead, StatusReceived
-from holdfast.core.plans.actions import how_failed
 from holdfast.core.records.causes import reported
 from holdfast.core.records.failures import (
     FORGOTTEN_SECONDS,
@@ -15,7 +14,7 @@ from holdfast.core.records.failures import (
     next_failure,
 )
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.tasks.cause import cause, fetch_failed, instance_cause, kind_of
+from holdfast.core.tasks.cause import cause, fetch_failed, how_failed, instance_cause, kind_of
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_in
 from holdfast.service.model import RLimitSpec
