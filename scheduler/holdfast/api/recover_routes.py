@@ -16,7 +16,7 @@ from holdfast.core import events as ev
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.plans.plan import Plan, Status, Step
 from holdfast.core.recovery.decision import Choice
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.recovery.proposal import REPLACE_POD, ProposedCommand, proposal
 from holdfast.core.view import View
 
@@ -75,7 +75,7 @@ def _waiting(view: View) -> Iterator[shapes.WaitingBody]:
 def _decided(view: View, name: str) -> str:
     """Return what becomes of a failed instance, and how it failed."""
     verdict = view.verdicts.get(name)
-    if verdict is None or verdict.cause is not Cause.DOWN:
+    if verdict is None or verdict.cause is not FailureCause.DOWN:
         return verdict.reason if verdict else ""
     why = pods.explained(view, name)
     if verdict.choice is Choice.WAIT:

@@ -9,7 +9,7 @@ from holdfast.core.plans.step_status import is_stopped_for_backup
 from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.pods import Task
 from holdfast.core.recovery.decision import Choice, needs_operator
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
 from holdfast.core.volumes.use import filling
@@ -101,7 +101,7 @@ def _level(view: View, name: str) -> Level:
     closed = held is not None and held.hostname in view.upkeep.cordons
     if name in view.paused or name in view.upkeep.going or closed or is_stopped_for_backup(pod):
         return Level.PLANNED
-    if decision is not None and decision.cause in (Cause.DRAINED, Cause.SERVICED):
+    if decision is not None and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
         return Level.PLANNED
     if name in view.failing:
         return Level.ACTION_REQUIRED
@@ -142,7 +142,7 @@ def _reason(view: View, subject: Subject) -> str:
     if name in view.failing:
         return view.failing[name]
     decision, pod = view.verdicts.get(name), view.pods.get(name)
-    if decision is not None and decision.cause is not Cause.DOWN:
+    if decision is not None and decision.cause is not FailureCause.DOWN:
         return decision.reason
     cause = instance_cause(pod) if pod else None
     if cause is not None and not cause.over:

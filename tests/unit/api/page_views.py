@@ -9,7 +9,7 @@ from holdfast.core.records.causes import reported
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import Explanation, View
 from holdfast.mesos.agents import Usage
 from holdfast.mesos.messages import TaskState
@@ -90,7 +90,7 @@ def troubled() -> View:
                 Choice.ASK,
                 "agent 10.0.0.3 is unreachable, and may come back with its data",
                 now - 700,
-                cause=Cause.UNREACHABLE,
+                cause=FailureCause.UNREACHABLE,
             ),
         },
         away=view.away.set("agent-7", now - 700),

@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.core.plans.plan import Status
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from tests.unit.api.pictures import NOW, SERVICE, Source, plan, well
 from tests.unit.api.serving import client_of
 
@@ -22,7 +22,8 @@ OTHERS = [
 def lost(*names):
     """Return a view in which the agents of these instances are unreachable."""
     asked = {
-        n: RecoveryDecision(n, Choice.ASK, "away", NOW, cause=Cause.UNREACHABLE) for n in names
+        n: RecoveryDecision(n, Choice.ASK, "away", NOW, cause=FailureCause.UNREACHABLE)
+        for n in names
     }
     return replace(well(), verdicts=asked)
 

@@ -12,7 +12,7 @@ from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.causes import reported
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.mesos.messages import TaskState
@@ -29,7 +29,9 @@ def failed() -> View:
     """etcd-0 has failed, and so much else that an operator is asked."""
     reason = "agent host-1 is unreachable"
     verdicts = {
-        "etcd-0": RecoveryDecision("etcd-0", Choice.ASK, reason, NOW - 5, cause=Cause.UNREACHABLE),
+        "etcd-0": RecoveryDecision(
+            "etcd-0", Choice.ASK, reason, NOW - 5, cause=FailureCause.UNREACHABLE
+        ),
         "etcd-1": RecoveryDecision("etcd-1", Choice.REPLACE, reason, NOW - 5, NOW + 100),
     }
     return replace(well(), verdicts=verdicts, disaster="2 of 3 were lost")
@@ -140,7 +142,9 @@ def test_health_tells_what_recovery_waits_for() -> None:
 
 def test_what_becomes_of_agents_marked_gone_is_told() -> None:
     why = "agent host-1 was marked gone"
-    verdict = RecoveryDecision("etcd-0", Choice.REPLACE, why, NOW, NOW, cause=Cause.MARKED_GONE)
+    verdict = RecoveryDecision(
+        "etcd-0", Choice.REPLACE, why, NOW, NOW, cause=FailureCause.MARKED_GONE
+    )
     pods = {**all_well().pods, "etcd-0": pod(0, task(TaskState.GONE_BY_OPERATOR))}
     view = replace(all_well(), pods=pods, verdicts={"etcd-0": verdict})
     assert waiting(view)["etcd-0"][1] == why

@@ -16,7 +16,7 @@ from holdfast.core.plans.plan import Status
 from holdfast.core.records.causes import reported
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast_cli import backup
@@ -388,7 +388,7 @@ def test_what_becomes_of_failed_instances(run: Run, source: Source) -> None:
 
 def broken(source: Source) -> None:
     why = "agent host-1 is unreachable"
-    verdict = RecoveryDecision("etcd-0", Choice.ASK, why, 0.0, cause=Cause.UNREACHABLE)
+    verdict = RecoveryDecision("etcd-0", Choice.ASK, why, 0.0, cause=FailureCause.UNREACHABLE)
     source.view = replace(source.view, verdicts={"etcd-0": verdict}, disaster="2 of 3 were lost")
 
 

@@ -9,7 +9,7 @@ from immutables import Map
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.maintenance import Cordon
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import Upkeep, View
 from holdfast.mesos.messages import TaskState
 from holdfast.notify.alerts import Level, alerts, reason
@@ -33,7 +33,7 @@ def down(serves: bool = False, **changes: Any) -> View:
     return replace(well(), **{"pods": pods, "upkeep": upkeep, **changes})
 
 
-def decided(choice: Choice, cause: Cause) -> dict[str, RecoveryDecision]:
+def decided(choice: Choice, cause: FailureCause) -> dict[str, RecoveryDecision]:
     return {"etcd-0": RecoveryDecision("etcd-0", choice, "why", 1.0, cause=cause)}
 
 
@@ -43,11 +43,11 @@ def decided(choice: Choice, cause: Cause) -> dict[str, RecoveryDecision]:
         (down(), Level.FAILURE),
         (down(serves=True), Level.UNSETTLED),
         (down(failing={"etcd-0": "it fails after the update"}), Level.ACTION_REQUIRED),
-        (down(verdicts=decided(Choice.ASK, Cause.DOWN)), Level.ACTION_REQUIRED),
-        (down(verdicts=decided(Choice.WAIT, Cause.UNREACHABLE)), Level.ACTION_REQUIRED),
-        (down(verdicts=decided(Choice.REPLACE, Cause.UNREACHABLE)), Level.FAILURE),
-        (down(verdicts=decided(Choice.WAIT, Cause.DRAINED)), Level.PLANNED),
-        (down(verdicts=decided(Choice.WAIT, Cause.SERVICED)), Level.PLANNED),
+        (down(verdicts=decided(Choice.ASK, FailureCause.DOWN)), Level.ACTION_REQUIRED),
+        (down(verdicts=decided(Choice.WAIT, FailureCause.UNREACHABLE)), Level.ACTION_REQUIRED),
+        (down(verdicts=decided(Choice.REPLACE, FailureCause.UNREACHABLE)), Level.FAILURE),
+        (down(verdicts=decided(Choice.WAIT, FailureCause.DRAINED)), Level.PLANNED),
+        (down(verdicts=decided(Choice.WAIT, FailureCause.SERVICED)), Level.PLANNED),
         (down(paused={"etcd-0": frozenset({"member"})}), Level.PLANNED),
         (
             down(upkeep=Upkeep({"host-1": Cordon("host-1", 1.0)}, down=Map({"etcd-0": False}))),
@@ -66,7 +66,7 @@ def test_a_failure_is_told_with_its_cause_and_without_passwords() -> None:
 
 
 def test_of_a_lost_agent_the_decision_is_told() -> None:
-    view = framework(down(verdicts=decided(Choice.WAIT, Cause.UNREACHABLE)))
+    view = framework(down(verdicts=decided(Choice.WAIT, FailureCause.UNREACHABLE)))
     assert reason(view, ETCD_0) == "why"
 
 

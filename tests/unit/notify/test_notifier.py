@@ -15,7 +15,7 @@ from holdfast.core import effects as ef
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import Upkeep, View
 from holdfast.notify import notifier as module
 from holdfast.notify import sender as sending
@@ -36,7 +36,7 @@ def lost(*names: str, **changes: Any) -> View:
     """The service while the agents of these instances are unreachable."""
     decisions = {
         name: RecoveryDecision(
-            name, Choice.WAIT, "agent host-1 is unreachable", 0.0, cause=Cause.UNREACHABLE
+            name, Choice.WAIT, "agent host-1 is unreachable", 0.0, cause=FailureCause.UNREACHABLE
         )
         for name in names
     }

@@ -8,7 +8,7 @@ from enum import StrEnum
 from holdfast.core.disruption.disruption_budget import exceeds
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
 from holdfast.core.recovery.copies import only_copy
-from holdfast.core.recovery.failure import Cause, Failure
+from holdfast.core.recovery.failure import Failure, FailureCause
 from holdfast.service.model import PodSpec
 
 EMPTY = "starts it elsewhere with an EMPTY volume"
@@ -35,7 +35,7 @@ class RecoveryDecision:
     reason: str
     since: float
     deadline: float | None = None
-    cause: Cause = Cause.DOWN
+    cause: FailureCause = FailureCause.DOWN
 
     def __str__(self) -> str:
         return f"{self.pod}: {self.choice}: {self.reason}"
@@ -68,7 +68,7 @@ def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
     policy."""
     if decision.choice is Choice.ASK:
         return True
-    waits = decision.choice is Choice.WAIT and decision.cause is not Cause.DOWN
+    waits = decision.choice is Choice.WAIT and decision.cause is not FailureCause.DOWN
     return waits and spec.replacement is None
 
 
@@ -76,8 +76,8 @@ def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDeci
     """Return what to do about the failed instance `name`; `spec` is its pod as it is asked for
     now."""
     cause = situation.failures[name].cause
-    if cause is Cause.DOWN and name in situation.writers:
-        cause = Cause.BLOCKED
+    if cause is FailureCause.DOWN and name in situation.writers:
+        cause = FailureCause.BLOCKED
     return replace(_verdict(name, spec, situation), cause=cause)
 
 
@@ -85,10 +85,10 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
     failure = situation.failures[name]
     host, since = failure.host, failure.since
     command = f"`holdfast pod replace {name}`"
-    if failure.cause is Cause.MARKED_GONE:
+    if failure.cause is FailureCause.MARKED_GONE:
         why = f"agent {host} and its volumes were marked gone in Mesos"
         return RecoveryDecision(name, Choice.REPLACE, why, since, since)
-    if failure.cause is Cause.DRAINED:
+    if failure.cause is FailureCause.DRAINED:
         then = f"{command} {_elsewhere(spec, situation)}"
         if name in situation.writers:
             then = f"But {situation.writers[name]}"
@@ -97,13 +97,13 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
             f" (REACTIVATE_AGENT). {then}"
         )
         return RecoveryDecision(name, Choice.WAIT, why, since)
-    if failure.cause is Cause.SERVICED:
+    if failure.cause is FailureCause.SERVICED:
         why = (
             f"its agent {host} is in maintenance {_until(failure.service_ends)}, as scheduled in"
             " Mesos. It restarts there afterwards"
         )
         return RecoveryDecision(name, Choice.WAIT, why, since)
-    unreachable = failure.cause is Cause.UNREACHABLE
+    unreachable = failure.cause is FailureCause.UNREACHABLE
     state = f"agent {host} is unreachable" if unreachable else f"it is not running on {host}"
     if unreachable and name in situation.back:
         state = (
@@ -113,9 +113,9 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
     if name in situation.writers:
         return RecoveryDecision(name, Choice.ASK, f"{state}; {situation.writers[name]}", since)
     policy = spec.replacement
-    if name in situation.paused and (policy is not None or failure.cause is Cause.DOWN):
+    if name in situation.paused and (policy is not None or failure.cause is FailureCause.DOWN):
         return RecoveryDecision(name, Choice.WAIT, f"{state}. Its recovery is paused", since)
-    if policy is None and failure.cause is Cause.DOWN:
+    if policy is None and failure.cause is FailureCause.DOWN:
         return RecoveryDecision(name, Choice.WAIT, f"{state}; {STARTS_AGAIN}", since)
     if policy is None:
         then = _elsewhere(spec, situation)
@@ -147,7 +147,7 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
         why = f"{state}. The replacement of {under_way[0]} is still in progress"
         return RecoveryDecision(name, Choice.WAIT, why, since)
     alone = only_copy(spec, situation.serving.get(spec.type, 0)) if spec.volumes else None
-    if alone is not None and failure.cause is Cause.DOWN:
+    if alone is not None and failure.cause is FailureCause.DOWN:
         return RecoveryDecision(name, Choice.WAIT, f"{state}; {STARTS_AGAIN}", since)
     if alone is not None:
         why = (
@@ -186,7 +186,10 @@ def _elsewhere(spec: PodSpec, situation: RecoveryInputs) -> str:
 def _has_failed(failure: Failure | None) -> bool:
     """Return whether it is for an operator to help; what is being serviced serves again after
     that."""
-    return failure is not None and failure.cause not in (Cause.DRAINED, Cause.SERVICED)
+    return failure is not None and failure.cause not in (
+        FailureCause.DRAINED,
+        FailureCause.SERVICED,
+    )
 
 
 def _until(end: float | None) -> str:

@@ -7,7 +7,7 @@ Singularity's disaster detection.
 from collections import Counter
 from collections.abc import Mapping
 
-from holdfast.core.recovery.failure import Cause, Failure
+from holdfast.core.recovery.failure import Failure, FailureCause
 from holdfast.service.failure_model import DisasterSpec
 
 
@@ -18,7 +18,7 @@ def disaster(spec: DisasterSpec, failures: Mapping[str, Failure], instances: int
     Counts what is lost still, by when it was lost: it ends when enough is back, or replaced. What
     was on agents that an operator has marked gone is replaced at once, and no riddle.
     """
-    counted = (f for f in failures.values() if f.lost and f.cause is not Cause.MARKED_GONE)
+    counted = (f for f in failures.values() if f.lost and f.cause is not FailureCause.MARKED_GONE)
     lost = sorted(counted, key=lambda failure: failure.since)
     agents: Counter[str] = Counter()
     first = 0

@@ -24,7 +24,7 @@ LOST_STATES = frozenset(
 _DATA_AT_HAND = (CauseCode.BACK_AS_ANOTHER, CauseCode.VACANT)
 
 
-class Cause(StrEnum):
+class FailureCause(StrEnum):
     """What is known of the place of a failed instance."""
 
     MARKED_GONE = "marked gone"
@@ -44,7 +44,7 @@ class Failure:
     `host` and `agent_id` where it was. `service_ends` is the end of that window, if it has one.
     """
 
-    cause: Cause
+    cause: FailureCause
     since: float
     host: str
     agent_id: str
@@ -68,9 +68,9 @@ def failure_of(pod: Pod, spec: PodSpec) -> Failure | None:
     back = {task.id for task in pod.tasks if task.message.code in _DATA_AT_HAND}
     hidden = [task for task in pod.tasks if task.uncertain and task.id not in back]
     if gone:
-        cause, since = Cause.MARKED_GONE, min(task.since for task in gone)
+        cause, since = FailureCause.MARKED_GONE, min(task.since for task in gone)
     elif hidden and not pod.drained:
-        cause, since = Cause.UNREACHABLE, since_all_ended
+        cause, since = FailureCause.UNREACHABLE, since_all_ended
     else:
         goals = {task.name: task.goal for task in spec.tasks}
         failed = [
@@ -82,9 +82,9 @@ def failure_of(pod: Pod, spec: PodSpec) -> Failure | None:
         ]
         if not failed:
             return None
-        cause = Cause.DRAINED if pod.drained else Cause.DOWN
+        cause = FailureCause.DRAINED if pod.drained else FailureCause.DOWN
         since = max(since_all_ended, *(task.not_before for task in failed))
-    lost = cause is not Cause.DRAINED and any(
+    lost = cause is not FailureCause.DRAINED and any(
         task.state in LOST_STATES and task.id not in back for task in pod.tasks
     )
     return Failure(cause, since, held.hostname, held.agent_id, lost)
@@ -108,11 +108,11 @@ def stage(windows: Iterable[Window], now: float) -> frozenset[tuple[Window, bool
 
 
 def _explained(failure: Failure, window: Window | None, now: float) -> Failure:
-    waits_anyhow = failure.cause in (Cause.MARKED_GONE, Cause.DRAINED)
+    waits_anyhow = failure.cause in (FailureCause.MARKED_GONE, FailureCause.DRAINED)
     if window is None or waits_anyhow:
         return failure
     if window.going(now):
-        return replace(failure, cause=Cause.SERVICED, lost=False, service_ends=window.end)
+        return replace(failure, cause=FailureCause.SERVICED, lost=False, service_ends=window.end)
     if window.end is not None and failure.since < window.end <= now:
         return replace(failure, since=window.end, service_ends=window.end)
     return failure

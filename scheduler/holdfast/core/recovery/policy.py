@@ -11,8 +11,7 @@ from holdfast.core.outbox import Outbox
 from holdfast.core.plans.availability import away_since
 from holdfast.core.plans.derive import RECOVERY, paused_recovery
 from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.records import causes
-from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replacements import ReplacementHistory
 from holdfast.core.records.writers import waiting_instances, what_to_do
@@ -25,14 +24,14 @@ from holdfast.core.recovery.decision import (
     verdict,
 )
 from holdfast.core.recovery.disaster import disaster
-from holdfast.core.recovery.failure import Cause, Failure, failure_of, serviced, stage
+from holdfast.core.recovery.failure import Failure, FailureCause, failure_of, serviced, stage
 from holdfast.service.instance_names import type_of
 
 SETTLE_SECONDS = 60.0
 """After a subscription, how long agents may take to offer what they have: an instance that is down
 on record may only wait for that."""
 
-BY_POLICY = causes.Cause(CauseCode.POLICY_REPLACE, "replaced by policy")
+BY_POLICY = Cause(CauseCode.POLICY_REPLACE, "replaced by policy")
 
 
 class RecoveryPolicy:
@@ -133,13 +132,13 @@ class RecoveryPolicy:
 
     def _earliest(self, due: RecoveryDecision, subscribed: float) -> float:
         deadline = due.deadline or 0.0
-        if self._failures[due.pod].cause is Cause.MARKED_GONE:
+        if self._failures[due.pod].cause is FailureCause.MARKED_GONE:
             return deadline
         policy = self._ledger.service.pod(type_of(due.pod)).replacement
         settle = SETTLE_SECONDS if policy is None else min(SETTLE_SECONDS, policy.timeout)
         return max(deadline, subscribed + settle)
 
-    def _may_stop(self, action: Action, name: str, reason: causes.Cause, now: float) -> bool:
+    def _may_stop(self, action: Action, name: str, reason: Cause, now: float) -> bool:
         pod = self._ledger.pods[name]
         tasks = [task.name for task in pod.tasks if not task.dead]
         if denial := self._gate.denial(StopRequest(action, pod, tasks, reason), now):
@@ -148,11 +147,11 @@ class RecoveryPolicy:
 
     def _replace(self, due: RecoveryDecision, now: float) -> None:
         self._gate.checks.done(due.pod)
-        marked = self._failures[due.pod].cause is Cause.MARKED_GONE
+        marked = self._failures[due.pod].cause is FailureCause.MARKED_GONE
         held = self._ledger.pods[due.pod].reservation
         reason = replace(BY_POLICY, text=f"{BY_POLICY}: {due.reason}")
         if marked:
-            reason = causes.Cause(CauseCode.MARKED_GONE, due.reason)
+            reason = Cause(CauseCode.MARKED_GONE, due.reason)
         text = replace_pod(self._ledger, due.pod, self._new_id, now, reason)
         if not marked:
             self._ledger.put_history(self._ledger.history.with_replacement(now))
@@ -216,7 +215,11 @@ class RecoveryPolicy:
         """Return the decision about an instance that has not failed, but waits for a writer."""
         pod, before = self._ledger.pods.get(name), self._verdicts.get(name)
         # Where it has a reservation, nothing is to be replaced.
-        cause = Cause.UNREACHABLE if pod is None or pod.reservation is None else Cause.BLOCKED
+        cause = (
+            FailureCause.UNREACHABLE
+            if pod is None or pod.reservation is None
+            else FailureCause.BLOCKED
+        )
         return RecoveryDecision(name, Choice.ASK, why, before.since if before else now, cause=cause)
 
     def _serving(self, pod_type: str) -> int:

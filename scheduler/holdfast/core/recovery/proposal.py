@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.recovery.decision import RecoveryDecision
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.volumes.proposed import ProposedGrowth
 
 REPLACE_POD = "pod replace"
@@ -45,7 +45,7 @@ def proposal(
             ProposedCommand(CONTINUE_PLAN, RECOVERY, "it is paused, in part or as a whole")
         )
     for verdict in verdicts:
-        if verdict.cause is Cause.UNREACHABLE:
+        if verdict.cause is FailureCause.UNREACHABLE:
             actions.append(ProposedCommand(REPLACE_POD, verdict.pod, verdict.reason))
     actions += [ProposedCommand(GROW_VOLUME, each.pod, each.why, each) for each in growth]
     return tuple(actions)

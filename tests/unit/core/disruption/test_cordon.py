@@ -10,7 +10,7 @@ from holdfast.core import events as ev
 from holdfast.core.plans.plan import Status
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.recovery.decision import Choice
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.recovery.proposal import proposal
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.failure_model import ReplacementPolicy
@@ -153,7 +153,11 @@ def test_no_policy_replaces_what_waits_for_a_drained_agent() -> None:
     world.settle(30, after=100.0)
     assert not world.core.ledger.retired
     verdict = world.core.view(world.now).verdicts["db-1"]
-    assert (verdict.choice, verdict.cause, verdict.deadline) == (Choice.WAIT, Cause.DRAINED, None)
+    assert (verdict.choice, verdict.cause, verdict.deadline) == (
+        Choice.WAIT,
+        FailureCause.DRAINED,
+        None,
+    )
     assert "Mesos drained its agent host-2" in verdict.reason
     assert not proposal([verdict], None), "it cannot start there, and its data is not lost"
     # The machine dies while it is drained, and the scheduler restarts.

@@ -10,7 +10,7 @@ from holdfast.core.disruption.cordon import HORIZON_SECONDS
 from holdfast.core.disruption.inverse_offers import WITHDRAWN_SECONDS
 from holdfast.core.records.maintenance import LEAD_SECONDS
 from holdfast.core.recovery.decision import Choice
-from holdfast.core.recovery.failure import Cause
+from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.recovery.proposal import proposal
 from holdfast.mesos.messages import InverseOffer, Unavailability
 from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy
@@ -236,7 +236,7 @@ def left(world: World) -> list[str]:
 def test_no_policy_replaces_what_is_serviced_and_its_time_counts_from_the_end() -> None:
     world = in_window()
     verdict = world.core.view(world.now).verdicts["db-0"]
-    assert (verdict.choice, verdict.cause) == (Choice.WAIT, Cause.SERVICED)
+    assert (verdict.choice, verdict.cause) == (Choice.WAIT, FailureCause.SERVICED)
     assert "its agent host-1 is in maintenance until 1970-01-12 15:46 UTC" in verdict.reason
     assert not proposal([verdict], None)
     end = 1_000_000.0 + 2 * HOUR
@@ -249,7 +249,7 @@ def test_no_policy_replaces_what_is_serviced_and_its_time_counts_from_the_end() 
     assert not left(world)
     late = world.core.view(world.now).verdicts["db-0"]
     assert (late.choice, late.deadline) == (Choice.REPLACE, end + 100.0)
-    assert late.cause is Cause.UNREACHABLE
+    assert late.cause is FailureCause.UNREACHABLE
     world.settle(3, after=10.0)
     assert left(world) == ["db-0"]
     world.step(ev.Tick(), after=WITHDRAWN_SECONDS)

@@ -14,7 +14,7 @@ from holdfast.core.records.replacements import (
     history_to_json,
 )
 from holdfast.core.recovery.decision import Choice, RecoveryDecision, RecoveryInputs, verdict
-from holdfast.core.recovery.failure import Cause, Failure, failure_of
+from holdfast.core.recovery.failure import Failure, FailureCause, failure_of
 from holdfast.mesos.messages import TaskState
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model import Goal, PodSpec, TaskSpec, VolumeSpec
@@ -24,7 +24,7 @@ FORMAT = TaskSpec("format", Goal.ONCE, "finish", 0.5, 64)
 POLICY = ReplacementPolicy(timeout=100, delay=50, per_hour=2)
 SPEC = PodSpec("db", 3, (NODE, FORMAT), replacement=POLICY)
 HELD = Reservation("r", "agent-1", "h1", "10.0.0.1", None, None, {}, 1.0, 64.0, (), ())
-HIDDEN = Failure(Cause.UNREACHABLE, 1000.0, "h1", "agent-1", True)
+HIDDEN = Failure(FailureCause.UNREACHABLE, 1000.0, "h1", "agent-1", True)
 
 
 def pod(*tasks: Task) -> Pod:
@@ -42,16 +42,16 @@ def decided(**situation: Any) -> RecoveryDecision:
 LIVE = ("STAGING", "STARTING", "RUNNING", "KILLING")
 MEANING = {
     **dict.fromkeys(LIVE),
-    "UNREACHABLE": (Cause.UNREACHABLE, True),
-    "LOST": (Cause.UNREACHABLE, True),
-    "UNKNOWN": (Cause.UNREACHABLE, True),
-    "GONE": (Cause.DOWN, True),
-    "GONE_BY_OPERATOR": (Cause.MARKED_GONE, True),
-    "DROPPED": (Cause.DOWN, False),
-    "KILLED": (Cause.DOWN, False),
-    "FAILED": (Cause.DOWN, False),
-    "ERROR": (Cause.DOWN, False),
-    "FINISHED": (Cause.DOWN, False),
+    "UNREACHABLE": (FailureCause.UNREACHABLE, True),
+    "LOST": (FailureCause.UNREACHABLE, True),
+    "UNKNOWN": (FailureCause.UNREACHABLE, True),
+    "GONE": (FailureCause.DOWN, True),
+    "GONE_BY_OPERATOR": (FailureCause.MARKED_GONE, True),
+    "DROPPED": (FailureCause.DOWN, False),
+    "KILLED": (FailureCause.DOWN, False),
+    "FAILED": (FailureCause.DOWN, False),
+    "ERROR": (FailureCause.DOWN, False),
+    "FINISHED": (FailureCause.DOWN, False),
 }
 """As in the table of docs/concepts.md: the cause, and whether the place is lost."""
 
@@ -65,7 +65,7 @@ def test_each_state_has_one_meaning(state: TaskState) -> None:
 
 def test_a_pause_after_failures_does_not_count() -> None:
     failure = failure_of(pod(task(TaskState.FAILED, not_before=1300.0)), SPEC)
-    assert failure == Failure(Cause.DOWN, 1300.0, "h1", "agent-1", False)
+    assert failure == Failure(FailureCause.DOWN, 1300.0, "h1", "agent-1", False)
 
 
 def drained(**changes: Any) -> Task:
@@ -74,24 +74,26 @@ def drained(**changes: Any) -> Task:
 
 def test_what_mesos_drained_is_drained_until_it_is_launched_again() -> None:
     ended = drained()
-    assert failure_of(pod(ended), SPEC) == Failure(Cause.DRAINED, 1000.0, "h1", "agent-1", False)
+    assert failure_of(pod(ended), SPEC) == Failure(
+        FailureCause.DRAINED, 1000.0, "h1", "agent-1", False
+    )
     hidden = task(TaskState.UNREACHABLE, "format", reached=None)
     assert failure_of(pod(ended, hidden), SPEC) == Failure(
-        Cause.DRAINED, 1000.0, "h1", "agent-1", False
+        FailureCause.DRAINED, 1000.0, "h1", "agent-1", False
     )
     later = task(TaskState.UNREACHABLE, "format", reached=None, launched=1001.0)
     found = failure_of(pod(ended, later), SPEC)
     assert found
-    assert found.cause is Cause.UNREACHABLE
+    assert found.cause is FailureCause.UNREACHABLE
     gone = task(TaskState.GONE_BY_OPERATOR, "format")
     found = failure_of(pod(ended, gone), SPEC)
     assert found
-    assert found.cause is Cause.MARKED_GONE
+    assert found.cause is FailureCause.MARKED_GONE
     assert failure_of(pod(drained(stopping=RESTARTED)), SPEC) is None
 
 
 def test_what_is_drained_is_waited_for_by_the_others_too() -> None:
-    failures = {"db-0": HIDDEN, "db-1": replace(HIDDEN, cause=Cause.DRAINED)}
+    failures = {"db-0": HIDDEN, "db-1": replace(HIDDEN, cause=FailureCause.DRAINED)}
     found = decided(failures=failures, down={"db": ["db-0", "db-1"]})
     assert (found.choice, found.deadline) == (Choice.WAIT, None)
     assert "db-1 must be running again first" in found.reason
@@ -107,7 +109,7 @@ def test_what_is_done_has_not_failed() -> None:
     assert failure_of(pod(done, task(TaskState.RUNNING)), SPEC) is None
     failed = failure_of(pod(done, task(TaskState.FAILED, since=7.0)), SPEC)
     # Until its last task ended something of it ran.
-    assert failed == Failure(Cause.DOWN, 1000.0, "h1", "agent-1", False)
+    assert failed == Failure(FailureCause.DOWN, 1000.0, "h1", "agent-1", False)
 
 
 def test_what_has_no_place_has_not_failed() -> None:
@@ -132,7 +134,7 @@ def test_it_is_told_whether_the_others_have_the_data_of_one_that_is_replaced() -
 
 
 def test_an_agent_marked_gone_is_replaced_at_once_whatever_the_policy() -> None:
-    gone = replace(HIDDEN, cause=Cause.MARKED_GONE)
+    gone = replace(HIDDEN, cause=FailureCause.MARKED_GONE)
     situation = RecoveryInputs({"db-0": gone}, disaster="all is lost", paused={"db-0"})
     found = verdict("db-0", replace(SPEC, replacement=None), situation)
     assert (found.choice, found.deadline) == (Choice.REPLACE, 1000.0)
@@ -202,6 +204,6 @@ def test_no_policy_gives_up_the_only_copy(least: int, serving: int, choice: Choi
     found = verdict("db-0", spec, situation)
     assert found.choice is choice
     assert ("EMPTY volume" in found.reason) is (choice is Choice.ASK)
-    down = replace(situation, failures={"db-0": replace(HIDDEN, cause=Cause.DOWN)})
+    down = replace(situation, failures={"db-0": replace(HIDDEN, cause=FailureCause.DOWN)})
     waits = verdict("db-0", spec, down)
     assert waits.choice is (Choice.WAIT if choice is Choice.ASK else choice)

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.recovery.disaster import disaster
-from holdfast.core.recovery.failure import Cause, Failure
+from holdfast.core.recovery.failure import Failure, FailureCause
 from holdfast.service.failure_model import DisasterSpec
 
 SPEC = DisasterSpec(pods_percent=33, agents=3, window=600)
@@ -13,7 +13,7 @@ SPEC = DisasterSpec(pods_percent=33, agents=3, window=600)
 
 def lost(*since: float, agents: int = 99, lost: bool = True) -> dict[str, Failure]:
     return {
-        f"db-{n}": Failure(Cause.UNREACHABLE, at, f"h{n % agents}", f"a{n % agents}", lost)
+        f"db-{n}": Failure(FailureCause.UNREACHABLE, at, f"h{n % agents}", f"a{n % agents}", lost)
         for n, at in enumerate(since)
     }
 
@@ -41,7 +41,7 @@ def test_disaster(failures: dict[str, Failure], instances: int, is_one: bool) ->
 
 def test_what_an_operator_marked_gone_does_not_count() -> None:
     failures = lost(0, 0)
-    failures["db-1"] = replace(failures["db-1"], cause=Cause.MARKED_GONE)
+    failures["db-1"] = replace(failures["db-1"], cause=FailureCause.MARKED_GONE)
     assert disaster(SPEC, failures, 3) is None
 
 
