@@ -50,6 +50,7 @@ def create_app(
     names: Collection[str] = (),
     find_backups: FindBackups = no_backups,
     leaders: Leaders = NO_LEADERS,
+    settings: Mapping[str, str] | None = None,
 ) -> FastAPI:
     """Return the API over a running service. `artifacts` are the files agents fetch, by name.
 
@@ -57,9 +58,9 @@ def create_app(
     engine; `ask_master` asks the leading master what it has, `agents` what tasks wrote and use.
     `vitals` tells how the process is, `read` reads definitions that operators give, `find_backups`
     asks the repositories, `leaders` tells which instances lead. Without `credentials` everybody may
-    do everything who asks for this machine or one of `names`.
+    do everything who asks for this machine or one of `names`. For `settings` see `definitions_of`.
     """
-    definitions = definitions_of(source, read)
+    definitions = definitions_of(source, read, settings)
     app = open_app(
         *(source, artifacts, answer_seconds, ask_master, agents, executors, vitals, definitions),
         find_backups=find_backups,
@@ -69,9 +70,21 @@ def create_app(
     return app
 
 
-def definitions_of(source: ServiceSource, read: Read = Hosted.read) -> Definitions:
-    """Return how the definitions of a single service are read that operators give."""
-    return Definitions(lambda: framework_of(source.view.service), read, many=False)
+def definitions_of(
+    source: ServiceSource, read: Read = Hosted.read, settings: Mapping[str, str] | None = None
+) -> Definitions:
+    """Return how the definitions of a single service are read that operators give.
+
+    `settings` are those that the scheduler's ready-made definition was read with. They count while
+    that definition waits: the update that the scheduler advises must not reset them.
+    """
+
+    def waiting(_name: str) -> Mapping[str, str]:
+        return settings if settings and source.view.held else {}
+
+    return Definitions(
+        lambda: framework_of(source.view.service), read, many=False, settings=waiting
+    )
 
 
 def open_app(

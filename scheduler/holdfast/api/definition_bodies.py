@@ -28,7 +28,7 @@ _PROPERTIES = {
         "type": "boolean",
         "description": "With `true`, variables that are not in `environment` keep the values that"
         " the service was added or last updated with. A scheduler of one service does not know"
-        " them.",
+        " them; it uses its own while a ready-made definition waits after an upgrade.",
     },
 }
 _YAML = "name: web\npods: ..."

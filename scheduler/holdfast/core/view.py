@@ -75,7 +75,8 @@ class View:
 
     `deployed` is the configuration the whole service was last deployed under, `updating` whether
     there was one when the target was set; `files` are those operators stored, by name.
-    `notes` are remarks for operators that change nothing about how the service is.
+    `notes` are remarks for operators that change nothing about how the service is. `held` says that
+    the ready-made definition of this release waits for an operator's order.
     `verdicts` say what becomes of failed pod instances, `disaster` what is lost too much at once;
     `signer` makes the certificates of tasks; `former_ids` are those the framework had before;
     `away` are the agents out of reach, and since when; `settings` those of all launches.
@@ -115,6 +116,7 @@ class View:
     signer: Signer | None = None
     former_ids: tuple[str, ...] = ()
     notes: Sequence[str] = ()
+    held: bool = False
     away: Map[str, float] = field(default_factory=Map)
     refused: Sequence[str] = ()
     failing: Mapping[str, str] = field(default_factory=dict)

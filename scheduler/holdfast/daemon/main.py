@@ -54,6 +54,7 @@ from holdfast.service.name_clashes import name_clashes
 from holdfast.service.problems import Problem, ServiceError
 from holdfast.service.redact import rendered
 from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
+from holdfast.service.used_variables import settings_of
 from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
 from holdfast.state.zookeeper import ZooKeeperStore
 from holdfast.zookeeper.client import ZkAddress, ZkAddressError, parse_zk_address
@@ -257,9 +258,11 @@ def _run(options: Options) -> None:
     address = netloc(options.host, options.port)
     scheduler = f"Marathon app {settings.app}" if settings.app else address
     start = None
+    own_settings: Mapping[str, str] = {}
     if service is not None and options.svc_yml is not None:
         shipped = shipped_version(options.svc_yml)
         start = SchedulerStart(scheduler, service, settings.app_version, shipped=shipped)
+        own_settings = settings_of(options.svc_yml, environment) if shipped else {}
     store = ZooKeeperStore(
         records.hosts,
         framework.name,
@@ -285,6 +288,7 @@ def _run(options: Options) -> None:
         (options.host, options.port, bool(options.api.tls)),
         (options.host, *options.api.api_name),
         repositories,
+        own_settings,
     )
     server = ApiServer(prepared.app, options.host, options.port, options.api.tls)
     gc_tuning.settle()

@@ -78,6 +78,7 @@ class Prepared:
         where: tuple[str, int, bool],
         names: Collection[str] = (),
         repositories: Repositories | None = None,
+        settings: Mapping[str, str] | None = None,
     ) -> None:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
         the API, and whether it uses TLS. The other arguments are those of `create_app`.
@@ -113,7 +114,7 @@ class Prepared:
             self.app = create_multi_app(source, artifacts, framework, **common)
         else:
             service = ServiceOf(source, lambda: framework.name)
-            self.app = create_app(service, artifacts, read=read, **common)
+            self.app = create_app(service, artifacts, read=read, settings=settings, **common)
 
 
 def _executor() -> tuple[str, bytes]:

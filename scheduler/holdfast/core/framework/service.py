@@ -106,6 +106,11 @@ class HostedService:
         self._notes = () if other is None else (other,)
 
     @property
+    def _held(self) -> bool:
+        last = self.ledger.starts.get(self._start.scheduler) if self._start else None
+        return last is not None and last.held
+
+    @property
     def grows(self) -> bool:
         """Whether it is deployed for the first time."""
         return self.ledger.deployed is None and self.ledger.uninstalling is None
@@ -122,6 +127,7 @@ class HostedService:
             self._view = replace(
                 view,
                 notes=(*view.notes, *self._notes),
+                held=self._held,
                 policy=self.policy,
                 roles=self._leaders.status,
             )

@@ -52,3 +52,12 @@ def test_an_unchanged_copy_is_ready_made_and_an_edited_one_is_not(tmp_path):
     assert ready_made.shipped_version(copy).startswith("etcd@")
     copy.write_text(f"{copy.read_text()}\n# edited\n")
     assert ready_made.shipped_version(copy) == ""
+
+
+def test_the_view_says_that_it_waits_until_an_order_applies_it():
+    first = Service().lead(SchedulerStart(OURS, FIRST, shipped=OLD))
+    assert not first.single.view(first.now).held
+    service = upgraded()
+    assert service.single.view(service.now).held
+    service.order(SECOND)
+    assert not service.single.view(service.now).held
