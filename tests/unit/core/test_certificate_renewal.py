@@ -215,3 +215,14 @@ def test_an_authority_of_the_operators_is_not_rotated() -> None:
     assert "--tls-ca-certificate" in world.answer
     bare = World(build(task("a")))
     assert bare.order(Verb.AUTHORITY_ROTATE, "own") == 409
+
+
+def test_nothing_is_renewed_before_mesos_has_reported_all_instances():
+    world = Renewing()
+    world.now += 336 * DAY
+    for agent in world.agents.values():
+        agent.reachable = False  # any of them may have failed while no scheduler ran
+    world.again(OURS)
+    world.step(after=10.0)
+    assert world.killed == []
+    assert not any("is being restarted" in text for text in world.decisions)

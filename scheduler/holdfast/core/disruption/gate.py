@@ -62,7 +62,7 @@ class Action(Enum):
     CORDON = Row(Kind.MAINTENANCE, *IN_TURN, Rule.CHECK)
     INVERSE_OFFER = Row(Kind.MAINTENANCE, Rule.BUDGET, Rule.CHECK, urgent=True)
     # Timers. For POLICY, recovery/decision.py has counted max-unavailable when it set the deadline.
-    RENEW_CERTIFICATE = Row(Kind.RESTART, *CAN_START, Rule.BUDGET, Rule.CHECK)
+    RENEW_CERTIFICATE = Row(Kind.RESTART, *CAN_START, Rule.BUDGET, Rule.RECONCILED, Rule.CHECK)
     POLICY = Row(Kind.REPLACE, *CAN_START, Rule.CHECK)
     DELAYED_REPLACE = Row(Kind.REPLACE, Rule.REACHABLE, *CAN_START, Rule.CHECK)
     # Commands. RESTORE_ALL stops a whole type on purpose; RECOVER is for what has failed.

@@ -26,7 +26,7 @@ DECOMMISSION_STEP  decommission  queued  SECRETS CHECK
 DECOMMISSION       decommission  queued  CHECK
 CORDON             maintenance   queued  QUEUE RECONCILED CHECK
 INVERSE_OFFER      maintenance   urgent  BUDGET CHECK
-RENEW_CERTIFICATE  restart       queued  RECOVERY SECRETS BUDGET CHECK
+RENEW_CERTIFICATE  restart       queued  RECOVERY SECRETS BUDGET RECONCILED CHECK
 POLICY             replace       queued  RECOVERY SECRETS CHECK
 DELAYED_REPLACE    replace       queued  REACHABLE RECOVERY SECRETS CHECK
 RESTART            restart       urgent  RECOVERY SECRETS BUDGET CHECK
