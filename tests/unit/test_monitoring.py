@@ -15,11 +15,11 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from holdfast.api.metrics import Metrics
 from holdfast.api.process_status import Vitals
-from holdfast.core.launch.secrets import Signer
 from holdfast.core.outbox import tally
 from holdfast.core.plans.derive import BUILT_IN
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.roles.status import RoleStatus
+from holdfast.core.shortage import Signer
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import EncryptionType, TransportEncryptionSpec
 from tests.unit.api.pictures import MEMBER, SERVICE, well

@@ -8,12 +8,13 @@ from datetime import UTC, datetime
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.errors import Conflict
-from holdfast.core.launch.secrets import VALIDITY_SECONDS, Signer, Stage
+from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.operator.volumes import restart_pod
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
+from holdfast.core.shortage import Signer, Stage
 
 LOOK_SECONDS = 5.0
 """How often it is looked for what is due."""

@@ -6,9 +6,9 @@ from enum import StrEnum
 from typing import ClassVar
 
 from holdfast.core.effects import Call
-from holdfast.core.launch.secrets import Shortage
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.roles.election import Answer
+from holdfast.core.shortage import Shortage
 from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import (
     AgentFeatures,

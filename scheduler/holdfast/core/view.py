@@ -5,7 +5,6 @@ from dataclasses import dataclass, field
 
 from immutables import Map
 
-from holdfast.core.launch.secrets import Signer
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Plan
@@ -16,6 +15,7 @@ from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.roles.status import RoleStatus
+from holdfast.core.shortage import Signer
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index

@@ -18,7 +18,8 @@ import structlog
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.launch.secrets import AUTHORITY_PATH, Shortage, needs
+from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
+from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.masked import HostedSecrets, without_secrets
 from holdfast.engine.timer import Timer

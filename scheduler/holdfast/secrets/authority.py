@@ -16,7 +16,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from holdfast.core.launch.secrets import VALIDITY_SECONDS, Signer, Stage
+from holdfast.core.launch.secrets import VALIDITY_SECONDS
+from holdfast.core.shortage import Signer, Stage
 from holdfast_executor.confidential import Certificate
 
 AuthorityKey = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey

@@ -7,7 +7,8 @@ from types import MappingProxyType
 from typing import Any
 
 from holdfast.core.backups.faults import repository_fault
-from holdfast.core.launch.secrets import Needs, PodSecrets, Shortage
+from holdfast.core.launch.secrets import Needs
+from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.parse import parse_labels
 from holdfast.secrets import forms
 from holdfast.secrets.authority import Authority, to_pem

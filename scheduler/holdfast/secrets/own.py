@@ -12,7 +12,7 @@ from typing import Any, Self
 
 from cryptography import x509
 
-from holdfast.core.launch.secrets import Stage
+from holdfast.core.shortage import Stage
 from holdfast.secrets import authority
 from holdfast.secrets.authority import Authority, AuthorityError, to_pem
 

@@ -10,7 +10,6 @@ from holdfast.core import events as ev
 from holdfast.core.events import DefineService, Order, Verb
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.executor_release import release_labels
-from holdfast.core.launch.secrets import Signer, Stage
 from holdfast.core.operator.volumes import BY_ORDER
 from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.plans.plan import Phase, Plan, Status, Step
@@ -25,6 +24,7 @@ from holdfast.core.records.pods import (
     Task,
     Volume,
 )
+from holdfast.core.shortage import Signer, Stage
 from holdfast.core.view import Explanation, Quarantined, View
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.timer import Timer

@@ -9,10 +9,11 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.certificate_renewal import due, outdated
 from holdfast.core.events import Verb
-from holdfast.core.launch.secrets import VALIDITY_SECONDS, Shortage, Signer, Stage
+from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.pods import Certified
 from holdfast.core.settings import CoreSettings
+from holdfast.core.shortage import Shortage, Signer, Stage
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.model import EncryptionType, ServiceSpec, TransportEncryptionSpec
 from tests.commands import status_of

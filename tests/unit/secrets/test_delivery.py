@@ -11,7 +11,8 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.launch.secrets import Needs, PodSecrets, Shortage
+from holdfast.core.launch.secrets import Needs
+from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import CallResult, Outcome
 from holdfast.mesos.operations import as_labels

@@ -9,7 +9,8 @@ import pytest
 from cryptography import x509
 from cryptography.x509 import verification
 
-from holdfast.core.launch.secrets import Needs, Stage
+from holdfast.core.launch.secrets import Needs
+from holdfast.core.shortage import Stage
 from holdfast.secrets import forms
 from holdfast.secrets.authority import AuthorityError
 from holdfast.secrets.delivery import Delivery

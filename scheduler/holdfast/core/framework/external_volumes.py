@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from holdfast.core.records.pods import Pod, Retired, Task
+from holdfast.core.records.stored_service import StoredService
 from holdfast.core.records.writers import (
     Records,
     has_external_volumes,
@@ -16,7 +17,6 @@ from holdfast.core.records.writers import (
     unreachable_writers,
 )
 from holdfast.core.uninstall import after_unmount, forget_command, left_mounted
-from holdfast.core.updates.existing import StoredService
 from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import shared_with_others, writable_volumes
 from holdfast.service.instance_names import service_key

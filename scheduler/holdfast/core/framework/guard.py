@@ -11,10 +11,10 @@ from holdfast.core.certificate_renewal import outdated
 from holdfast.core.events import Command, RotateCertificates, Verb
 from holdfast.core.framework.external_volumes import ServiceRecords, still_written
 from holdfast.core.framework.shared_names import derived_names
-from holdfast.core.launch.secrets import Signer
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.shortage import Signer
 from holdfast.service.expansion import beyond_limits
 from holdfast.service.instance_names import task_prefix
 from holdfast.service.model import ServiceSpec

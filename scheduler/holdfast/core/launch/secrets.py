@@ -5,12 +5,12 @@ the ExecutorInfo; or the scheduler puts the values into TaskInfo.data when it se
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
-from enum import StrEnum
-from typing import Any, Self
+from dataclasses import dataclass
+from typing import Any
 
 from holdfast.core.records.pods import Certified, Json, Reservation, Task
-from holdfast.service.model import PodSpec, SecretSpec, ServiceSpec, TaskSpec
+from holdfast.core.shortage import PodSecrets, Signer
+from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.task_env import Domains, task_host, task_instance_name
 from holdfast_executor.confidential import Certificate, Secret
 from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES
@@ -23,25 +23,6 @@ AUTHORITY_PATH = "certificate-authority"
 
 COMMON_NAME_MAX = 64
 """RFC 5280 ub-common-name; dcos-commons keeps the end of what is longer."""
-
-
-@dataclass(frozen=True, slots=True)
-class PodSecrets:
-    """What each task of a pod is given of secrets, and whether by the agent's API, as with an
-    `image`: that takes variables as text alone."""
-
-    secrets: tuple[SecretSpec, ...]
-    image: bool
-
-    @classmethod
-    def of(cls, pod: PodSpec) -> Self:
-        return cls(pod.secrets, pod.image is not None)
-
-    def handed(self) -> tuple[Secret, ...]:
-        """Return the secrets as tasks are given them, without their values."""
-        return tuple(
-            Secret(each.secret, each.env_key or "", each.file or "") for each in self.secrets
-        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,51 +41,6 @@ def needs(services: Iterable[ServiceSpec]) -> Needs:
         frozenset(PodSecrets.of(pod) for pod in pods if pod.secrets),
         any(task.transport_encryption for pod in pods for task in pod.tasks),
     )
-
-
-class Stage(StrEnum):
-    """How far the scheduler's own authority is on its way to another one."""
-
-    ALONE = "alone"
-    COMING = "the next one is already trusted"
-    FORMER = "the former one is still trusted"
-
-
-@dataclass(frozen=True, slots=True)
-class Signer:
-    """Who signs certificates: `id` stands for it and for all that tasks are told to trust.
-
-    `ends` is when its own certificate does, in seconds since the epoch; `stage` is None of an
-    authority that the operator gave.
-    """
-
-    id: str
-    ends: float
-    stage: Stage | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class Shortage:
-    """What cannot be delivered now.
-
-    `secrets` has the reason for each pod that cannot have its own, `certificates` why none can be
-    made, "" if they can; `signer` makes them.
-    """
-
-    secrets: Mapping[PodSecrets, str] = field(default_factory=dict)
-    certificates: str = ""
-    signer: Signer | None = None
-
-    def of(self, spec: PodSpec, tasks: Iterable[str]) -> str | None:
-        """Return why those tasks of the pod cannot be launched now; None when nothing is short."""
-        why = self.secrets.get(PodSecrets.of(spec))
-        lacking = [why] if why else []
-        names = set(tasks)
-        if self.certificates and any(
-            task.transport_encryption for task in spec.tasks if task.name in names
-        ):
-            lacking.append(f"for a certificate: {self.certificates}")
-        return f"it waits {'; '.join(lacking)}" if lacking else None
 
 
 def with_references(executor: Json, spec: PodSpec, space: str) -> dict[str, Any]:

@@ -5,7 +5,7 @@ from collections.abc import Collection
 from holdfast.core.effects import Revive, Suppress
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.owner import role_for, roles
-from holdfast.core.updates.existing import StoredService
+from holdfast.core.records.stored_service import StoredService
 
 TOKENS = 5
 REFILL_SECONDS = 5.0

@@ -26,13 +26,7 @@ from holdfast.core.operator.pause import carry_out, ordered_change, stopped_by
 from holdfast.core.operator.plans import command_plan
 from holdfast.core.operator.restore import VolumeRestores
 from holdfast.core.operator.state import confirm_records, store_file
-from holdfast.core.operator.volumes import (
-    ORDERED,
-    destroy_volume,
-    forget_retired,
-    replace_pod,
-    restart_pod,
-)
+from holdfast.core.operator.volumes import ORDERED, replace_pod, restart_pod
 from holdfast.core.operator.writers import confirm_stopped, refuse_unconfirmed
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
 from holdfast.core.plans.derive import RECOVERY, all_plans
@@ -43,6 +37,7 @@ from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, REPLACE_POD, proposal
 from holdfast.core.recovery.recover import chosen, recover
 from holdfast.core.uninstall import Uninstall
+from holdfast.core.volumes.destroy import destroy_volume, forget_retired
 from holdfast.core.volumes.grow import grow_volumes
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.core.volumes.shrink import shrink_volumes

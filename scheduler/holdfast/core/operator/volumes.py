@@ -1,23 +1,19 @@
-"""Carries out operators' commands on pods and volumes. Each function returns the answer."""
+"""Restarts and replaces pod instances, for operators and for policies."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict, NotFound
-from holdfast.core.placement.owner import POD, RESOURCE_ID
 from holdfast.core.plans.pod_plans import spared_tasks
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import (
     BackupSource,
-    DestroyIntent,
     Pod,
     Predecessor,
     Retired,
     Task,
 )
-from holdfast.core.records.writers import unreachable_writers
-from holdfast.core.view import Quarantined
 
 REPLACE = "replace"
 """The hook an instance owes that takes over from one that has run."""
@@ -149,124 +145,6 @@ def what_is_kept(left: Retired) -> str:
     return (
         f"The former data of {left.pod} is kept on agent {left.reservation.hostname} as"
         f" {', '.join(volumes)}. To return to it, type `holdfast volumes restore {volumes[0]}`"
-    )
-
-
-def destroy_volume(
-    ledger: Ledger,
-    volume_id: str,
-    owner: str | None,
-    quarantined: Mapping[str, Quarantined],
-    now: float,
-) -> str:
-    """Record that the volume may be destroyed, which happens when its agent offers it.
-
-    A quarantined reservation without a volume is given back in the same way. What is foreign is
-    left alone unless the order names its `owner`.
-    """
-    user = ledger.index.volumes.get(volume_id) or _held_by_executor(ledger, volume_id)
-    if user is not None:
-        raise Conflict(
-            f"{user} uses volume {volume_id}. Nothing was changed. To release it first, type"
-            f" `holdfast pod replace {user}`",
-        )
-    retired = {v.id for left in ledger.retired.values() for v in left.reservation.volumes}
-    if volume_id not in retired and volume_id not in quarantined:
-        raise NotFound(f"there is no volume {volume_id}; `holdfast volumes list` shows all")
-    item = quarantined.get(volume_id)
-    if item is not None and item.principal not in (None, ledger.service.principal):
-        raise Conflict(
-            f"{volume_id} was reserved by principal {item.principal!r}, not by this service's"
-            f" {ledger.service.principal!r}. Nothing was changed. Only that principal can free it",
-        )
-    foreign = item.owner if item is not None and volume_id not in retired else None
-    if owner != foreign:
-        raise Conflict(_not_of(volume_id, owner, foreign, ledger.service.name))
-    ledger.put_intent(DestroyIntent(volume_id, now, foreign))
-    whose = f", which belongs to {foreign}," if foreign else ""
-    if item is not None and item.kind != "volume":
-        return f"{volume_id}{whose} will be unreserved when its agent offers it"
-    return f"volume {volume_id}{whose} will be destroyed when its agent offers it"
-
-
-def _held_by_executor(ledger: Ledger, volume_id: str) -> str | None:
-    """Return the instance whose executor may run and holds the volume, whatever its reservation
-    says: `--rebuild` of release 0.2.0 stored such volumes as retired."""
-    for pod in ledger.pods.values():
-        if pod.executor is not None and not all(task.dead for task in pod.tasks):
-            disks = (resource.get("disk", {}) for resource in pod.executor.get("resources", ()))
-            if any(disk.get("persistence", {}).get("id") == volume_id for disk in disks):
-                return pod.name
-    return None
-
-
-def _not_of(name: str, named: str | None, foreign: str | None, service: str) -> str:
-    """Return why what is of `foreign`, None for the service itself, is not freed as that of
-    `named`."""
-    if foreign is None:
-        return f"{name} belongs to {service} itself, not to {named}; nothing was changed"
-    also = f", not to {named}" if named else ""
-    return (
-        f"{name} belongs to {foreign} (by its labels){also}, which may still use it. Nothing was"
-        f" changed. If nobody needs it, repeat the command with `--owner {foreign}`"
-    )
-
-
-def forget_retired(ledger: Ledger, target: str, quarantined: Mapping[str, Quarantined]) -> str:
-    """Give up a reservation left on a machine that never returns: nothing is destroyed.
-
-    `target` is the id of a volume on it or of the reservation, or the pod instance that left it,
-    when it left but one. A quarantined volume of the service keeps its pod instance from being
-    started no longer.
-    """
-    item = quarantined.get(target)
-    if item is not None and item.owner is None and RESOURCE_ID in item.labels:
-        ledger.give_up((item.labels[RESOURCE_ID],))
-        return (
-            f"{target} was forgotten, but not destroyed: it stays quarantined on {item.hostname},"
-            f" and {item.labels.get(POD, 'its pod instance')} starts without it"
-        )
-    found = [
-        left
-        for left in ledger.retired.values()
-        if target in (left.id, left.pod, left.reservation.resource_id)
-        or any(volume.id == target for volume in left.reservation.volumes)
-    ]
-    if not found:
-        raise NotFound(
-            f"there is nothing retired with the name {target}; `holdfast volumes list` shows what"
-            " can be forgotten. Nothing was changed",
-        )
-    if len(found) > 1:
-        held = (left.reservation for left in found)
-        ids = ", ".join(
-            f"{each.volumes[0].id if each.volumes else each.resource_id} (agent {each.hostname})"
-            for each in held
-        )
-        raise Conflict(
-            f"{target} left several reservations: name one of {ids}. Nothing was changed"
-        )
-    (left,) = found
-    where = left.reservation.hostname
-    if any(task.live for task in left.tasks):
-        raise Conflict(
-            f"a task of {left.pod} still runs on {where}. Nothing was changed. Repeat the"
-            " command when it has stopped",
-        )
-    for writer in unreachable_writers(ledger, left.pod):
-        if writer.retired == left.id:
-            raise Conflict(
-                f"{left.pod}: {writer.words(left.pod)}. Nothing was changed. Make sure that it has"
-                f" stopped, type `holdfast pod restart {left.pod} --yes-stopped {left.pod}`, then"
-                " repeat the command",
-            )
-    ledger.drop_retired(left.id)
-    for volume in left.reservation.volumes:
-        if volume.id in ledger.intents:
-            ledger.drop_intent(volume.id)
-    return (
-        f"what {left.pod} left on {where} was forgotten, but not destroyed. If the machine comes"
-        " back, its reservation and volumes are quarantined: kept until you destroy them by name"
     )
 
 

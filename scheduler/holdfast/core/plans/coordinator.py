@@ -15,7 +15,6 @@ from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.cordon import rest_reason
 from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest, blocked_by
-from holdfast.core.launch.secrets import Shortage
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
@@ -45,6 +44,7 @@ from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import possible_writers, what_to_do
+from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.cause import how_failed
 from holdfast.service.model import PodSpec, Strategy
 

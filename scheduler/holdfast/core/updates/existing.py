@@ -6,42 +6,16 @@ Nothing can be lost where nothing was placed or ran, whatever the last definitio
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Protocol
 
 from holdfast.core.plans.step_status import vital_tasks
-from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.sizes import OrderedSize, as_all_are
-from holdfast.core.records.uninstall import Uninstalling
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.sizes import as_all_are
+from holdfast.core.records.stored_service import StoredService
 from holdfast.service.admission.admit import Former, Source, admit
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.changes import KEEP, resources_path
 from holdfast.service.model import PodSpec, ServiceSpec, VolumeSpec
 from holdfast.service.problems import Problem
-
-
-class StoredService(Protocol):
-    """A service as its records have it: the ledger, or a view of it."""
-
-    @property
-    def service(self) -> ServiceSpec: ...
-
-    @property
-    def configs(self) -> Mapping[str, ServiceSpec]: ...
-
-    @property
-    def deployed(self) -> str | None: ...
-
-    @property
-    def pods(self) -> Mapping[str, Pod]: ...
-
-    @property
-    def retired(self) -> Mapping[str, Retired]: ...
-
-    @property
-    def sizes(self) -> Mapping[str, OrderedSize]: ...
-
-    @property
-    def uninstalling(self) -> Uninstalling | None: ...
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,10 +13,10 @@ from holdfast.core.framework.config import Framework
 from holdfast.core.framework.offer_discipline import OfferDiscipline
 from holdfast.core.framework.scheduler import LATE_SECONDS, FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
-from holdfast.core.launch.secrets import Shortage, Signer, Stage
 from holdfast.core.plans.plan import Status
 from holdfast.core.records.load import BadRecord, is_being_uninstalled
 from holdfast.core.settings import CoreSettings
+from holdfast.core.shortage import Shortage, Signer, Stage
 from holdfast.core.tasks.status import CrashBackoff
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import Hosted, hosted_to_json

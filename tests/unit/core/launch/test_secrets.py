@@ -4,16 +4,10 @@ from dataclasses import replace
 from typing import Any
 
 from holdfast.core import events as ev
-from holdfast.core.launch.secrets import (
-    PodSecrets,
-    Shortage,
-    certificates,
-    has_references,
-    secrets,
-    with_references,
-)
+from holdfast.core.launch.secrets import certificates, has_references, secrets, with_references
 from holdfast.core.plans.plan import Status
 from holdfast.core.records.pods import Reservation
+from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed
 from holdfast.service.failure_model import ReplacementPolicy

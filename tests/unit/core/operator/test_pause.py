@@ -6,10 +6,10 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.launch.secrets import PodSecrets, Shortage
 from holdfast.core.launch.task_info import SLEEP
 from holdfast.core.operator.pause import PAUSED, PAUSING, RESUMING, shown, step_shown
 from holdfast.core.plans.plan import Status
+from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     Goal,

@@ -1,0 +1,34 @@
+"""What the ledger and a view of it have in common."""
+
+from collections.abc import Mapping
+from typing import Protocol
+
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.sizes import OrderedSize
+from holdfast.core.records.uninstall import Uninstalling
+from holdfast.service.model import ServiceSpec
+
+
+class StoredService(Protocol):
+    """A service as its records have it: the ledger, or a view of it."""
+
+    @property
+    def service(self) -> ServiceSpec: ...
+
+    @property
+    def configs(self) -> Mapping[str, ServiceSpec]: ...
+
+    @property
+    def deployed(self) -> str | None: ...
+
+    @property
+    def pods(self) -> Mapping[str, Pod]: ...
+
+    @property
+    def retired(self) -> Mapping[str, Retired]: ...
+
+    @property
+    def sizes(self) -> Mapping[str, OrderedSize]: ...
+
+    @property
+    def uninstalling(self) -> Uninstalling | None: ...

@@ -1,0 +1,73 @@
+"""Which secrets and certificates cannot be delivered, and who signs certificates."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Self
+
+from holdfast.service.model import PodSpec, SecretSpec
+from holdfast_executor.confidential import Secret
+
+
+@dataclass(frozen=True, slots=True)
+class PodSecrets:
+    """What each task of a pod is given of secrets, and whether by the agent's API, as with an
+    `image`: that takes variables as text alone."""
+
+    secrets: tuple[SecretSpec, ...]
+    image: bool
+
+    @classmethod
+    def of(cls, pod: PodSpec) -> Self:
+        return cls(pod.secrets, pod.image is not None)
+
+    def handed(self) -> tuple[Secret, ...]:
+        """Return the secrets as tasks are given them, without their values."""
+        return tuple(
+            Secret(each.secret, each.env_key or "", each.file or "") for each in self.secrets
+        )
+
+
+class Stage(StrEnum):
+    """How far the scheduler's own authority is on its way to another one."""
+
+    ALONE = "alone"
+    COMING = "the next one is already trusted"
+    FORMER = "the former one is still trusted"
+
+
+@dataclass(frozen=True, slots=True)
+class Signer:
+    """Who signs certificates: `id` stands for it and for all that tasks are told to trust.
+
+    `ends` is when its own certificate does, in seconds since the epoch; `stage` is None of an
+    authority that the operator gave.
+    """
+
+    id: str
+    ends: float
+    stage: Stage | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Shortage:
+    """What cannot be delivered now.
+
+    `secrets` has the reason for each pod that cannot have its own, `certificates` why none can be
+    made, "" if they can; `signer` makes them.
+    """
+
+    secrets: Mapping[PodSecrets, str] = field(default_factory=dict)
+    certificates: str = ""
+    signer: Signer | None = None
+
+    def of(self, spec: PodSpec, tasks: Iterable[str]) -> str | None:
+        """Return why those tasks of the pod cannot be launched now; None when nothing is short."""
+        why = self.secrets.get(PodSecrets.of(spec))
+        lacking = [why] if why else []
+        names = set(tasks)
+        if self.certificates and any(
+            task.transport_encryption for task in spec.tasks if task.name in names
+        ):
+            lacking.append(f"for a certificate: {self.certificates}")
+        return f"it waits {'; '.join(lacking)}" if lacking else None
