@@ -29,7 +29,7 @@ from holdfast.core.records.framework_ids import (
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import open_ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.updates.update import update
 from holdfast.mesos.messages import MasterInfo, Offer, TaskState, TaskStatus
 from holdfast.mesos.parse import parse_offers

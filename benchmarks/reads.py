@@ -30,7 +30,7 @@ from holdfast.api.server import ApiServer
 from holdfast.api.source import ServiceOf
 from holdfast.core import events as ev
 from holdfast.core.effects import AskQuotas, Question
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.daemon import gc_tuning
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import CallResult, Outcome

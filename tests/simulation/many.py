@@ -10,7 +10,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.errors import Outcome
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.view import View
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted

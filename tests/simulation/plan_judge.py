@@ -4,11 +4,11 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 
 from holdfast.core.plans.derive import deploy_spec
-from holdfast.core.plans.plan import Status
-from holdfast.core.plans.step_status import planned_tasks, vital_tasks
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode, has_code
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.step_status import planned_tasks, vital_tasks
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import pod_changed

@@ -16,12 +16,12 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.plans.claims import is_recoverys
 from holdfast.core.plans.coordinator import PlanCoordinator, launched_to_leave
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, all_plans
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.plans.progress import Share
 from holdfast.core.plans.work_queue import Rank
 from holdfast.core.records.index import Index
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import surplus
 from tests.simulation.scheduler import TracedFramework
 

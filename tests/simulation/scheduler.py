@@ -12,7 +12,7 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DEAD
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.view import View
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT, CallResult, Outcome, rejected, unknown

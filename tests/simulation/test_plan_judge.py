@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.operator.volumes import replace_pod, restart_pod
+from holdfast.core.instances.replace import replace_pod, restart_pod
 from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Task

@@ -14,42 +14,33 @@ import pytest
 from holdfast.core import core
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.commands import handler, restore
 from holdfast.core.disruption import disruption_check, gate
 from holdfast.core.framework import guard
+from holdfast.core.instances import availability
 from holdfast.core.offers import evaluator, headroom, offered_agents, unexpected_resources
-from holdfast.core.offers.failed_calls import FailedCalls
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.revive import Demand
-from holdfast.core.operator import commands, restore
 from holdfast.core.placement import difference, evaluate
 from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.difference import Placement
 from holdfast.core.placement.evaluate import join, resume
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.plans import actions as moves
-from holdfast.core.plans import (
-    availability,
-    coordinator,
-    derive,
-    plan,
-    progress,
-    readiness,
-    start_order,
-    step_status,
-    stopping,
-)
 from holdfast.core.plans import claims as jobs
-from holdfast.core.plans.overrides import Canary
-from holdfast.core.records import ledger, writers
+from holdfast.core.plans import coordinator, derive, progress, start_order, stopping
+from holdfast.core.records import ledger, plan, step_status, writers
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import Canary
 from holdfast.core.records.pods import Pod, Reservation, Retired, Seen, Volume
+from holdfast.core.records.starts import SchedulerStart, StartMeaning, same
 from holdfast.core.recovery import decision, policy
+from holdfast.core.tasks import readiness, tracker
 from holdfast.core.tasks import reconciler as reconcile
-from holdfast.core.tasks import tracker
+from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.updates import update as updates
-from holdfast.core.updates.start import SchedulerStart, StartMeaning, same
 from holdfast.daemon import first_start
 from holdfast.engine.loop import Engine
 from holdfast.mesos.messages import Resource
@@ -363,7 +354,7 @@ def updates_to_whatever_leads(patch: pytest.MonkeyPatch) -> None:
 
 
 def gives_up_what_nobody_named(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(commands, "refuse_unnamed", lambda loss, named, now: None)
+    patch.setattr(handler, "refuse_unnamed", lambda loss, named, now: None)
 
 
 def lets_policies_give_up_the_only_copy(patch: pytest.MonkeyPatch) -> None:

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from holdfast.core.plans import pod_plans
+from holdfast.core.instances import pod_plans
 from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import ServiceSpec

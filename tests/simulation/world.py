@@ -13,14 +13,14 @@ from holdfast.core import events as ev
 from holdfast.core.errors import Outcome
 from holdfast.core.offers.revive import SWEEP_PERIOD
 from holdfast.core.plans.derive import DECOMMISSION, RECOVERY, custom_specs
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Plan, Status
-from holdfast.core.plans.step_status import planned_tasks
 from holdfast.core.records.ledger import TARGET_PATH
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import Reservation, Retired
+from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.proposal import REPLACE_POD
-from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.volumes.named import held_by
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted

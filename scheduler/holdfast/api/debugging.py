@@ -22,7 +22,7 @@ from holdfast.api.shapes import (
     OfferOutcomeBody,
 )
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.view import View
 
 Chosen = list[tuple[Plan, list[tuple[Phase, list[Step]]]]]

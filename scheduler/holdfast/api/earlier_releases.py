@@ -20,7 +20,7 @@ from holdfast.api.answers import as_json
 from holdfast.api.pod_statuses import PodStatuses
 from holdfast.api.source import ServiceSource
 from holdfast.core.plans.derive import RECOVERY
-from holdfast.core.plans.plan import Phase, Status
+from holdfast.core.records.plan import Phase, Status
 from holdfast.core.recovery.proposal import REPLACE_POD, ProposedCommand
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index, type_of

@@ -6,8 +6,8 @@ from holdfast.api.access import may_read
 from holdfast.api.shapes import HealthBody
 from holdfast.core.launch.executor_release import unmeasured
 from holdfast.core.plans.derive import BUILT_IN, DEPLOY, RECOVERY
-from holdfast.core.plans.plan import Plan, Status
-from holdfast.core.plans.step_status import keeps_failing
+from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.step_status import keeps_failing
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.tasks.cause import how_failed
 from holdfast.core.view import View

@@ -16,8 +16,8 @@ from holdfast.api.volumes import VolumeState, volumes_body
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.secrets import certificate_expiry
-from holdfast.core.plans.plan import Plan, Status
 from holdfast.core.records.failures import FailureKind
+from holdfast.core.records.plan import Plan, Status
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View

@@ -21,7 +21,7 @@ from holdfast.api.bodies import json_body, json_of
 from holdfast.api.parameters import PlanName
 from holdfast.api.source import ServiceSource, ask
 from holdfast.core import events as ev
-from holdfast.core.operator.plans import PARAMETER
+from holdfast.core.commands.plans import PARAMETER
 from holdfast.core.plans.derive import DEPLOY
 
 PARAMETERS_BYTES = 64 * 1024

@@ -5,8 +5,8 @@ from collections.abc import Callable, Sequence
 
 from holdfast.api.names import Unknown
 from holdfast.api.shapes import PhaseBody, PlanBody, StepBody
-from holdfast.core.operator.pause import step_shown
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.commands.pause import step_shown
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.view import View
 
 _NAMESPACE = uuid.UUID("0d6a54e0-6f0c-5c3e-9f5b-3a1b6a5f7c11")

@@ -19,13 +19,13 @@ from holdfast.api.shapes import (
     TaskStatusBody,
     VerdictBody,
 )
-from holdfast.core.launch.last_launch import shown_message, task_info, task_status
+from holdfast.core.commands.pause import shown
+from holdfast.core.instances.data_loss import loss_of
+from holdfast.core.last_launch import shown_message, task_info, task_status
 from holdfast.core.launch.secrets import certificate_expiry
-from holdfast.core.operator.data_loss import loss_of
-from holdfast.core.operator.pause import shown
-from holdfast.core.plans.step_status import any_plan_tasks, serves, vital_tasks
 from holdfast.core.records.failures import FORGOTTEN_SECONDS
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.step_status import any_plan_tasks, serves, vital_tasks
 from holdfast.core.records.writers import unreachable_writers
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.tasks.cause import instance_cause

@@ -14,7 +14,7 @@ from holdfast.api.pod_routes import Empty, Stopped, names_in
 from holdfast.api.source import ServiceSource, ask
 from holdfast.core import events as ev
 from holdfast.core.plans.derive import RECOVERY
-from holdfast.core.plans.plan import Plan, Status, Step
+from holdfast.core.records.plan import Plan, Status, Step
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.recovery.proposal import REPLACE_POD, ProposedCommand, proposal

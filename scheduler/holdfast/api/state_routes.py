@@ -28,7 +28,7 @@ from holdfast.api.parameters import Address, FileName, PodType, PropertyName, Ta
 from holdfast.api.pods import status_message
 from holdfast.api.source import ServiceSource, ask
 from holdfast.core import events as ev
-from holdfast.core.operator.state import FILE_BYTES
+from holdfast.core.commands.state import FILE_BYTES
 from holdfast.core.view import View
 
 FILE_PROPERTY = "file-"

@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.errors import Conflict
+from holdfast.core.instances.replace import restart_pod
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
-from holdfast.core.operator.volumes import restart_pod
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger

@@ -11,6 +11,8 @@ from functools import partial
 from holdfast.core import events as ev
 from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
+from holdfast.core.commands.handler import CommandHandler
+from holdfast.core.commands.restore import VolumeRestores
 from holdfast.core.disruption.disruption_check import DisruptionChecks
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.disruption.inverse_offers import InverseOffers
@@ -25,29 +27,27 @@ from holdfast.core.effects import (
     Suppress,
     Write,
 )
+from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.evaluator import OfferEvaluator, launched_tasks
-from holdfast.core.offers.failed_calls import FailedCalls
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.quotas import QuotaLimits, Quotas
-from holdfast.core.offers.requirement import Requirement
 from holdfast.core.offers.revive import Demand
 from holdfast.core.offers.unmounts import Unmounts
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.operator.commands import CommandHandler
-from holdfast.core.operator.restore import VolumeRestores
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.claims import recovery_pause
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.plans.derive import deploy_spec, stopped_words, takes_turns
 from holdfast.core.plans.explain import AbsentAgents, InTurn, LazyPlans, Reasons, Waits, first_down
-from holdfast.core.plans.plan import Plan
-from holdfast.core.plans.readiness import Readiness
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.plan import Plan
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.settings import USUAL, CoreSettings
+from holdfast.core.tasks.failed_calls import FailedCalls
+from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.core.tasks.tracker import TaskTracker

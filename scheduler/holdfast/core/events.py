@@ -7,9 +7,9 @@ from typing import ClassVar
 
 from holdfast.core.effects import Call
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.roles.election import Answer
 from holdfast.core.shortage import Shortage
-from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import (
     AgentFeatures,
     InverseOffer,

@@ -18,9 +18,9 @@ from holdfast.core.placement.evaluate import missing_parts
 from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import PoolKey, pools
 from holdfast.core.plans.derive import DEPLOY
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import DestroyIntent, Mount, Pod, Retired
 from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
 from holdfast.core.records.writers import (

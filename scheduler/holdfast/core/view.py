@@ -6,10 +6,10 @@ from dataclasses import dataclass, field
 from immutables import Map
 
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Plan
 from holdfast.core.records.backups import BackupOf, BackupRecord
 from holdfast.core.records.maintenance import Answered, Cordon
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Plan
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
 from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.uninstall import Uninstalling

@@ -28,7 +28,7 @@ from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.load import BadRecord, is_being_uninstalled
 from holdfast.core.records.pods import BackupSource
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.daemon import gc_tuning
 from holdfast.daemon.first_start import FirstStart, await_presence
 from holdfast.daemon.idle_options import idle_options, refuse_incomplete

@@ -18,7 +18,7 @@ from holdfast.api.server import ApiServer
 from holdfast.api.settings import ApiSettings
 from holdfast.backup.repositories import BadRepositories, read_repositories
 from holdfast.core.framework.config import Framework, framework_of
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.daemon import credentials_dir, gc_tuning
 from holdfast.daemon.exposed import close_memory, refuse_password, warnings
 from holdfast.daemon.leading import Leader

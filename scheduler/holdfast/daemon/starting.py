@@ -15,7 +15,7 @@ from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import LEADERS_PATH, leaders
 from holdfast.core.records.ledger import TARGET_PATH, config_path
 from holdfast.core.records.load import is_being_uninstalled
-from holdfast.core.updates.start import (
+from holdfast.core.records.starts import (
     SchedulerStart,
     StartMeaning,
     meaning,

@@ -5,9 +5,9 @@ from enum import IntEnum
 
 from holdfast.core.backups.faults import last_made
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.plans.step_status import is_stopped_for_backup
 from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.pods import Task
+from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.tasks.cause import instance_cause

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 
 from holdfast.core.effects import Journalled
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.operator.data_loss import duration
+from holdfast.core.instances.data_loss import duration
 from holdfast.notify.alerts import reason
 from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 from holdfast.core.placement.evaluate import OWN_ADDRESS_PORTS
 from holdfast.core.placement.owner import RESOURCE_ID
-from holdfast.core.plans.step_status import at_goal, planned_tasks
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Certified, Pod, Port, Reservation, Retired, Task, Volume
+from holdfast.core.records.step_status import at_goal, planned_tasks
 from holdfast.mesos.messages import Json, TaskState
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild
 from holdfast.rebuild.cluster import SeenTask

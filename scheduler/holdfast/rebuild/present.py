@@ -9,8 +9,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from holdfast.core.plans.step_status import RESTART
 from holdfast.core.records.pods import NEVER_STARTED
+from holdfast.core.records.step_status import RESTART
 from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster, SeenExecutor, SeenTask

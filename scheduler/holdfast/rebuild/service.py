@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 
 from holdfast.core.placement.owner import role_for
 from holdfast.core.plans.derive import DEPLOY
-from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Phase, Plan, Status
+from holdfast.core.records.plan import Phase, Plan, Status
 from holdfast.core.records.pods import Pod
 from holdfast.daemon.settings import Settings
 from holdfast.mesos.messages import AgentFeatures

@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.service.load import load
 from holdfast.service.problems import Problem
 from tests.definitions import HELLO, HELLO_WORLD

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast_executor.contract import TaskLaunch
 from tests.simulation.conformance.cluster import Cluster
 

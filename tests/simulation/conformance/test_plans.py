@@ -1,7 +1,7 @@
 """Plans: how services are deployed and updated, and what operators start themselves."""
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from tests.simulation.conformance.cluster import Cluster
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Volume
 from tests.simulation.conformance.cluster import Cluster
 

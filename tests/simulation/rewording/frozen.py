@@ -8,7 +8,7 @@ from holdfast.core import events as ev
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.load import stored_target
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.mesos.messages import MasterInfo, TaskState, TaskStatus
 from holdfast.mesos.parse import parse_offers, parse_task_status
 from holdfast.notify.alerts import alerts

@@ -4,9 +4,9 @@ import time
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.causes import reported
 from holdfast.core.records.failures import FailureKind, LastFailure
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause

@@ -9,11 +9,11 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import DefineService, Order, Verb
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.launch.executor_release import release_labels
-from holdfast.core.operator.volumes import BY_ORDER
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.causes import DRAINED
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import (
     Certified,
     DestroyIntent,

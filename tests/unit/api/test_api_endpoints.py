@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.core.operator.volumes import RESTARTED
+from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.pods import Pod
 from holdfast.discovery.leader_watch import Undecided
 from holdfast.mesos.messages import TaskState

@@ -8,9 +8,9 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.health import health
 from holdfast.core import events as ev
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.causes import reported
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View

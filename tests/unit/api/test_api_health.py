@@ -8,7 +8,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.credentials import CredentialsFile, digest_of
 from holdfast.api.multi import create_multi_app
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from tests.unit.api.many import FRAMEWORK, ManySource
 from tests.unit.api.pictures import Source, framework, plan, well
 from tests.unit.api.serving import client_of

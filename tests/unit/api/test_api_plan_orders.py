@@ -10,7 +10,7 @@ from holdfast.api import shapes
 from holdfast.api.plan_routes import PARAMETERS_BYTES
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from tests.commands import command_for
 from tests.unit.api.pictures import Source, answered, backup, canary, step, well
 from tests.unit.api.serving import client_of

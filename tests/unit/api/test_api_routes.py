@@ -17,8 +17,8 @@ from holdfast.api.service_spec import service_spec
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.operator.volumes import BY_ORDER, RESTARTED
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.instances.replace import BY_ORDER, RESTARTED
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod, Predecessor, Retired
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState

@@ -9,7 +9,7 @@ from fastapi.testclient import TestClient
 from holdfast.api import shapes
 from holdfast.api.bodies import BODY_BYTES
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.service.model import ConfigSpec, ServiceSpec, VipSpec
 from holdfast.service.redact import NOT_SHOWN
 from tests.unit.api.pictures import MEMBER, NOW, SERVICE, Source, answered, plan, well

@@ -13,7 +13,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.core.events import Verb
 from holdfast.core.launch.task_info import SLEEP, LaunchSettings
-from holdfast.core.plans.overrides import PlanOverrides
+from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (

@@ -11,9 +11,9 @@ from click.testing import Result
 from holdfast.api.multi import create_multi_app
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.causes import reported
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Status
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause

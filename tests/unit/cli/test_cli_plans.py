@@ -8,7 +8,7 @@ from click.testing import Result
 
 from holdfast.core import events as ev
 from holdfast.core.plans.derive import stopped_words
-from holdfast.core.plans.plan import Plan, Status
+from holdfast.core.records.plan import Plan, Status
 from tests.unit.api.pictures import Source, answered, backup, canary, plan, well
 
 Run = Callable[..., Result]

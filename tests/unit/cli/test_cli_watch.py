@@ -10,8 +10,8 @@ from click.testing import Result
 from rich.console import Console
 from rich.live import Live as Screen
 
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Phase, Plan, Status
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Phase, Plan, Status
 from holdfast.core.view import Explanation, View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Strategy

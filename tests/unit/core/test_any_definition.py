@@ -10,9 +10,9 @@ from typing import Any
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import open_ledger
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.updates.update import update
 from holdfast.mesos.messages import TaskState

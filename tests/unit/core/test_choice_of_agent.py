@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import RUNS, World

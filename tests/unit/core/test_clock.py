@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.tasks.tracker import not_from_the_future
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT

@@ -7,7 +7,7 @@ import pytest
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import MasterInfo, Offer, OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import signs_in
 from holdfast.service.model import ServiceSpec

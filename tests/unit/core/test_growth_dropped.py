@@ -7,7 +7,7 @@ from enum import StrEnum
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ServiceSpec, TaskSpec, VolumeSpec
 from tests.unit.core.made_up_offers import service

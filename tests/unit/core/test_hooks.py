@@ -1,8 +1,8 @@
 """What an instance owes before it starts, and what it is told of whom it takes over from."""
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.encode import pod_from_json, pod_to_json
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Predecessor
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import HookSpec, HooksSpec, ReadinessCheckSpec

@@ -2,11 +2,11 @@
 
 from dataclasses import replace
 
-from holdfast.core.operator.volumes import RESTARTED
-from holdfast.core.plans.plan import Status
-from holdfast.core.plans.step_status import Aim, task_status
+from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.causes import reported
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Task
+from holdfast.core.records.step_status import Aim, task_status
 from holdfast.core.tasks.status import task_after
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.model import Goal, TaskSpec

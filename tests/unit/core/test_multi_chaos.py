@@ -8,7 +8,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.tasks.unrecorded import NOWHERE
+from holdfast.core.records.unrecorded import NOWHERE
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.framework.test_scheduler import MultiWorld, hosted
 

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ResourceSetSpec, ServiceSpec, VolumeSpec
 from tests.unit.core.test_plan_engine import build, changed, deployed, plan, task, with_pod

@@ -9,7 +9,7 @@ import pytest
 from holdfast.api.health import health
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     Goal,

@@ -6,8 +6,8 @@ from holdfast.core.effects import Suppress
 from holdfast.core.offers.revive import Demand
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.owner import SERVICE, ExecutorShare
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.load import open_ledger
+from holdfast.core.records.plan import Status
 from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.status import CrashBackoff
 from holdfast.core.updates.update import update

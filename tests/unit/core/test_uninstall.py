@@ -8,8 +8,8 @@ from holdfast.api.pods import instance_names
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.load import is_being_uninstalled
+from holdfast.core.records.plan import Status
 from holdfast.core.records.uninstall import (
     Forgotten,
     Left,

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.service.model import ServiceSpec, Strategy, VolumeSpec
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World

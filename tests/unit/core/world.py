@@ -17,11 +17,11 @@ from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.evaluator import launched_tasks
-from holdfast.core.plans.plan import Plan, Status
+from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import NO_SOURCES, BackupSource, Pod, Task, Volume
+from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.unrecorded import NOWHERE
 from holdfast.core.settings import USUAL
-from holdfast.core.tasks.unrecorded import NOWHERE
-from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import MasterInfo, Offer, TaskState, TaskStatus, Unavailability
 from holdfast.mesos.status_signs import signs_in
 from holdfast.service.hosted import split_path

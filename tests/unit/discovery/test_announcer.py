@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
-from holdfast.core.operator.volumes import RESTARTED
+from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.discovery import announcer

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.core.operator.volumes import RESTARTED
+from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.discovery.leader_watch import NO_LEADERS

@@ -7,8 +7,8 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.operator.volumes import begin_with
-from holdfast.core.plans.plan import Status
+from holdfast.core.instances.replace import begin_with
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import BackupSource, Pod, Retired
 from holdfast.rebuild import present
 from holdfast.rebuild.choices import CannotRebuild, Choices

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from holdfast.core.events import Event, OffersReceived, Verb
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.choices import Choices
 from holdfast.rebuild.cluster import Cluster, parse_cluster

@@ -3,14 +3,14 @@
 import pytest
 
 from holdfast.core.events import Verb
-from holdfast.core.plans.plan import Status
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.plan import Status
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.updates.update import ordered_update, take_start
 from holdfast.daemon.starting import check_uninstall
 from holdfast.engine.exit import Fatal
 from holdfast.service.hosted import Hosted
 from holdfast.upgrade.format1 import to_format_2
-from tests.unit.core.operator.test_restore import restore
+from tests.unit.core.commands.test_restore import restore
 from tests.unit.upgrade.first_release import SVC_YML, read, records, upgraded
 from tests.unit.upgrade.test_format1 import definition, ledger_of, of_many
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-from holdfast.core.operator.data_loss import duration
+from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.backups import BackupOf, BackupRecord, Trial
 from holdfast.service.model import BackupSpec, ServiceSpec, trial_plan
 from holdfast.service.schedule import next_time

@@ -8,10 +8,10 @@ from holdfast.core.effects import Effect, Reply
 from holdfast.core.events import Command, StartPlan
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.plans.derive import custom_plan, step_name
-from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.backups import BackupOf, BackupRecord, Trial
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ANY_MEMBER, BackupSpec, PodSpec, trial_plan

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from immutables import Map
 from sortedcontainers import SortedSet
 
-from holdfast.core.plans.availability import is_down, is_recent
+from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import ServiceSpec

@@ -12,9 +12,9 @@ from string import Template
 
 from holdfast.core.effects import AskDisruption
 from holdfast.core.events import DisruptionAnswered
-from holdfast.core.offers.requirement import Reason
+from holdfast.core.instances.availability import is_down
+from holdfast.core.instances.requirement import Reason
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.availability import is_down
 from holdfast.core.records.addresses import values, values_of_one
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger

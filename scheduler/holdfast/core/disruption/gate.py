@@ -7,7 +7,7 @@ from enum import Enum, auto
 from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
 from holdfast.core.disruption.disruption_check import DisruptionAction as Kind
 from holdfast.core.disruption.disruption_check import DisruptionChecks
-from holdfast.core.offers.requirement import Reason, Requirement
+from holdfast.core.instances.requirement import Reason, Requirement
 from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod

@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.backups.restore import begin_from
 from holdfast.core.core import Core
 from holdfast.core.errors import Outcome
 from holdfast.core.framework.config import Framework, framework_of
@@ -24,8 +25,6 @@ from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.offers.failed_calls import FailedCalls
-from holdfast.core.operator.backups import begin_from
 from holdfast.core.records.framework_ids import (
     FRAMEWORK_PATH,
     framework_ids_from_json,
@@ -34,11 +33,12 @@ from holdfast.core.records.framework_ids import (
 from holdfast.core.records.ledger import GIVEN_UP_PATH, Ledger
 from holdfast.core.records.load import Record, Stored, open_ledger
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
+from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.records.unrecorded import Unrecorded, newest, runs
 from holdfast.core.settings import USUAL, CoreSettings
+from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.core.tasks.tracker import TaskKiller
-from holdfast.core.tasks.unrecorded import Unrecorded, newest, runs
-from holdfast.core.updates.start import SchedulerStart
 from holdfast.mesos.messages import Offer, TaskStatus
 from holdfast.service.hosted import Hosted
 

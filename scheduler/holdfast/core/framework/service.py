@@ -14,6 +14,7 @@ from holdfast.core.errors import CommandRefused, Outcome
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.roles.leaders import EndpointLeaders
 from holdfast.core.updates.file_commands import (
     FILE_COMMANDS_PATH,
@@ -21,7 +22,6 @@ from holdfast.core.updates.file_commands import (
     still_used,
     stored_file_commands,
 )
-from holdfast.core.updates.start import SchedulerStart
 from holdfast.core.updates.update import (
     StartResult,
     UpdateAnswer,

@@ -9,8 +9,8 @@ from dataclasses import replace
 from holdfast.core.effects import Effect, Log, Teardown, Wipe
 from holdfast.core.framework.view import waits_for
 from holdfast.core.plans.derive import DEPLOY
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
 from holdfast.core.records.load import BadRecord, Record, Stored
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.uninstall import (
     UNINSTALLING_PATH,
     Uninstalling,

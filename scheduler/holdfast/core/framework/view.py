@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from holdfast.core.plans.plan import Plan
+from holdfast.core.records.plan import Plan
 from holdfast.core.view import View
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec

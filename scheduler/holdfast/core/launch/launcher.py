@@ -3,14 +3,14 @@
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
+from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.secrets import certified
 from holdfast.core.launch.task_info import Launch, LaunchSettings, executor_info, task_infos
-from holdfast.core.offers.requirement import Requirement
 from holdfast.core.placement.difference import Json, Placement
-from holdfast.core.plans.step_status import RESTART, vital_tasks
 from holdfast.core.records.causes import VACANT
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Mount, Pod, Task
+from holdfast.core.records.step_status import RESTART, vital_tasks
 from holdfast.core.shortage import Signer
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations

@@ -6,12 +6,12 @@ from dataclasses import dataclass, field, replace
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.effects import Accept, Call, Decline
+from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import OfferedAgents
-from holdfast.core.offers.requirement import Requirement
 from holdfast.core.offers.unexpected_resources import UnexpectedResources, UnknownResource
 from holdfast.core.offers.unused import give_up, give_up_unused, is_outdated, refused_by
 from holdfast.core.placement.constraints import Refusal

@@ -8,9 +8,9 @@ the instance has stopped. Nothing of it is stored.
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.agent_features import RULE as AGENT
 from holdfast.core.offers.agent_features import Inspections, needs
-from holdfast.core.offers.requirement import Reason
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.evaluate import lacking
 from holdfast.core.placement.owner import ExecutorShare, role_for

@@ -3,9 +3,9 @@
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
+from holdfast.core.instances.availability import never_started
 from holdfast.core.placement.owner import role_for
 from holdfast.core.placement.pool import PoolKey
-from holdfast.core.plans.availability import never_started
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired

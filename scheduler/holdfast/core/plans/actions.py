@@ -5,9 +5,9 @@ from dataclasses import dataclass
 
 from holdfast.core.launch.executor_release import lacks_in_words
 from holdfast.core.plans.older_executor import Lack, executor_lack
-from holdfast.core.plans.step_status import Aim, is_delayed, is_done, is_under_way
 from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_under_way
 from holdfast.core.tasks.cause import how_failed
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed

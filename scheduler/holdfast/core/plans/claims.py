@@ -4,9 +4,10 @@ from collections.abc import Container, Mapping, Sequence, Set
 from dataclasses import dataclass
 
 from holdfast.core.disruption.gate import Action
-from holdfast.core.offers.requirement import Reason, Requirement
+from holdfast.core.instances.availability import has_arrived
+from holdfast.core.instances.pod_plans import LEAVE, replace_steps
+from holdfast.core.instances.requirement import Reason, Requirement
 from holdfast.core.plans.actions import Start, Stop, Work
-from holdfast.core.plans.availability import has_arrived
 from holdfast.core.plans.derive import (
     BUILT_IN,
     DECOMMISSION,
@@ -15,13 +16,12 @@ from holdfast.core.plans.derive import (
     paused_recovery,
     paused_words,
 )
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import AT_WORK, Plan, Status, Step
-from holdfast.core.plans.pod_plans import LEAVE, replace_steps
 from holdfast.core.plans.progress import Share
-from holdfast.core.plans.step_status import Aim
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import AT_WORK, Plan, Status, Step
 from holdfast.core.records.pods import Pod
+from holdfast.core.records.step_status import Aim
 from holdfast.service.model import PodSpec
 
 UNDER_WAY = frozenset({Status.STARTING, Status.STARTED})

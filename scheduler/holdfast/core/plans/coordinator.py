@@ -15,11 +15,11 @@ from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.cordon import rest_reason
 from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest, blocked_by
+from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
+from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.offers.headroom import Headroom
-from holdfast.core.offers.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.actions import Start, Stop, Wait, next_move
-from holdfast.core.plans.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.plans.claims import Job, is_recoverys, jobs_of, paused_by
 from holdfast.core.plans.derive import (
     DECOMMISSION,
@@ -33,19 +33,19 @@ from holdfast.core.plans.derive import (
     update_fails,
 )
 from holdfast.core.plans.finished import Finished
-from holdfast.core.plans.overrides import Canary, PlanOverrides
-from holdfast.core.plans.plan import Plan, Status, Step
 from holdfast.core.plans.progress import Progress, Share
-from holdfast.core.plans.readiness import Readiness
 from holdfast.core.plans.start_order import StartOrder
-from holdfast.core.plans.step_status import is_stopped_for_backup
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import Canary, PlanOverrides
+from holdfast.core.records.plan import Plan, Status, Step
 from holdfast.core.records.pods import Pod
+from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.writers import possible_writers, what_to_do
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.cause import how_failed
+from holdfast.core.tasks.readiness import Readiness
 from holdfast.service.model import PodSpec, Strategy
 
 CANARY_STRATEGIES = frozenset({Strategy.SERIAL_CANARY, Strategy.PARALLEL_CANARY})

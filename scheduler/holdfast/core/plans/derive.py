@@ -4,10 +4,7 @@ import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from holdfast.core.plans.finished import Finished
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import ONE_BY_ONE, Phase, Plan, Status, Step
-from holdfast.core.plans.pod_plans import (
+from holdfast.core.instances.pod_plans import (
     LEAVE,
     REPLACE,
     has_left,
@@ -15,7 +12,11 @@ from holdfast.core.plans.pod_plans import (
     replace_steps,
     single_status,
 )
-from holdfast.core.plans.step_status import (
+from holdfast.core.plans.finished import Finished
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import ONE_BY_ONE, Phase, Plan, Status, Step
+from holdfast.core.records.pods import Pod, surplus
+from holdfast.core.records.step_status import (
     Aim,
     SameConfig,
     any_plan_tasks,
@@ -27,7 +28,6 @@ from holdfast.core.plans.step_status import (
     step_status,
     unwell,
 )
-from holdfast.core.records.pods import Pod, surplus
 from holdfast.core.tasks.cause import often
 from holdfast.service.model import Goal, PhaseSpec, PlanSpec, PodSpec, ServiceSpec, Strategy
 

@@ -7,15 +7,15 @@ from typing import overload
 
 from immutables import Map
 
+from holdfast.core.instances.data_loss import duration
+from holdfast.core.instances.requirement import Reason, WorkResult
 from holdfast.core.offers.quotas import QuotaLimits
-from holdfast.core.offers.requirement import Reason, WorkResult
 from holdfast.core.offers.revive import Demand
-from holdfast.core.operator.data_loss import duration
 from holdfast.core.placement.constraints import Refusal, first_refusal, rule_of
 from holdfast.core.plans.derive import PlanInputs, all_plans
-from holdfast.core.plans.plan import Plan, Status
 from holdfast.core.records.index import Peers
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import Explanation
 from holdfast.mesos.messages import TaskState

@@ -7,7 +7,7 @@ definition. Nothing is decided by it.
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from holdfast.core.plans.plan import Phase, Status
+from holdfast.core.records.plan import Phase, Status
 
 
 @dataclass(frozen=True, slots=True)

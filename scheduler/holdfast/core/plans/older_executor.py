@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from holdfast.core.launch.executor_release import lacks_for
-from holdfast.core.plans.step_status import vital_tasks
 from holdfast.core.records.pods import Pod
+from holdfast.core.records.step_status import vital_tasks
 from holdfast.service.model import PodSpec
 
 

@@ -22,8 +22,8 @@ from holdfast.core.plans.derive import (
     instance_steps,
     recovery_phase,
 )
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PhaseSpec, PlanSpec, Strategy
 

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterable
 
-from holdfast.core.offers.requirement import Reason
+from holdfast.core.instances.availability import is_down
+from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.plans.availability import is_down
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec

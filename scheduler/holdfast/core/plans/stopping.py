@@ -4,18 +4,18 @@ from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
-from holdfast.core.offers.requirement import Reason
-from holdfast.core.operator.volumes import what_is_kept
+from holdfast.core.instances.pod_plans import LEAVE
+from holdfast.core.instances.replace import what_is_kept
+from holdfast.core.instances.requirement import Reason
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.actions import Stop
 from holdfast.core.plans.derive import DECOMMISSION, leaving_steps
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Status
-from holdfast.core.plans.pod_plans import LEAVE
-from holdfast.core.plans.step_status import any_plan_tasks
 from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.step_status import any_plan_tasks
 
 UNPLANNED = Cause(CauseCode.UNPLANNED, "no plan needs it any more")
 LEAVING = Cause(CauseCode.DECOMMISSIONED, "it is being decommissioned")

@@ -7,14 +7,13 @@ from typing import Any
 from immutables import Map
 
 from holdfast.core.effects import Journalled, Reply
-from holdfast.core.plans.overrides import PlanOverrides, orders_to_json
-from holdfast.core.plans.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
 from holdfast.core.records import encode as records
 from holdfast.core.records import maintenance
 from holdfast.core.records.backups import BackupRecord, backup_path, backup_to_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.index import Index, PeerAddresses
 from holdfast.core.records.journal import Entry, Journal, entry_to_json, journal_path
+from holdfast.core.records.overrides import PlanOverrides, orders_to_json
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import ReplacementHistory, history_to_json
 from holdfast.core.records.sizes import (
@@ -24,6 +23,8 @@ from holdfast.core.records.sizes import (
     size_key,
     sizes_to_json,
 )
+from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
+from holdfast.core.records.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
 from holdfast.core.records.uninstall import (
     UNINSTALLING_PATH,
     HeldReservation,
@@ -32,9 +33,8 @@ from holdfast.core.records.uninstall import (
     holding_to_json,
     uninstalling_to_json,
 )
+from holdfast.core.records.unrecorded import ROLL_CALL, Unrecorded, newest
 from holdfast.core.records.writers import unfenced_volumes
-from holdfast.core.tasks.unrecorded import ROLL_CALL, Unrecorded, newest
-from holdfast.core.updates.start import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import pod_changed, running_part
 from holdfast.service.encode import pod_config_id, to_json

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from holdfast.core.plans.overrides import orders_from_json
 from holdfast.core.records import encode as records
 from holdfast.core.records.backups import BACKUPS, backup_from_json
 from holdfast.core.records.encode import paused_from_json
@@ -18,15 +17,16 @@ from holdfast.core.records.ledger import (
     Ledger,
 )
 from holdfast.core.records.maintenance import cordon_from_json, window_from_json
+from holdfast.core.records.overrides import orders_from_json
 from holdfast.core.records.replacements import history_from_json
 from holdfast.core.records.sizes import SIZES_PATH, sizes_from_json
+from holdfast.core.records.starts import STARTS, start_from_json
 from holdfast.core.records.uninstall import (
     HOLDINGS,
     UNINSTALLING_PATH,
     holding_from_json,
     uninstalling_from_json,
 )
-from holdfast.core.updates.start import STARTS, start_from_json
 from holdfast.service.encode import config_id, from_json
 from holdfast.service.model import ServiceSpec
 

@@ -6,8 +6,8 @@ from datetime import UTC, datetime
 from enum import StrEnum
 
 from holdfast.core.disruption.disruption_budget import exceeds
+from holdfast.core.instances.copies import only_copy
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
-from holdfast.core.recovery.copies import only_copy
 from holdfast.core.recovery.failure import Failure, FailureCause
 from holdfast.service.model import PodSpec
 

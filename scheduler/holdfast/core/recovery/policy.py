@@ -4,18 +4,18 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
-from holdfast.core.offers.requirement import Reason
+from holdfast.core.instances.availability import away_since
+from holdfast.core.instances.copies import has_copy
+from holdfast.core.instances.replace import ORDERED, replace_pod
+from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.operator.volumes import ORDERED, replace_pod
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.availability import away_since
 from holdfast.core.plans.derive import RECOVERY, paused_recovery
-from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.replacements import ReplacementHistory
 from holdfast.core.records.writers import waiting_instances, what_to_do
-from holdfast.core.recovery.copies import has_copy
 from holdfast.core.recovery.decision import (
     Choice,
     RecoveryDecision,

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from holdfast.core.plans.derive import RECOVERY
-from holdfast.core.plans.overrides import PlanOverrides
+from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.volumes.proposed import ProposedGrowth

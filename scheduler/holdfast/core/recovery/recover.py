@@ -4,10 +4,10 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
-from holdfast.core.operator.volumes import replace_pod
+from holdfast.core.instances.replace import replace_pod
 from holdfast.core.plans.derive import RECOVERY
-from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, ProposedCommand
 from holdfast.core.volumes.grow import grow_volumes
 

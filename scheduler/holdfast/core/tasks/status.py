@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
 from holdfast.core.effects import AcknowledgeOperation
-from holdfast.core.plans.step_status import at_goal
 from holdfast.core.records.causes import DRAINED, Cause
 from holdfast.core.records.pods import NEVER_STARTED, UNCERTAIN, Mount, Pod, Task
+from holdfast.core.records.step_status import at_goal
 from holdfast.core.tasks.cause import (
     CHECKED,
     ended_with_agent,

@@ -7,19 +7,19 @@ from dataclasses import replace
 
 from holdfast.core.effects import Acknowledge, Kill, ReadFetchError, Reconcile
 from holdfast.core.events import FetchErrorRead
-from holdfast.core.offers.failed_calls import FailedCalls
+from holdfast.core.instances.after_replace import owe_restarts
+from holdfast.core.instances.pod_plans import has_taken_over
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.pod_plans import has_taken_over
-from holdfast.core.plans.readiness import Readiness
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.unrecorded import NOWHERE, runs
 from holdfast.core.records.writers import seen_running
-from holdfast.core.recovery.replace import owe_restarts
 from holdfast.core.tasks.cause import fetch_failed
+from holdfast.core.tasks.failed_calls import FailedCalls
+from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after
-from holdfast.core.tasks.unrecorded import NOWHERE, runs
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.instance_names import executor_id
 

@@ -7,9 +7,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from holdfast.core.plans.step_status import vital_tasks
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import as_all_are
+from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.stored_service import StoredService
 from holdfast.service.admission.admit import Former, Source, admit
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy

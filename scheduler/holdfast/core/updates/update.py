@@ -4,13 +4,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from holdfast.core.errors import Outcome
-from holdfast.core.plans.availability import never_started
+from holdfast.core.instances.availability import never_started
 from holdfast.core.plans.derive import DEPLOY
-from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.starts import SchedulerStart, StartMeaning, meaning, same
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.updates.existing import existing
-from holdfast.core.updates.start import SchedulerStart, StartMeaning, meaning, same
 from holdfast.service.admission.admit import Source
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.differences import differences

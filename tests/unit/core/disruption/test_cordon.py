@@ -7,8 +7,8 @@ import pytest
 from holdfast.api.drain_order import check, order
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.causes import DRAINED
+from holdfast.core.records.plan import Status
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.recovery.proposal import proposal

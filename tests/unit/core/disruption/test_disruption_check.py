@@ -13,7 +13,7 @@ from holdfast.core.disruption.disruption_check import (
     PATIENCE_SECONDS,
     VALID_SECONDS,
 )
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import InverseOffer, TaskState, Unavailability
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import ReplacementPolicy

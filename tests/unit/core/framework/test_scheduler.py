@@ -13,8 +13,8 @@ from holdfast.core.framework.config import Framework
 from holdfast.core.framework.offer_discipline import OfferDiscipline
 from holdfast.core.framework.scheduler import LATE_SECONDS, FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.load import BadRecord, is_being_uninstalled
+from holdfast.core.records.plan import Status
 from holdfast.core.settings import CoreSettings
 from holdfast.core.shortage import Shortage, Signer, Stage
 from holdfast.core.tasks.status import CrashBackoff

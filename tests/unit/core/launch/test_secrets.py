@@ -5,7 +5,7 @@ from typing import Any
 
 from holdfast.core import events as ev
 from holdfast.core.launch.secrets import certificates, has_references, secrets, with_references
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Reservation
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.messages import TaskState

@@ -10,7 +10,7 @@ from holdfast.core.offers.headroom import AGAIN_SECONDS, VALID_SECONDS
 from holdfast.core.placement.evaluate import lacking
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.placement.pool import Free
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.service.model import PortSpec, VolumeSpec
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task
 from tests.unit.core.world import World

@@ -9,13 +9,13 @@ from hypothesis import Phase, given, settings
 from hypothesis import strategies as st
 
 from holdfast.core.effects import Accept
+from holdfast.core.instances.replace import BY_ORDER
+from holdfast.core.instances.requirement import Requirement
 from holdfast.core.offers import evaluator as allocation
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.evaluator import Evaluation, OfferEvaluator
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.offered_agents import Ask, OfferedAgents
-from holdfast.core.offers.requirement import Requirement
-from holdfast.core.operator.volumes import BY_ORDER
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement import evaluate
 from holdfast.core.placement.difference import Placement

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
+from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unused import refused_by
-from holdfast.core.operator.volumes import BY_ORDER
 from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger

@@ -11,8 +11,8 @@ from holdfast.core.plans.derive import (
     deploy_plan,
     recovery_plan,
 )
-from holdfast.core.plans.overrides import Canary, PlanOverrides
-from holdfast.core.plans.plan import Plan, Status
+from holdfast.core.records.overrides import Canary, PlanOverrides
+from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import Pod, Reservation, Task, Volume, surplus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (

@@ -1,8 +1,8 @@
 """An update changes instances that keep failing as they were before it stops one that serves."""
 
 from holdfast.core import events as ev
-from holdfast.core.plans.availability import PATIENCE_SECONDS
-from holdfast.core.plans.plan import Status
+from holdfast.core.instances.availability import PATIENCE_SECONDS
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ReadinessCheckSpec, Strategy
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, task

@@ -1,7 +1,7 @@
 """What plans go on showing once it is done."""
 
 from holdfast.core.plans.finished import Finished
-from holdfast.core.plans.plan import Phase, Status, Step
+from holdfast.core.records.plan import Phase, Status, Step
 from holdfast.service.model import Strategy
 
 

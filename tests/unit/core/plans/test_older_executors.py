@@ -11,7 +11,7 @@ from holdfast.api.metrics import Metrics
 from holdfast.api.version_routes import version_body
 from holdfast.core.events import Verb
 from holdfast.core.launch.executor_release import release_of, required_by
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast_executor.contract import TaskLaunch
 from holdfast_executor.features import FEATURES
 from tests.older_executors import executors_of

@@ -10,7 +10,7 @@ from holdfast.core.errors import Outcome
 from holdfast.core.records.journal import KEPT, TEXT_LENGTH, Journal, journal_path
 from holdfast.state.memory import MemoryStore
 from tests.commands import COMMAND_TYPES, reply_with
-from tests.unit.core.operator.test_state import new_core
+from tests.unit.core.commands.test_state import new_core
 
 
 def given(number):

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.operator.volumes import RESTARTED
+from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.core.records.replacements import (

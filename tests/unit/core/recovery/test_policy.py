@@ -7,7 +7,7 @@ from holdfast.api.recover_routes import recover_body
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.recovery.decision import Choice
 from holdfast.mesos.messages import TaskState
 from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy

@@ -2,7 +2,7 @@
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.tasks.reconciler import PERIOD, Reconciler
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.made_up_offers import service

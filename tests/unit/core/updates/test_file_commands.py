@@ -6,7 +6,7 @@ from holdfast.api.health import health
 from holdfast.core import events as ev
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart
 from holdfast.notify.alerts import Level, alerts
 from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast.service.extra_model import EndpointSpec

@@ -3,7 +3,7 @@
 import shutil
 
 from holdfast import ready_made
-from holdfast.core.updates.start import SchedulerStart
+from holdfast.core.records.starts import SchedulerStart
 from tests.unit.core.updates.test_update import FIRST, OURS, SECOND, THIRD, Service
 
 OLD, NEW = "etcd@1", "etcd@2"

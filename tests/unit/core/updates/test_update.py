@@ -9,9 +9,9 @@ from holdfast.core import events as ev
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.service import HostedService
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Status
-from holdfast.core.updates.start import MOST_STARTS, SchedulerStart, StartMeaning, meaning
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Status
+from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, StartMeaning, meaning
 from holdfast.core.updates.update import ordered_update
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.encode import config_id

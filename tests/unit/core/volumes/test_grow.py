@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.events import Verb
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.updates.existing import launched_as
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ServiceSpec, VolumeKind, VolumeSpec

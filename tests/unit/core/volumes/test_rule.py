@@ -6,7 +6,7 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.volumes.rule import next_size
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign, Signs

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.volumes.grow import grow_volumes
 from holdfast.core.volumes.shrink import shrink_volumes
 from holdfast.service.model import VolumeSpec

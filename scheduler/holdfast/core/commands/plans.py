@@ -6,15 +6,15 @@ from dataclasses import replace
 
 from holdfast.core import events as ev
 from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
-from holdfast.core.operator.volumes import stopped
-from holdfast.core.plans import overrides as of_plans
+from holdfast.core.instances.replace import stopped
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, step_name
-from holdfast.core.plans.overrides import PlanOverrides
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
-from holdfast.core.plans.step_status import RESTART
+from holdfast.core.records import overrides as of_plans
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import Task
+from holdfast.core.records.step_status import RESTART
 from holdfast.mesos.messages import TaskState
 from holdfast.service.missing_parameters import missing_parameters
 from holdfast.service.model import ServiceSpec

@@ -10,7 +10,8 @@ from dataclasses import dataclass, replace
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.errors import Conflict, NotFound
-from holdfast.core.operator.volumes import (
+from holdfast.core.instances.after_replace import owe_restarts
+from holdfast.core.instances.replace import (
     REPLACE,
     predecessor,
     replace_pod,
@@ -24,7 +25,6 @@ from holdfast.core.records.causes import VACANT, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired, Task
 from holdfast.core.records.writers import may_write
-from holdfast.core.recovery.replace import owe_restarts
 from holdfast.mesos.messages import Offer, TaskState
 
 RESTORING = Cause(CauseCode.VOLUME_RESTORED, "its instance was replaced, and is restored")

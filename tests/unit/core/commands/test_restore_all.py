@@ -3,9 +3,9 @@
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
-from tests.unit.core.operator import test_backups
-from tests.unit.core.operator.test_restore import restore, volume
+from holdfast.core.records.plan import Status
+from tests.unit.core.backups import test_restore
+from tests.unit.core.commands.test_restore import restore, volume
 from tests.unit.core.recovery.test_policy import host
 from tests.unit.core.world import ENDS, World
 from tests.unit.service.definitions import model
@@ -21,7 +21,7 @@ def volumes(world: World) -> dict[str, str]:
 @pytest.fixture
 def world() -> World:
     """The service, deployed."""
-    made = World(model(test_backups.SVC_YML), agents=7)
+    made = World(model(test_restore.SVC_YML), agents=7)
     made.behaviour = {"format": ENDS, "nightly": ENDS}
     made.until(lambda: made.status() is Status.COMPLETE)
     return made
@@ -33,7 +33,7 @@ def former(world: World) -> dict[str, str]:
     had = volumes(world)
     for name in NAMES:
         world.agents[f"agent-{host(world, name)}"].free_disk = 0.0
-    assert test_backups.restore(world) == 200
+    assert test_restore.restore(world) == 200
     world.until(lambda: world.running() == SERVERS and world.status("recovery") is Status.COMPLETE)
     assert not set(volumes(world).values()) & set(had.values())
     world.forget()
@@ -83,7 +83,7 @@ def test_what_runs_goes_on_while_one_of_the_volumes_is_not_offered(
 def test_an_instance_that_was_added_since_is_filled_by_the_others(
     world: World, former: dict[str, str]
 ) -> None:
-    world.start(model(test_backups.SVC_YML.replace("count: 3", "count: 4")))
+    world.start(model(test_restore.SVC_YML.replace("count: 3", "count: 4")))
     world.until(lambda: "db-3-server" in world.running())
     newer = volume(world, "db-3")
     assert restore(world, former["db-0"]) == 200

@@ -2,16 +2,16 @@
 
 from immutables import Map
 
-from holdfast.core.plans.pod_plans import replace_steps
-from holdfast.core.plans.step_status import (
+from holdfast.core.instances.pod_plans import replace_steps
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
+from holdfast.core.records.step_status import (
     any_plan_tasks,
     keeps_failing,
     planned_tasks,
     serves,
     vital_tasks,
 )
-from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
 from holdfast.service.model import Goal
 
 PATIENCE_SECONDS = 300.0

@@ -3,9 +3,9 @@
 
 from collections.abc import Collection, Mapping
 
-from holdfast.core.plans.plan import Status
-from holdfast.core.plans.step_status import least, planned_tasks, recovery_of
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.step_status import least, planned_tasks, recovery_of
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, backup_task
 
 REPLACE = "replace"

@@ -6,10 +6,10 @@ from dataclasses import dataclass, replace
 from immutables import Map
 
 from holdfast.core.errors import Conflict
-from holdfast.core.plans.availability import away_since, never_started
+from holdfast.core.instances.availability import away_since, never_started
+from holdfast.core.instances.copies import only_copy, serving
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.recovery.copies import only_copy, serving
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 

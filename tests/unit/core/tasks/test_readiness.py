@@ -8,7 +8,7 @@ import pytest
 from holdfast.api.health import health
 from holdfast.api.plans import plan_body
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, ReadinessCheckSpec, ServiceSpec, Strategy
 from tests.unit.core.test_plan_engine import DATA, build, changed, deployed, plan, task, with_pod

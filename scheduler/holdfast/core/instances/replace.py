@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict, NotFound
-from holdfast.core.plans.pod_plans import spared_tasks
+from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import (

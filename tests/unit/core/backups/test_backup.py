@@ -6,8 +6,8 @@ import shlex
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.encode import pod_from_json, pod_to_json
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.world import ENDS, FAILS, RUNS, World
 from tests.unit.service.definitions import model

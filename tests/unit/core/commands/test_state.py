@@ -6,9 +6,9 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.commands.state import FILE_BYTES, FILES, store_file
 from holdfast.core.core import Core
 from holdfast.core.errors import CommandRefused
-from holdfast.core.operator.state import FILE_BYTES, FILES, store_file
 from holdfast.core.outbox import tally
 from holdfast.core.records.load import open_ledger
 from holdfast.state.memory import MemoryStore

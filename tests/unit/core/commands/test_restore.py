@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Retired
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import AfterReplaceSpec, Goal, ServiceSpec, VolumeSpec
@@ -351,7 +351,7 @@ def test_what_cannot_be_given_back_is_told() -> None:
 
 
 def test_the_others_learn_its_address_again() -> None:
-    from tests.unit.core.test_replacement import ring
+    from tests.unit.core.instances.test_replacement import ring
 
     world = deployed(ring(), agents=5)
     data = volume(world)

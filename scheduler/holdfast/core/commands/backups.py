@@ -5,8 +5,8 @@ from dataclasses import replace
 from holdfast.core.errors import Conflict
 from holdfast.core.events import DeleteBackup, VerifyBackup
 from holdfast.core.plans.derive import step_name
-from holdfast.core.plans.overrides import PlanOverrides
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.overrides import PlanOverrides
 from holdfast.service.model import TRIAL, backup_task, trial_plan
 
 

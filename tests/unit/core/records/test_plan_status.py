@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from holdfast.core.plans.plan import Phase, Plan, Status, Step, aggregate
+from holdfast.core.records.plan import Phase, Plan, Status, Step, aggregate
 from holdfast.service.model import Strategy
 
 ERROR, WAITING, DELAYED, PENDING = Status.ERROR, Status.WAITING, Status.DELAYED, Status.PENDING

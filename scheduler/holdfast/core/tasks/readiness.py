@@ -4,7 +4,7 @@ Time alone proves nothing: a crash may be told late, or happen while no schedule
 is asked once the time is over, and its answer counts.
 """
 
-from holdfast.core.offers.requirement import Reason
+from holdfast.core.instances.requirement import Reason
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.tasks.cause import how_failed

@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.settings import CoreSettings
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.world import CRASHES, ENDS, FAILS, World

@@ -1,7 +1,7 @@
 from dataclasses import replace
 
+from holdfast.core.instances.copies import serving
 from holdfast.core.records.pods import Pod, Predecessor
-from holdfast.core.recovery.copies import serving
 from tests.unit.core.made_up_offers import service
 
 SPEC = service(3).pods[0]

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from holdfast.core.errors import Outcome
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 
 Json = Mapping[str, Any]
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from holdfast.core.errors import Outcome
-from holdfast.core.plans.overrides import (
+from holdfast.core.records.overrides import (
     Canary,
     PlanOverrides,
     force_complete,
@@ -19,7 +19,7 @@ from holdfast.core.plans.overrides import (
     start,
     stop,
 )
-from holdfast.core.plans.plan import Phase, Plan, Status, Step
+from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.service.model import Strategy
 
 NONE = PlanOverrides("deploy")

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.commands.pause import PAUSED, PAUSING, RESUMING, shown, step_shown
 from holdfast.core.events import Verb
 from holdfast.core.launch.task_info import SLEEP
-from holdfast.core.operator.pause import PAUSED, PAUSING, RESUMING, shown, step_shown
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from holdfast.core import events as ev
-from holdfast.core.plans.plan import Status
+from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     AfterReplaceSpec,

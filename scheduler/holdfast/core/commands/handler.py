@@ -4,8 +4,15 @@ from collections.abc import Callable, Container, Iterable, Sequence
 from typing import Any, TypeVar
 
 from holdfast.core import events as ev
-from holdfast.core.backups.order import delete_backup, verify_backup
+from holdfast.core.backups.restore import restore_all, restore_pod
 from holdfast.core.certificate_renewal import rotate
+from holdfast.core.commands.backups import delete_backup, verify_backup
+from holdfast.core.commands.exec import admit_command
+from holdfast.core.commands.pause import carry_out, ordered_change, stopped_by
+from holdfast.core.commands.plans import command_plan
+from holdfast.core.commands.restore import VolumeRestores
+from holdfast.core.commands.state import confirm_records, store_file
+from holdfast.core.commands.writers import confirm_stopped, refuse_unconfirmed
 from holdfast.core.disruption.cordon import end_maintenance, start_maintenance
 from holdfast.core.disruption.gate import (
     CAN_START,
@@ -17,17 +24,10 @@ from holdfast.core.disruption.gate import (
 )
 from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
 from holdfast.core.errors import CommandRefused, Conflict, Outcome
+from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
+from holdfast.core.instances.replace import ORDERED, replace_pod, restart_pod
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.operator.backups import restore_all, restore_pod
-from holdfast.core.operator.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
-from holdfast.core.operator.exec import admit_command
-from holdfast.core.operator.pause import carry_out, ordered_change, stopped_by
-from holdfast.core.operator.plans import command_plan
-from holdfast.core.operator.restore import VolumeRestores
-from holdfast.core.operator.state import confirm_records, store_file
-from holdfast.core.operator.volumes import ORDERED, replace_pod, restart_pod
-from holdfast.core.operator.writers import confirm_stopped, refuse_unconfirmed
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
 from holdfast.core.plans.derive import RECOVERY, all_plans
 from holdfast.core.records.ledger import Ledger

@@ -4,8 +4,8 @@ from collections.abc import Collection, Container, Iterable, Iterator
 from dataclasses import dataclass
 from typing import Protocol
 
-from holdfast.core.plans.plan import Status
 from holdfast.core.records.causes import CauseCode, has_code
+from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal, PlanSpec, PodSpec, ServiceSpec, TaskSpec

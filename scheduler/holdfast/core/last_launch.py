@@ -9,7 +9,7 @@ from typing import Any
 
 from holdfast.core.launch.task_info import Launch, described
 from holdfast.core.placement.difference import ReservedResources
-from holdfast.core.plans.overrides import PlanOverrides
+from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import Pod, Port, Reservation, Task
 from holdfast.core.view import View
 from holdfast.service.changes import running_part

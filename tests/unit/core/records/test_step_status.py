@@ -5,9 +5,10 @@ from typing import Any
 
 import pytest
 
-from holdfast.core.operator.volumes import RESTARTED
-from holdfast.core.plans.plan import Status
-from holdfast.core.plans.step_status import (
+from holdfast.core.instances.replace import RESTARTED
+from holdfast.core.records.plan import Status
+from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.step_status import (
     RESTART,
     Aim,
     SameConfig,
@@ -20,7 +21,6 @@ from holdfast.core.plans.step_status import (
     task_status,
     unwell,
 )
-from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     Goal,

@@ -4,15 +4,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
-from holdfast.core.operator.volumes import (
+from holdfast.core.instances.replace import (
     begin_with,
     from_backup,
     known_pod,
     replace_pod,
 )
-from holdfast.core.plans.step_status import planned_tasks
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor, surplus
+from holdfast.core.records.step_status import planned_tasks
 
 
 def restore_pod(

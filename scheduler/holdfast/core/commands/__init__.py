@@ -1,0 +1,1 @@
+"""Carries out operators' commands. `handler` has the table from each command to its code."""

@@ -1,1 +1,0 @@
-"""Carries out what operators order, and answers them."""
