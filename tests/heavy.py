@@ -70,7 +70,11 @@ GROUPS = (
     service("zookeeper", "test_ready_servers_vote_and_replicate", 4, 0.7),
     Group(
         "package",
-        ("tests/packaging/test_on_mesos.py", "tests/packaging/test_build.py"),
+        (
+            "tests/packaging/test_on_mesos.py",
+            "tests/packaging/test_build.py",
+            "tests/packaging/test_upgrading_page.py",
+        ),
         ("universe-package/", "deploy/", "tests/packaging/", "setup.py", "constraints.txt"),
         "test_etcd_is_installed_updated_and_outlives_its_scheduler",
         9,

@@ -39,15 +39,16 @@ class Task:
 class Marathon(Framework):
     """Runs at most one app. Everything it starts ends with the `with` block."""
 
-    def __init__(self, leader: str, private: Path) -> None:
+    def __init__(self, leader: str, private: Path | None) -> None:
         """`private` has the scheduler's credentials, as `./package build` makes them, and who
-        signed for its API, if it speaks TLS."""
+        signed for its API, if it speaks TLS. None is for an API without credentials."""
         super().__init__(leader)
         self.session = requests.Session()
         self.session.trust_env = False  # else REQUESTS_CA_BUNDLE would come before `verify`
-        token = (private / "credentials" / "token").read_text().strip()
-        self.session.headers["Authorization"] = f"Bearer {token}"
-        self.session.verify = str(private / "authority.pem")
+        if private is not None:
+            token = (private / "credentials" / "token").read_text().strip()
+            self.session.headers["Authorization"] = f"Bearer {token}"
+            self.session.verify = str(private / "authority.pem")
         self.task: Task | None = None
         self.ended: list[tuple[str, str]] = []
         self._app: Mapping[str, Any] | None = None
@@ -83,7 +84,7 @@ class Marathon(Framework):
             self._app = app
             self._version = datetime.now(UTC).isoformat(timespec="milliseconds")
             self._revive()
-        self._until("the app runs", lambda: self._running)
+        self._until("the app runs", lambda: self._running, 120)
 
     def delete(self) -> None:
         """Stop the app and forget it."""

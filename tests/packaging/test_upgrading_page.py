@@ -1,0 +1,301 @@
+"""docs/upgrading.md as pasted: etcd from each release's package goes to this code, back, and on.
+
+Mesos, ZooKeeper, etcd and the packages are real. Only addresses and paths are substituted.
+"""
+
+import json
+import shutil
+import subprocess
+from contextlib import contextmanager
+
+import pytest
+import requests
+
+from holdfast import __version__
+from holdfast_package import credentials, render, server
+from holdfast_playground.cluster import ClusterSpec
+from tests.cluster.running_service import wait_until
+from tests.packaging import builds, dcos_api
+from tests.packaging.marathon import Marathon
+from tests.packaging.upgrade_page import Shell, blocks
+from tests.releases.install import PRESENT, installed
+from tests.releases.table import RELEASES
+
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.timeout(1200),
+    pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed"),
+    pytest.mark.parametrize("release", RELEASES, ids=str),
+]
+
+SECONDS = 180
+ZONES = '[["@zone", "UNIQUE"]]'
+NODES = {"cpus": 0.2, "mem": 128, "disk": 96, "client_port": 12379, "peer_port": 12380}
+SETTINGS = {"NODE_CPUS": "0.2", "NODE_MEM": "128", "NODE_DISK": "96"}
+SETTINGS |= {"CLIENT_PORT": "12379", "PEER_PORT": "12380", "PLACEMENT_CONSTRAINT": ZONES}
+"""None of them is a default of this release."""
+WAITS = "`holdfast update start etcd`"
+
+
+@pytest.fixture(scope="module")
+def new_build(tmp_path_factory):
+    return builds.of_this_code(tmp_path_factory.mktemp("build"))
+
+
+@pytest.fixture
+def shell(release, new_build, tmp_path):
+    """A checkout of the release with its package, which is served."""
+    shell = Shell(tmp_path, new_build)
+    shell.command_line = installed(release)
+    with server.serving(shell.checkout / "dist", "127.0.0.1", 0) as url:
+        shell.addresses[builds.FILES] = url
+        builds.copy(builds.of_release(release), shell.checkout, url)
+        if (token := shell.checkout / "private" / "credentials" / "token").exists():
+            shell.variables["HOLDFAST_TOKEN"] = token.read_text().strip()
+        yield shell
+
+
+@pytest.fixture
+def cluster(shell, cluster_factory):
+    return cluster_factory(ClusterSpec(agents=3))
+
+
+class Etcd:
+    """The service as Mesos and its clients see it, and the page's checks of it."""
+
+    def __init__(self, shell, cluster, name, url):
+        """`url` returns the address of the scheduler's API, which can change."""
+        self.shell, self._cluster, self._name, self._url = shell, cluster, name, url
+        self._keys = {}
+        self.wait_healthy()
+        self._first = self.tasks()
+        assert len(self._first) == 3
+        self.write()
+
+    def tasks(self):
+        state = requests.get(f"{self._cluster.leader()}/state", timeout=10).json()
+        (framework,) = (one for one in state["frameworks"] if one["name"] == self._name)
+        return {t["name"]: t for t in framework["tasks"] if t["state"] == "TASK_RUNNING"}
+
+    def _etcdctl(self, *words):
+        members = ",".join(f"http://{agent.ip}:12379" for agent in self._cluster.agents)
+        command = ["etcdctl", "--endpoints", members, "--command-timeout=30s", *words]
+        return subprocess.check_output(command, text=True).split()
+
+    def write(self):
+        """Check that all keys are there, and add one."""
+        found = self._etcdctl("get", "--prefix", "key-")
+        assert dict(zip(found[::2], found[1::2], strict=True)) == self._keys
+        key = f"key-{len(self._keys)}"
+        self._etcdctl("put", key, key.upper())
+        self._keys[key] = key.upper()
+
+    def wait_healthy(self):
+        def healthy():
+            self.shell.variables["HOLDFAST_URL"] = self._url()
+            if self.shell.attempt("holdfast health").returncode:
+                return False
+            plan = self.shell.attempt("holdfast plan show deploy --json")
+            return plan.returncode == 0 and json.loads(plan.stdout)["status"] == "COMPLETE"
+
+        wait_until("`holdfast health` exits with 0", healthy, SECONDS, every=1)
+
+    def assert_undisturbed(self):
+        assert _ids(self.tasks()) == _ids(self._first)
+        self.write()
+
+    @contextmanager
+    def upgrading(self):
+        """The page's steps around those of the way of installing."""
+        before, after = blocks("Steps")
+        self.shell.run(f"holdfast health\n{before}")
+        former = self.shell.command_line
+        self.shell.move_checkout_to_new_release()
+        yield
+        self.shell.command_line = PRESENT
+        self.wait_healthy()
+        self.shell.run(after)
+        assert json.loads(self.shell.run("holdfast version --json"))["scheduler"] == __version__
+        self.assert_undisturbed()
+        self._former = former
+
+    def assert_gone_back(self):
+        """The former scheduler would refuse converted records, so its health proves the way."""
+        self.shell.command_line = PRESENT
+        self.wait_healthy()
+        assert json.loads(self.shell.run("holdfast version --json"))["scheduler"] is None
+        self.shell.command_line = self._former
+        self.assert_undisturbed()
+
+    def update(self, commands):
+        """Run the commands; the members restart one by one, with their keys and settings."""
+        self.shell.run(commands)
+
+        def restarted():
+            tasks = self.tasks()
+            assert len(tasks) >= 2, "two members are down"
+            return len(tasks) == 3 and not _ids(tasks) & _ids(self._first)
+
+        wait_until("all members have restarted", restarted, SECONDS)
+        self.wait_healthy()
+        for name, task in self.tasks().items():
+            for key in ("resources", "slave_id"):
+                assert task[key] == self._first[name][key]
+        assert "@zone" in self.shell.run("holdfast describe")
+        assert WAITS not in self.health()
+        self._first = self.tasks()
+        self.write()
+
+    def health(self):
+        return " ".join(self.shell.run("holdfast health").split())
+
+
+def _ids(tasks):
+    return {task["id"] for task in tasks.values()}
+
+
+@pytest.fixture
+def dcos(shell, cluster):
+    private = shell.checkout / "private"
+    with (
+        Marathon(cluster.leader(), private if private.exists() else None) as marathon,
+        dcos_api.serving() as api,
+    ):
+        api.marathon = marathon
+        yield api
+
+
+def go_back(shell, marathon, heading):
+    roll_back, former = blocks(heading)
+    known = len(marathon.ended)
+    shell.run(roll_back)
+
+    def finished():
+        states = [state for state, _ in marathon.ended[known:]]
+        assert "TASK_FAILED" not in states
+        return states.count("TASK_FINISHED") >= 2  # Marathon repeats it
+
+    wait_until("--roll-back has ended", finished, SECONDS)
+    shell.run(former)
+
+
+def test_marathon(release, shell, cluster, dcos):
+    shell.addresses["http://marathon.example:8080"] = dcos.url
+    hosts = "zk1.example:2181,zk2.example:2181,zk3.example:2181"
+    folder = "deploy" if release.format == 1 else "private"
+    text = (shell.checkout / folder / "marathon.json").read_text()
+    text = text.replace(f"zk://{hosts}/mesos", cluster.master_url)
+    app = json.loads(text.replace(hosts, cluster.zookeeper_address))
+    dcos.deploy(app | {"env": app["env"] | SETTINGS})
+    etcd = Etcd(shell, cluster, "etcd", lambda: dcos.marathon.url)
+    (upgrade,) = blocks("Marathon")
+
+    with etcd.upgrading():
+        shell.run(upgrade)
+    go_back(shell, dcos.marathon, "Back under Marathon")
+    etcd.assert_gone_back()
+
+    with etcd.upgrading():
+        shell.run(upgrade)
+    assert WAITS in etcd.health()
+    etcd.update(blocks("Ready-made services")[0])
+
+
+def install_package(release, shell, cluster, dcos):
+    """Install as docs/installing.md of the release says."""
+    folder = shell.checkout.with_name("dcos")
+    folder.mkdir()
+    config = {"core.dcos_url": dcos.url, "core.dcos_acs_token": dcos.token}
+    (folder / "cluster.json").write_text(json.dumps(config))
+    shell.add_program("dcos", "dcos_command.py", folder)
+    source = shell.substituted(f"{builds.FILES}/stub-universe-holdfast.json")
+    shell.run(f"dcos package repo add --index=0 holdfast-local {source}")
+    service = {"mesos_master": cluster.master_url, "zookeeper": cluster.zookeeper_address}
+    options = {"service": service, "nodes": NODES}
+    if release.format > 1:
+        private = shell.checkout / "private"
+        credentials.make(private, builds.FILES, dcos.url)  # what `--dcos` adds to a build
+        archive = shutil.copy(private / "credentials.tar.gz", folder)
+        options["security"] = {"credentials_uri": f"file://{archive}"}
+    package = render.read_package(folder / "holdfast-local.repository")
+    dcos.deploy(render.app(package, options, source=source))
+
+
+def test_dcos(release, shell, cluster, dcos):
+    install_package(release, shell, cluster, dcos)
+    repository, write, write_for_first_release, restart, shell.profile = blocks("DC/OS")
+    etcd = Etcd(shell, cluster, "holdfast", lambda: f"{dcos.url}/service/holdfast")
+
+    def upgrade():
+        shell.run(repository)
+        refused = shell.attempt(f"dcos holdfast update start --package-version={__version__}")
+        assert (refused.returncode, "./package upgrade" in refused.stderr) == (5, True)
+        if release.format == 1:
+            assert "security: expected one of" in shell.attempt(write).stderr
+        shell.run(write_for_first_release if release.format == 1 else write)
+        shell.run(restart)
+
+    with etcd.upgrading():
+        upgrade()
+    go_back(shell, dcos.marathon, "Back on DC/OS")
+    etcd.assert_gone_back()
+
+    with etcd.upgrading():
+        upgrade()
+    assert WAITS in etcd.health()
+    etcd.update(blocks("Ready-made services")[0])
+
+    # The package manager goes on with the new package and the stored options.
+    shell.run("""echo '{"service": {"mem": 600}}' | dcos holdfast update start --options -""")
+    etcd.wait_healthy()
+    assert (dcos.app["mem"], dcos.app["env"]["PACKAGE_VERSION"]) == (600, __version__)
+    assert "differs" not in etcd.health()
+    etcd.assert_undisturbed()
+
+
+@pytest.fixture
+def unit(release, shell, cluster, tmp_path):
+    """The release's unit, installed as its docs/installing.md says; returns the API's address."""
+    etc, programs, systemd = (tmp_path / name for name in ("etc", "programs", "systemd"))
+    for folder in (etc, programs, systemd):
+        folder.mkdir()
+    shell.addresses |= {"/etc/holdfast": etc, "/usr/local/bin": programs}
+    text = (shell.checkout / "deploy" / "holdfast@.service").read_text()
+    (systemd / "holdfast@.service").write_text(shell.substituted(text))
+    shell.add_program("systemctl", "systemctl_command.py", systemd / "holdfast@.service")
+    shell.run("install -m 755 dist/holdfast-scheduler-*.pex /usr/local/bin/holdfast-scheduler")
+    shell.run("cp -r services/* /etc/holdfast/")
+    if release.format > 1:
+        shell.run("cp -r private/credentials /etc/holdfast/etcd/")
+    zookeeper = cluster.zookeeper_address
+    host = zookeeper.split(":")[0]
+    for name, variables in {
+        "service.env": SETTINGS | {"FRAMEWORK_ZOOKEEPER": zookeeper},
+        "scheduler.env": {"MASTER": cluster.master_url, "ZOOKEEPER": zookeeper}
+        | {"HOST": host, "PORT_API": "8080"},
+    }.items():
+        (etc / "etcd" / name).write_text("".join(f"{k}={v}\n" for k, v in variables.items()))
+    shell.run("systemctl start holdfast@etcd")
+    yield f"http://{host}:8080"
+    shell.run("systemctl stop holdfast@etcd")
+
+
+def test_systemd(shell, cluster, unit):
+    etcd = Etcd(shell, cluster, "etcd", lambda: unit)
+    (upgrade,), (back,) = blocks("systemd"), blocks("Back under systemd")
+
+    with etcd.upgrading():
+        shell.run(upgrade)
+    shell.run(back)
+    etcd.assert_gone_back()
+
+    with etcd.upgrading():
+        shell.run(upgrade)
+    assert WAITS not in etcd.health()
+    etcd.update(blocks("Ready-made services")[1])
+
+    # After the update --roll-back refuses, and the same commands start this release again.
+    assert "the service has changed since the upgrade" in shell.attempt(back).stderr
+    etcd.wait_healthy()
+    assert json.loads(shell.run("holdfast version --json"))["scheduler"] == __version__
+    etcd.assert_undisturbed()
