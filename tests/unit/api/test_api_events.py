@@ -12,7 +12,8 @@ from fastapi.testclient import TestClient
 
 from holdfast.api import shapes
 from holdfast.api.event_routes import STREAMS
-from holdfast.core.events import Verb
+from holdfast.core import events as ev
+from holdfast.core.errors import Outcome
 from holdfast.engine.event_log import KEPT, EventLog, Kind
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import CallResult, Outcome
@@ -119,11 +120,11 @@ def test_the_engine_tells_of_commands_once_they_are_stored_and_of_those_before()
         )
 
     first = engine()
-    future = first.command(Verb.STATE_REFRESH, "records", by="ann", service=SERVICE.name)
+    future = first.command(ev.RefreshState("records", by="ann", service=SERVICE.name))
     batch = first._batch()
     assert batch is not None
     first.cycle(batch)
-    assert future.result(0).status == 200
+    assert future.result(0).outcome is Outcome.DONE
     told = [each.events_of(SERVICE.name).after(0, [Kind.COMMAND]) for each in (first, engine())]
     for events in told:
         assert [(e.by, e.what, e.status) for e in events] == [("ann", "state refresh records", 200)]

@@ -123,4 +123,4 @@ def test_the_command_line_sends_the_decision(world):
         words = [f"--url={url}", "endpoints", "primary", "--leader", "node-0"]
         CliRunner().invoke(main, words)
     (given,) = source.commands
-    assert given == (ev.Verb.ENDPOINT_LEADER, "primary", None, None, {"instance": "node-0"})
+    assert given == ev.SetLeader("primary", "node-0")
