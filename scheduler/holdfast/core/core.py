@@ -40,7 +40,15 @@ from holdfast.core.outbox import Outbox
 from holdfast.core.plans.claims import recovery_pause
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.plans.derive import deploy_spec, stopped_words, takes_turns
-from holdfast.core.plans.explain import AbsentAgents, InTurn, LazyPlans, Reasons, Waits, first_down
+from holdfast.core.plans.explain import (
+    AbsentAgents,
+    Explanation,
+    InTurn,
+    LazyPlans,
+    Reasons,
+    Waits,
+    first_down,
+)
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan
@@ -52,7 +60,7 @@ from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.uninstall import Uninstall
-from holdfast.core.view import Explanation, Upkeep, View
+from holdfast.core.view import Upkeep, View
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 

@@ -30,7 +30,7 @@ from holdfast.core.records.writers import (
     may_write,
     unfenced_volumes,
 )
-from holdfast.core.view import Quarantined
+from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 from holdfast.service.model import Strategy
 

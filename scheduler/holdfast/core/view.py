@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from immutables import Map
 
 from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.backups import BackupOf, BackupRecord
 from holdfast.core.records.maintenance import Answered, Cordon
 from holdfast.core.records.overrides import PlanOverrides
@@ -17,6 +18,7 @@ from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.roles.status import RoleStatus
 from holdfast.core.shortage import Signer
 from holdfast.core.volumes.proposed import ProposedGrowth
+from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -25,36 +27,6 @@ from holdfast_executor.volume_use import VolumeUse
 
 STALLED_SECONDS = 120.0
 """After so long without a place, or without getting ready, something hinders an instance."""
-
-
-@dataclass(frozen=True, slots=True)
-class Explanation:
-    """Why a pod instance is not running yet: what it waits for, and each agent's first refusal."""
-
-    reason: str
-    agents: Mapping[str, str]
-
-
-@dataclass(frozen=True, slots=True)
-class Quarantined:
-    """Something reserved for our role that no record explains. It is kept and reported.
-
-    `id` is the volume's persistence id, or the reservation's resource id where there is no volume.
-    `size` is MB for disk and memory, a count of CPUs or ports otherwise. `role` is the one of ours
-    it is reserved for, `principal` who reserved it. `owner` is whose it is by its labels if it is
-    foreign, None if this service made it.
-    """
-
-    id: str
-    kind: str
-    size: float
-    agent_id: str
-    hostname: str
-    labels: Mapping[str, str]
-    since: float
-    role: str = ""
-    principal: str | None = None
-    owner: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

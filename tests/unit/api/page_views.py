@@ -4,13 +4,14 @@ import time
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
+from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.causes import reported
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
-from holdfast.core.view import Explanation, View
+from holdfast.core.view import View
 from holdfast.mesos.agents import Usage
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.sandbox import Output, OutputWanted

@@ -11,6 +11,7 @@ from holdfast.core.events import DefineService, Order, Verb
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.instances.replace import BY_ORDER
 from holdfast.core.launch.executor_release import release_labels
+from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Phase, Plan, Status, Step
@@ -25,7 +26,8 @@ from holdfast.core.records.pods import (
     Volume,
 )
 from holdfast.core.shortage import Signer, Stage
-from holdfast.core.view import Explanation, Quarantined, View
+from holdfast.core.view import View
+from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.timer import Timer
 from holdfast.mesos.messages import TaskState

@@ -9,7 +9,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.api.multi import create_multi_app
 from holdfast.core.events import Verb
-from holdfast.core.view import Quarantined
+from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.inventory import Inventory, NoInventory, parse_state
 from tests.unit.api.many import FRAMEWORK, PATH, ManySource
 from tests.unit.api.pictures import SERVICE, Source, well

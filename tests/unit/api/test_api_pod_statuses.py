@@ -10,8 +10,9 @@ from holdfast.api import pod_statuses, shapes
 from holdfast.api.answers import as_json
 from holdfast.api.pod_statuses import full_statuses, launched_statuses
 from holdfast.api.pods import instance_body
+from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.causes import reported
-from holdfast.core.view import Explanation, View
+from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from tests.unit.api.pictures import pod, task, well
 from tests.unit.api.test_api_routes import checked

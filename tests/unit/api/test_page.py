@@ -17,8 +17,8 @@ from holdfast.api.credentials import CredentialsFile
 from holdfast.api.multi import create_multi_app
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
+from holdfast.core.plans.explain import Explanation
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
-from holdfast.core.view import Explanation
 from holdfast.engine.event_log import Kind
 from tests.chromium import Page, driving
 from tests.older_executors import as_of

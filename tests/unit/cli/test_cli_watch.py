@@ -10,9 +10,10 @@ from click.testing import Result
 from rich.console import Console
 from rich.live import Live as Screen
 
+from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Phase, Plan, Status
-from holdfast.core.view import Explanation, View
+from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Strategy
 from holdfast_cli import watch

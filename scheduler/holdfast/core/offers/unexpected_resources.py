@@ -21,7 +21,7 @@ from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Retired
 from holdfast.core.records.writers import awaits_unmount, may_write
-from holdfast.core.view import Quarantined
+from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
 

@@ -17,7 +17,6 @@ from holdfast.core.records.index import Peers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.view import Explanation
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
@@ -26,6 +25,14 @@ UNREACHABLE = Refusal("agent", "it is unreachable")
 
 RECENT_SECONDS = 24 * 3600.0
 """For so long an agent that has left the cluster may be the one that is missed."""
+
+
+@dataclass(frozen=True, slots=True)
+class Explanation:
+    """Why a pod instance is not running yet: what it waits for, and each agent's first refusal."""
+
+    reason: str
+    agents: Mapping[str, str]
 
 
 class AbsentAgents:

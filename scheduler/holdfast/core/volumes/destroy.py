@@ -7,7 +7,7 @@ from holdfast.core.placement.owner import POD, RESOURCE_ID
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DestroyIntent
 from holdfast.core.records.writers import unreachable_writers
-from holdfast.core.view import Quarantined
+from holdfast.core.volumes.quarantined import Quarantined
 
 
 def destroy_volume(
