@@ -294,8 +294,8 @@ def _run(options: Options) -> None:
     gc_tuning.settle()
     try:
         if options.roll_back:
-            if store.start(ending.stop, _tell):
-                roll_back(store, ending.stop)
+            store.start(ending.stop, _tell)
+            roll_back(store, ending.stop)  # it fails if a signal has ended the wait
         elif store.start(ending.stop, _tell) and store.elect(
             ending.stop, StandbyLines(store.peek, start, _tell)
         ):
