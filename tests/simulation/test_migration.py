@@ -247,6 +247,17 @@ def test_a_rollback_is_refused_after_a_change_that_the_copy_lacks(capture, kind,
         disk.roll_back()
 
 
+@each_capture
+def test_unused_definitions_and_the_same_one_in_other_words_allow_the_rollback(capture):
+    disk = Disk(capture).start()
+    for path in list(disk.nodes):
+        if ":configs/" in path and not path.startswith("backup/"):
+            del disk.nodes[path]
+    if capture.kind == "multi":
+        disk.change("definition", lambda sent: sent.update(yaml=f"{sent['yaml']}# again") or True)
+    assert disk.roll_back().records == capture.records
+
+
 def test_a_record_of_an_unknown_kind_forbids_the_rollback():
     disk = Disk(FORMER[0]).start()
     disk.nodes["db:moves/db-0"] = b"{}"

@@ -14,9 +14,11 @@ Records = Mapping[str, Record]
 
 _HARMLESS = frozenset(
     {"journal", "commands", "starts", "leaders", "file-commands", "incidents", "notifications"}
-    | {"roles", "backups", "windows", "selected"}
+    | {"roles", "backups", "windows", "selected", "configs", "definition"}
 )
-"""Kinds of records that are history, or that a scheduler finds out again."""
+"""Kinds of records that are history, or that a scheduler finds out again. Definitions count only by
+the ids in `target` and in the tasks: a start deletes unused ones, and an update that changes
+nothing stores their text again."""
 
 _OF_THE_WORK = ("config", "reached", "run", "paused")
 _ENDED = ("TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_ERROR", "TASK_DROPPED")
