@@ -45,10 +45,16 @@ class Schema:
 def read_schema(raw: bytes, where: str) -> Schema:
     """Return what the node says. Raises SchemaMismatch if this release cannot open the records."""
     found = _VALUE.fullmatch(raw)
-    if found is None or int(found[2]) > releases.FORMAT:
+    if found is None:
         raise SchemaMismatch(
-            f"The records {where} have format {raw[:40].decode(errors='replace')}, but Holdfast"
-            f" {__version__} reads formats 1 to {releases.FORMAT}. {_REMEDY}"
+            f"The format of the records {where} is unknown: `{SCHEMA_PATH}` has {raw[:40]!r},"
+            " expected a number. Nothing was changed; tasks keep running. Restore that node, or"
+            " start the version that wrote it."
+        )
+    if int(found[2]) > releases.FORMAT:
+        raise SchemaMismatch(
+            f"The records {where} have format {int(found[2])}, but Holdfast {__version__} reads"
+            f" formats 1 to {releases.FORMAT}. {_REMEDY}"
         )
     return Schema(int(found[2]), converting=bool(found[1]))
 

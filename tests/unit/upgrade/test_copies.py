@@ -23,6 +23,7 @@ def test_a_copy_of_0_2_0_is_converted():
     [
         (copy("99"), "of copy a1 have format 99"),
         (copy("3", {"db:configs/x": {"requires": ["teleport"]}}), "requires teleport"),
+        (copy(""), "is unknown: `schema` has b'', expected a number"),
         (b"{", "copy a1 is damaged"),
         (b"[]", "copy a1 is damaged"),
     ],
