@@ -14,7 +14,6 @@ from holdfast.api.answers import ANSWER_SECONDS, as_json
 from holdfast.api.bodies import BodyLimit
 from holdfast.api.credentials import CredentialsFile
 from holdfast.api.definition_bodies import Definitions, Read
-from holdfast.api.earlier_releases import add_earlier_routes
 from holdfast.api.openapi import DocumentedApi
 from holdfast.api.orphan_routes import AskMaster, no_master
 from holdfast.api.page import SERVICE, add_page
@@ -107,7 +106,6 @@ def open_app(
     """
     app = new_app("The API of a Holdfast scheduler: one service on Apache Mesos.", below)
     add_page(app, SERVICE)
-    add_earlier_routes(app, source)
     app.include_router(
         api_router(
             source,

@@ -7,20 +7,13 @@ of 0.1.0 and 0.2.0, which cannot ask. tests/surface compares the API with that o
 
 import re
 import uuid
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from typing import Annotated, Any
 
-from fastapi import FastAPI, Query, Request, Response
-from fastapi.routing import APIRoute
-from starlette.routing import Match
-from starlette.types import Scope
+from fastapi import Query, Request
 
-from holdfast.api import plans, pods
-from holdfast.api.answers import as_json
+from holdfast.api import pods
 from holdfast.api.pod_statuses import PodStatuses
-from holdfast.api.source import ServiceSource
-from holdfast.core.plans.derive import RECOVERY
-from holdfast.core.records.plan import Phase, Status
 from holdfast.core.recovery.proposal import REPLACE_POD, ProposedCommand
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index, type_of
@@ -58,18 +51,20 @@ def detailed_status(view: View, name: str) -> dict[str, Any]:
     return {**instance, "tasks": tasks}
 
 
-def detailed_statuses(names: Callable[[View], list[str]] = pods.launched_names) -> PodStatuses:
-    """Return the same for the instances that `names` returns. `left_out` lists the others."""
+def detailed_statuses() -> PodStatuses:
+    """Return the same for all launched instances. `left_out` lists the others."""
 
     def head(view: View) -> dict[str, Any]:
-        listed = set(names(view))
+        listed = set(pods.launched_names(view))
         return {
             "service": view.service.name,
             **({} if view.disaster is None else {"disaster": view.disaster}),
             "left_out": [name for name in pods.instance_names(view) if name not in listed],
         }
 
-    return PodStatuses(lambda view: sorted(names(view), key=type_and_index), detailed_status, head)
+    return PodStatuses(
+        lambda view: sorted(pods.launched_names(view), key=type_and_index), detailed_status, head
+    )
 
 
 def configuration_id(given: str) -> str:
@@ -90,51 +85,3 @@ def dangers(view: View, actions: Iterable[ProposedCommand]) -> Iterator[str]:
                 f"{', '.join(empty)} would be without data. That is more than max-unavailable"
                 f" ({spec.max_unavailable}) of {spec.type}, so its quorum may start without data"
             )
-
-
-class _EarlierRoute(APIRoute):
-    """A route for earlier command lines. Other clients get the next route with its path."""
-
-    def matches(self, scope: Scope) -> tuple[Match, Scope]:
-        match, found = super().matches(scope)
-        if match is Match.FULL and is_earlier_command_line(Request(scope)):
-            return match, found
-        return Match.NONE, {}
-
-
-def add_earlier_routes(app: FastAPI, source: ServiceSource) -> None:
-    """Add the answers that the command line of 0.1.0 needs. Call it before adding other routes."""
-    statuses = detailed_statuses(pods.instance_names)
-
-    async def show_pods() -> Response:
-        """Include instances that were never launched, or its table would look healthy."""
-        return Response(statuses.content(source.view), media_type="application/json")
-
-    async def show_recovery() -> Response:
-        """Leave out phases that are over: `pod restart --watch` waits until its phase is gone."""
-        view = source.view
-        plan = plans.find_plan(view, RECOVERY)
-        body = plans.plan_body(view.service.name, plan, plans.paused_in(view))
-        phases = zip(plan.phases, body["phases"], strict=True)
-        body["phases"] = [shown for phase, shown in phases if not _is_over(view, phase)]
-        return as_json(body, plans.plan_code(plan))
-
-    for path, endpoint in (
-        ("/v1/pod/status", show_pods),
-        (f"/v1/plans/{RECOVERY}", show_recovery),
-    ):
-        app.router.add_api_route(
-            path, endpoint, include_in_schema=False, route_class_override=_EarlierRoute
-        )
-
-
-def _is_over(view: View, phase: Phase) -> bool:
-    """Return whether the phase is complete, and its instances have run for long enough.
-
-    Until then `--watch` of 0.2.0 needs the phase to know which instances to wait for.
-    """
-    return phase.status is Status.COMPLETE and all(
-        pods.instance_body(view, step.pod).get("steady_at", 0.0) <= view.at
-        for step in phase.steps
-        if step.pod in view.pods
-    )

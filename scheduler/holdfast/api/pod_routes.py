@@ -93,9 +93,10 @@ def add_pods(router: APIRouter, source: ServiceSource, answer_seconds: float) ->
     every: Responses = {200: ok(shapes.PodStatusesBody), 400: BAD_REQUEST}
 
     @router.get("/pod/status", tags=["pods"], responses=every)
-    async def show_pods(details: Details = None) -> Response:
+    async def show_pods(request: Request, details: Details = None) -> Response:
         """Show the tasks of each launched pod instance. `/v1/instances` has more details."""
-        chosen = detailed if is_true("details", details) else statuses
+        more = is_true("details", details) or earlier_releases.is_earlier_command_line(request)
+        chosen = detailed if more else statuses
         return Response(chosen.content(source.view), media_type="application/json")
 
     one: Responses = {200: ok(shapes.PodStatusBody), 400: BAD_REQUEST, 404: NOT_FOUND}

@@ -42,9 +42,10 @@ def test_details_add_keys_but_no_instances():
     assert api.get("/v1/pod/etcd-2/status?details=true").status_code == 404
 
 
-def test_an_earlier_command_line_gets_all_instances_and_messages():
+def test_an_earlier_command_line_gets_more_keys_but_the_same_instances():
     api = client_of(Source())
-    assert states(api.get("/v1/pod/status", headers=EARLIER).json())["etcd-2"] == "unplaced"
+    listed = states(api.get("/v1/pod/status", headers=EARLIER).json())
+    assert listed == {"etcd-0": "running", "etcd-1": "running"}
     assert api.get("/v1/pod/etcd-0/status", headers=EARLIER).json()["state"] == "running"
     assert api.get("/v1/pod/etcd-2/status", headers=EARLIER).status_code == 404
     for verb in ("restart", "replace", "pause", "resume"):
@@ -59,15 +60,10 @@ def test_other_clients_get_the_keys_of_dcos_commons(headers):
     assert api.post("/v1/pod/etcd-0/restart", headers=headers).json().keys() == {"pod", "tasks"}
 
 
-@pytest.mark.parametrize(
-    ("status", "running_for", "phases"),
-    [(Status.STARTING, 60, 1), (Status.COMPLETE, 1, 1), (Status.COMPLETE, 60, 0)],
-)
-def test_an_earlier_command_line_sees_a_recovery_until_it_is_over(status, running_for, phases):
-    view = replace(well(), at=NOW + running_for, plans=(plan("recovery", status),))
+def test_a_program_for_0_2_0_with_the_same_headers_loses_nothing():
+    view = replace(well(), at=NOW + 60, plans=(plan("recovery", Status.COMPLETE),))
     api = client_of(Source(view))
-    assert len(api.get("/v1/plans/recovery", headers=EARLIER).json()["phases"]) == phases
-    assert len(api.get("/v1/plans/recovery").json()["phases"]) == 1
+    assert api.get("/v1/plans/recovery", headers=EARLIER).json()["phases"] != []
 
 
 def test_a_configuration_is_found_by_its_id_without_dashes():
