@@ -31,7 +31,7 @@ nav:
       - Coming from Kubernetes or Nomad: glossary.md
       - Limits: limits.md
   - Ready-made services:
-      - Writes during failures: availability.md
+      - High availability: availability.md
       - Cassandra: services/cassandra.md
       - etcd: services/etcd.md
       - HDFS: services/hdfs.md
@@ -46,7 +46,13 @@ nav:
       - ZooKeeper: services/zookeeper.md
   - Describe a service:
       - svc.yml: svc-yml.md
-      - All keys of svc.yml: svc-yml-keys.md
+      - Service and pods: svc-yml/pods.md
+      - Tasks: svc-yml/tasks.md
+      - Resources and volumes: svc-yml/resources.md
+      - Containers and networks: svc-yml/containers.md
+      - Plans and hooks: svc-yml/plans.md
+      - Failures and disruption: svc-yml/failures.md
+      - Changing a service: svc-yml/changes.md
       - Migrating: migrating.md
       - Frameworks for pymesos: pymesos.md
   - Run it:
@@ -54,8 +60,11 @@ nav:
       - Production checklist: production-checklist.md
       - Upgrading: upgrading.md
       - Running the scheduler: operations.md
-      - Handbook: handbook.md
-      - Runbooks: runbooks.md
+      - Monitoring: monitoring.md
+      - Updates and scaling: updates.md
+      - Running plans: running-plans.md
+      - Planned maintenance: maintenance.md
+      - Volumes: volumes.md
       - Backups: backups.md
       - Notifications: notifications.md
       - Load balancers and monitoring: endpoints.md
@@ -63,6 +72,12 @@ nav:
       - Web page: web-page.md
       - Many services: multi-service.md
       - Security: security.md
+      - Uninstalling: uninstalling.md
+  - Fix it:
+      - Troubleshooting: troubleshooting.md
+      - Runbooks: runbooks.md
+      - Replacing instances: replacing.md
+      - Disaster recovery: disaster-recovery.md
   - Look up:
       - Command line: cli.md
       - HTTP API: api.md

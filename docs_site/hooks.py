@@ -7,18 +7,23 @@ from typing import Any
 
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
+from mkdocs.structure.pages import Page
 
-from docs_site.api_routes import document
+from docs_site.api_routes import document, routes
+from docs_site.svc_keys import index
 
 ROOT = Path(__file__).parent.parent
-
+GENERATED = {"api.md": routes, "svc-yml.md": index}
+"""Pages that end with a generated part."""
 
 SERVICE = re.compile(r"\]\(\.\./services/([\w-]+)/README\.md")
 SIBLING = re.compile(r"\]\(\.\./([\w-]+)/README\.md")
 
 
-def on_page_markdown(markdown: str, **_page: Any) -> str:
-    """Let links to files outside of docs/, which work in a checkout, lead to their pages."""
+def on_page_markdown(markdown: str, page: Page, **_site: Any) -> str:
+    """Add the generated part, and point links to files outside docs/ at their pages."""
+    if generate := GENERATED.get(page.file.src_uri):
+        markdown += generate()
     text = SERVICE.sub(r"](services/\1.md", markdown)
     return text.replace("](../CHANGELOG.md)", "](changelog.md)")
 

@@ -1,4 +1,4 @@
-"""The commands of the handbook, run in order, with the sections that need the same kind of service.
+"""Runs the commands of the pages for operators, grouped by the kind of service that they need.
 
 They are run as the page has them, on services with pods named as there. What is of one cluster
 alone is put in: addresses of agents, and the id of a volume that a replacement left.
@@ -23,7 +23,22 @@ from tests.cluster.running_service import Scheduler, wait_until
 pytestmark = pytest.mark.slow
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGE = DOCS / "handbook.md"
+PAGES = (
+    "troubleshooting.md",
+    "monitoring.md",
+    "updates.md",
+    "running-plans.md",
+    "maintenance.md",
+    "replacing.md",
+    "volumes.md",
+    "disaster-recovery.md",
+    "uninstalling.md",
+)
+SECTIONS = [
+    section.partition("\n")[::2]
+    for page in PAGES
+    for section in re.split(r"(?m)^##? ", (DOCS / page).read_text())[1:]
+]
 COMMAND = re.compile(r"^(?:    (?:\$ )?|\| `)(holdfast [^#`\n]+)", re.MULTILINE)
 VOLUME = re.compile(r"\b[0-9a-f]{32}\b")
 ETCD_LIKE = """
@@ -43,21 +58,20 @@ pods:
 """
 
 
-def commands(section: str) -> Sequence[str]:
-    """The commands in the blocks and tables of one section, with the sections below it."""
-    (text,) = re.findall(
-        rf"^## {re.escape(section)}\n(.*?)(?=^## |\Z)", PAGE.read_text(), re.DOTALL | re.MULTILINE
-    )
-    found = [command.strip() for command in COMMAND.findall(text)]
-    assert found, f"the handbook has no commands in {section!r}"
+def commands(*titles: str) -> Sequence[str]:
+    """The commands in the blocks and tables of these sections, with their subsections."""
+    found = []
+    for title in titles:
+        (text,) = [text for each, text in SECTIONS if each == title]
+        assert COMMAND.search(text), f"the section {title!r} has no commands"
+        found += [command.strip() for command in COMMAND.findall(text)]
     return found
 
 
 def test_every_section_with_commands_is_run() -> None:
     here = Path(__file__).read_text()
-    for section in re.split(r"^## ", PAGE.read_text(), flags=re.MULTILINE)[1:]:
-        title = section.partition("\n")[0]
-        assert f'"{title}"' in here or not COMMAND.search(section), title
+    for title, text in SECTIONS:
+        assert f'"{title}"' in here or not COMMAND.search(text), title
 
 
 class Operator:
@@ -109,14 +123,14 @@ def test_what_is_said_of_instances_machines_and_volumes(
     with Scheduler(cluster, svc_yml, tmp_path).start() as service:
         service.wait_well()
         operator = Operator(service, tmp_path)
-        operator.follows("When something does not run")
+        operator.follows("An instance fails")
         operator.follows("Status and health")
         before = service.task_ids()
         operator.follows("Restarting an instance")
         after = service.task_ids()
         assert {name for name in before if before[name] != after[name]} == {"etcd-2-member"}
 
-        top, logs, size, *_ = commands("Inside an instance")
+        top, logs, size, *_ = commands("Logs, shell and resource usage")
         operator.own = {"db-1": "etcd-1", "data/pg_wal": "data"}
         assert "etcd-1" in operator.types(top)
         assert "started" not in operator.types(logs)
@@ -211,7 +225,7 @@ def found_in(operator: Operator, command: str, pattern: str) -> bool:
 def machines_are_serviced(operator: Operator, service: Scheduler) -> None:
     hosts = [service.instances()[f"etcd-{n}"]["agent"] for n in range(3)]
     operator.own = dict(zip(("10.0.0.7", "10.0.0.8", "10.0.0.9"), hosts, strict=True))
-    check, plan, start, show, end = commands("Planned maintenance")
+    check, plan, start, show, end = commands("Checking hosts", "Maintenance mode")
     assert "Safe" in operator.types(check)
     assert "etcd-2" in operator.types(plan)
     operator.types(start)
@@ -227,7 +241,7 @@ def it_says_what_agents_cannot_do(service: Scheduler, folder: Path) -> None:
     svc_yml.write_text(changed(confined, "name: etcd", "name: confined"))
     with Scheduler(service.cluster, svc_yml, folder, port=8081).start() as other:
         wait_until("it leads", other.answers)
-        explain = next(c for c in commands("Why does it not run?") if "node-0" in c)
+        explain = next(c for c in commands("An instance waits") if "node-0" in c)
         operator = Operator(other, folder)
         text = (
             r"(?m)^127\S+ +agent: cannot: seccomp \(start it with --isolation=...,linux/seccomp\)"
@@ -243,7 +257,7 @@ def two_agents_are_lost(operator: Operator, service: Scheduler) -> tuple[str, st
     numbers = {agent.ip: agent.number for agent in service.cluster.agents}
     for name in ("etcd-0", "etcd-2"):
         service.cluster.agent_kill(numbers[agents[name]])
-    explain, *_ = commands("Why does it not run?")
+    explain, *_ = commands("An instance waits")
     said = f"etcd-2: it waits until agent {agents['etcd-2']}, which has its data and is unreachable"
     wait_until("it says so", lambda: said in operator.types(explain))
     (recover,) = commands("Several failures at once")
@@ -271,9 +285,10 @@ def two_agents_are_lost(operator: Operator, service: Scheduler) -> tuple[str, st
 def volumes_are_given_up_and_back(
     operator: Operator, service: Scheduler, lost: str, found: str
 ) -> None:
-    page = "\n".join(commands("Volumes"))
-    (named,) = set(VOLUME.findall(page))
-    show, destroy, forget, *sizes, restore, orphans = commands("Volumes")
+    show, destroy, forget = commands("Listing and deleting volumes")
+    sizes = commands("Full volumes", "Smaller volumes", "Larger disks")
+    restore, orphans = commands("Undo a replacement", "Orphaned resources")
+    (named,) = set(VOLUME.findall(f"{destroy} {forget} {restore}"))
     operator.own = {named: found}
     operator.types(restore, answer="y")
     service.wait_well()

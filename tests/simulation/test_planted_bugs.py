@@ -471,7 +471,7 @@ def test_planted_bug_is_found(
 
 
 def test_the_page_tells_where_each_is_seen() -> None:
-    page = (Path(__file__).parents[2] / "docs" / "testing.md").read_text()
+    page = Path(__file__).with_name("faults-and-invariants.md").read_text()
     _, _, table = page.partition("| bug | seed | rule |\n| --- | --- | --- |\n")
     told = [
         [cell.strip() for cell in line.strip("|").split("|")]

@@ -35,8 +35,8 @@ def _named(name):
 
 
 def _section(root, page, heading):
-    found = re.search(rf"(?ms)^## {heading}$(.*?)(?=^## |\Z)", (root / "docs" / page).read_text())
-    assert found, f"docs/{page} has no section {heading}"
+    found = re.search(rf"(?ms)^## {heading}$(.*?)(?=^## |\Z)", (root / page).read_text())
+    assert found, f"{page} has no section {heading}"
     return found[1]
 
 
@@ -128,6 +128,7 @@ def scheduler_variables(_root):
 def documented_variables(root):
     """Variables that the manual names and the code has, such as those of backups."""
     pages = [root / "docs" / f"{name}.md" for name in ("svc-yml", "backups", "endpoints", "cli")]
+    pages += (root / "docs" / "svc-yml").glob("*.md")
     text = "\n".join(page.read_text() for page in pages if page.exists())
     names = set(re.findall(r"\b(?!GET_|SVC_YML)[A-Z][A-Z0-9]+(?:_[A-Z0-9]+)+\b", text))
     in_code = set(re.findall(r"""["']([A-Z][A-Z0-9_]+)["']""", _source(root)))
@@ -136,7 +137,7 @@ def documented_variables(root):
 
 def documented_metrics(root):
     """Metrics that the manual names and the code has. Many exist only in rare situations."""
-    section = _section(root, "api.md", "Metrics")
+    section = _section(root, "docs/api.md", "Metrics")
     in_code = {name.replace(".", "_") for name in re.findall(r'"([a-z_.]+)"', _source(root))}
     for name, labels in re.findall(r"`([a-z_.]+)(?:\{([a-z_,]+)\})?`", section):
         if name.replace(".", "_") in in_code:
@@ -148,8 +149,12 @@ def documented_metrics(root):
 
 
 def svc_yml_keys(root):
-    """The keys of svc.yml and the words they take, from the page that its reader generates."""
-    page = (root / "docs" / "svc-yml-keys.md").read_text()
+    """The keys of svc.yml and the words they take, according to its reader."""
+    committed = root / "docs" / "svc-yml-keys.md"  # up to release 0.2.0
+    if committed.exists():
+        page = committed.read_text()
+    else:
+        page = importlib.import_module("tests.surface.accepted_keys").tables()
     for heading, table in re.findall(r"(?ms)^## (.*?)$(.*?)(?=^## |\Z)", page):
         rows = re.findall(r"(?m)^\| `(.+?)` \| (.*?) \| ?(.*?) ?\|$", table)
         for path in re.findall("`(.+?)`", heading) or [""]:
@@ -198,7 +203,11 @@ def python_api(root):
         package = importlib.import_module("holdfast.pymesos")
         for name in package.__all__:
             yield from _python(f"holdfast.pymesos.{name}", getattr(package, name))
-    quoted = re.findall(r"`([^`\n]+)`", _section(root, "testing.md", "Faults of real clusters"))
+    if (root / "tests" / "cluster" / "README.md").exists():  # since 0.3.0
+        faults = _section(root, "tests/cluster/README.md", "Faults")
+    else:
+        faults = _section(root, "docs/testing.md", "Faults of real clusters")
+    quoted = re.findall(r"`([^`\n]+)`", faults)
     named = set(re.findall(r"\w+", " ".join(quoted)))
     for module_name in ("faults", "cluster", "spec", "network"):
         module = importlib.import_module(f"holdfast_playground.{module_name}")

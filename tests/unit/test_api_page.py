@@ -1,12 +1,10 @@
-"""docs/api.md has every route of the API, as its OpenAPI documents tell of them."""
+"""The website lists every route of the API, as its OpenAPI documents describe them."""
 
-from docs_site import api_routes
+from types import SimpleNamespace
 
-PAGE = api_routes.PAGE.read_text()
+from docs_site import api_routes, hooks
 
-
-def test_the_page_is_as_it_is_made() -> None:
-    assert api_routes.page(PAGE) == PAGE, "run python -m docs_site.api_routes"
+PAGE = hooks.on_page_markdown("", SimpleNamespace(file=SimpleNamespace(src_uri="api.md")))
 
 
 def test_every_route_is_on_it() -> None:

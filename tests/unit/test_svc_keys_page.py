@@ -1,4 +1,7 @@
-"""docs/svc-yml-keys.md is what the reader of svc.yml accepts, and has every key of it."""
+"""The reference of svc.yml explains every key that the reader accepts."""
+
+import re
+from pathlib import Path
 
 import pytest
 
@@ -6,22 +9,24 @@ from docs_site import svc_keys
 from holdfast.service import vocabulary
 from holdfast.service.section import Keys
 
-
-@pytest.fixture(scope="module")
-def made():
-    return svc_keys.page()
+DOCS = Path(__file__).parents[2] / "docs"
 
 
-def test_the_page_is_as_it_is_made(made) -> None:
-    assert svc_keys.PAGE.read_text() == made, "run python -m docs_site.svc_keys"
-
-
-def test_every_mapping_of_the_format_is_on_it() -> None:
+def test_the_index_has_every_mapping_of_the_format() -> None:
     known = {name for name, keys in vars(vocabulary).items() if isinstance(keys, Keys)}
-    shown = [keys for _, _, keys, _ in svc_keys.MAPPINGS]
+    shown = [keys for _, _, keys in svc_keys.MAPPINGS]
     assert {name for name in known if getattr(vocabulary, name) not in shown} == set()
 
 
-def test_it_tells_what_is_required_and_what_may_stand_there(made) -> None:
-    assert "| `goal` | RUNNING, FINISH or ONCE | required |" in made
-    assert "| `max-unavailable` | a whole number of at least 1 |  |" in made
+def test_the_index_links_each_mapping_to_its_section() -> None:
+    row = "| [`pods.*.hooks.*`](svc-yml/plans.md#hooks) | `cmd`, `timeout` |\n"
+    assert row in svc_keys.index()
+
+
+@pytest.mark.parametrize(
+    ("path", "section", "keys"), svc_keys.MAPPINGS, ids=[row[0] for row in svc_keys.MAPPINGS]
+)
+def test_the_linked_page_names_each_key(path: str, section: str, keys: Keys) -> None:
+    page = (DOCS / section.partition("#")[0]).read_text()
+    code = " ".join(re.findall(r"(?s)```.*?```|``.*?``|`[^`]+`", page))
+    assert set(keys.allowed) - set(re.findall(r"[\w-]+", code)) == set(), f"{section} lacks keys"

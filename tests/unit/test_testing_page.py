@@ -1,4 +1,4 @@
-"""The page on tests names only tests that there are."""
+"""The list of dcos-commons' behaviours names only tests that exist."""
 
 import re
 from pathlib import Path
@@ -8,7 +8,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 ROWS = [
     [cell.strip() for cell in line.strip("|").split("|")]
-    for line in (ROOT / "docs" / "testing.md").read_text().splitlines()
+    for line in (ROOT / "tests/simulation/conformance/README.md").read_text().splitlines()
     if line.startswith("| `test_")
 ]
 

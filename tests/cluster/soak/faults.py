@@ -18,7 +18,7 @@ UNREACHABLE_SECONDS: Final = SPEC.ping_timeout_seconds * (SPEC.max_ping_timeouts
 SHORT: Final = (0.0, 3.0)
 HOURS: Final = 7200.0
 BOUNDARIES: Final = 24
-"""As many as a replacement has at most (docs/testing.md)."""
+"""As many as a replacement has at most (tests/cluster/README.md)."""
 
 
 def _short(rng: Random) -> float:

@@ -1,0 +1,172 @@
+"""Finds the values that each key of svc.yml takes, and whether it is required.
+
+Both come from the reader's own messages about wrong and missing values. Releases up to 0.2.0 have
+the same tables in docs/svc-yml-keys.md.
+"""
+
+import copy
+import re
+from collections.abc import Mapping
+from typing import Any
+
+import yaml
+
+from docs_site.svc_keys import MAPPINGS
+from holdfast.service.load import read_definition
+from holdfast.service.problems import Problem, ServiceError
+from holdfast.service.section import Keys
+
+Steps = tuple[str | int, ...]
+POD: Steps = ("pods", "node")
+TASK: Steps = (*POD, "tasks", "server")
+
+EXAMPLE: Mapping[str, Any] = yaml.safe_load("""
+name: queue
+scheduler: {user: root}
+replacement-failure-policy: {min-replace-delay-secs: 1}
+disaster: {lost-agents: 3}
+endpoints: {seeds: {pod: node}, leader: {pod: node, port: web, role: {url: "http://a/"}}}
+backups:
+  nightly: {pod: node, to: a, schedule: 17 2 * * *, command: dump, restore: load, keep: {daily: 7},
+    verify: {every: 7d}}
+validation: [{path: pods.node.count, at-least: 1}]
+pods:
+  node:
+    count: 1
+    replacement-failure-policy: {min-replace-delay-secs: 1}
+    hooks: {create: {cmd: run}, replace: {cmd: run}}
+    after-replace: [{restart: node}]
+    disruption-check: {url: "http://a/"}
+    rlimits: {RLIMIT_NOFILE: {soft: 1, hard: 2}}
+    networks: {inner: {labels: "a:b"}}
+    secrets: {password: {secret: a/b}}
+    host-volumes: {etc: {host-path: /etc, container-path: etc}}
+    external-volumes: {shared: {type: DOCKER, driver-name: d, container-path: shared}}
+    resource-sets: {small: {cpus: 1, memory: 32}}
+    tasks:
+      server:
+        goal: RUNNING
+        cmd: run
+        cpus: 1
+        memory: 32
+        volume: {path: data, type: ROOT, size: 1, grow: {up-to: 2}}
+        resource-limits: {cpus: 2}
+        ports: {web: {port: 0, vip: {port: 80}, ranges: [{begin: 1, end: 2}]}}
+        configs: {app: {template: app.conf, dest: app.conf}}
+        health-check:
+          {cmd: a, interval: 1, grace-period: 1, max-consecutive-failures: 1, delay: 0, timeout: 1}
+        readiness-check: {cmd: run, interval: 1, timeout: 1}
+        discovery: {prefix: server}
+        transport-encryption: [{name: node, type: TLS}]
+plans:
+  deploy: {phases: {nodes: {pod: node, steps: [default: [[server]]]}}}
+""")
+
+PLACES: Mapping[str, Steps] = {
+    "svc.yml": (),
+    "scheduler": ("scheduler",),
+    "replacement-failure-policy": ("replacement-failure-policy",),
+    "disaster": ("disaster",),
+    "backups.*": ("backups", "nightly"),
+    "backups.*.keep": ("backups", "nightly", "keep"),
+    "backups.*.verify": ("backups", "nightly", "verify"),
+    "endpoints.*": ("endpoints", "seeds"),
+    "endpoints.*.role": ("endpoints", "leader", "role"),
+    "validation[]": ("validation", 0),
+    "pods.*": POD,
+    "pods.*.hooks": (*POD, "hooks"),
+    "pods.*.hooks.*": (*POD, "hooks", "create"),
+    "pods.*.after-replace[]": (*POD, "after-replace", 0),
+    "pods.*.disruption-check": (*POD, "disruption-check"),
+    "pods.*.rlimits.*": (*POD, "rlimits", "RLIMIT_NOFILE"),
+    "pods.*.networks.*": (*POD, "networks", "inner"),
+    "pods.*.secrets.*": (*POD, "secrets", "password"),
+    "pods.*.host-volumes.*": (*POD, "host-volumes", "etc"),
+    "pods.*.external-volumes.*": (*POD, "external-volumes", "shared"),
+    "pods.*.resource-sets.*": (*POD, "resource-sets", "small"),
+    "pods.*.tasks.*": TASK,
+    "volume, volumes.*": (*TASK, "volume"),
+    "volume.grow, volumes.*.grow": (*TASK, "volume", "grow"),
+    "resource-limits": (*TASK, "resource-limits"),
+    "ports.*": (*TASK, "ports", "web"),
+    "ports.*.vip": (*TASK, "ports", "web", "vip"),
+    "ports.*.ranges[]": (*TASK, "ports", "web", "ranges", 0),
+    "configs.*": (*TASK, "configs", "app"),
+    "health-check": (*TASK, "health-check"),
+    "readiness-check": (*TASK, "readiness-check"),
+    "discovery": (*TASK, "discovery"),
+    "transport-encryption[]": (*TASK, "transport-encryption", 0),
+    "plans.*": ("plans", "deploy"),
+    "plans.*.phases.*": ("plans", "deploy", "phases", "nodes"),
+}
+"""Where each mapping is in the example."""
+
+NAMES = {"node": "the type of a pod", "small": "the name of a resource set of the pod"}
+"""Descriptions of names that only this example uses."""
+
+
+def tables() -> str:
+    """Return a Markdown table for each mapping."""
+    return "".join(_table(title, keys, PLACES[title]) for title, _, keys in MAPPINGS)
+
+
+def _table(title: str, keys: Keys, at: Steps) -> str:
+    shown = f"`{title}`" if at else "The service"
+    rows = [f"\n## {shown}\n\n| key | takes | |\n| --- | --- | --- |\n"]
+    for key in keys.allowed:
+        required = any(
+            re.match(r"is required|has no value", problem.message)
+            for problem in _blamed(at, key, _without(at, key))
+        )
+        rows.append(f"| `{key}` | {_takes(at, key)} | {'required' if required else ''} |\n")
+    return "".join(rows)
+
+
+def _takes(at: Steps, key: str) -> str:
+    # First a value that only a free text accepts, because its message says most; then an invalid
+    # key.
+    for wrong in ("wrong value!", [["wrong"]]):
+        for problem in _blamed(at, key, _with(at, key, wrong)):
+            found = re.search(r"expected (.+?)(?:[,;] found |$)", problem.message, re.DOTALL)
+            if found:
+                shown = re.sub(r"^a mapping with .*", "a mapping", found[1])
+                return NAMES.get(shown, shown).replace("|", "\\|")
+    raise AssertionError(f"the reader accepts anything for {key!r} at {at}: add an example for it")
+
+
+def _blamed(at: Steps, key: str, document: Mapping[str, Any]) -> list[Problem]:
+    """Return the reader's message about `key` itself in `document`."""
+    path = "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in (*at, key))[1:]
+    try:
+        read_definition(
+            yaml.safe_dump(document),
+            source="svc.yml",
+            read_template=lambda name: "text",
+            environment={},
+        )
+    except ServiceError as error:
+        return [
+            problem
+            for problem in error.errors
+            if re.match(re.escape(path) + r"(\W|$)", problem.path)
+        ]
+    return []
+
+
+def _with(at: Steps, key: str, value: object) -> Mapping[str, Any]:
+    document = copy.deepcopy(EXAMPLE)
+    _inner(document, at)[key] = value
+    return document
+
+
+def _without(at: Steps, key: str) -> Mapping[str, Any]:
+    document = copy.deepcopy(EXAMPLE)
+    _inner(document, at).pop(key, None)
+    return document
+
+
+def _inner(document: Any, at: Steps) -> dict[str, Any]:
+    for step in at:
+        document = document[step]
+    inner: dict[str, Any] = document
+    return inner
