@@ -13,11 +13,11 @@ from fastapi.testclient import TestClient
 from holdfast.api import shapes
 from holdfast.api.event_routes import STREAMS
 from holdfast.core import events as ev
-from holdfast.core.errors import Outcome
 from holdfast.engine.event_log import KEPT, EventLog, Kind
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import CallResult, Outcome
 from holdfast.state.memory import MemoryStore
+from tests.commands import status_of
 from tests.unit.api.pictures import NOW, SERVICE, Source
 from tests.unit.api.serving import app_of, client_of, serving
 from tests.unit.api.test_api_routes import checked
@@ -124,7 +124,7 @@ def test_the_engine_tells_of_commands_once_they_are_stored_and_of_those_before()
     batch = first._batch()
     assert batch is not None
     first.cycle(batch)
-    assert future.result(0).outcome is Outcome.DONE
+    assert status_of(future.result(0)) == 200
     told = [each.events_of(SERVICE.name).after(0, [Kind.COMMAND]) for each in (first, engine())]
     for events in told:
         assert [(e.by, e.what, e.status) for e in events] == [("ann", "state refresh records", 200)]
