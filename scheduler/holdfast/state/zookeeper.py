@@ -6,7 +6,6 @@ leader cannot write, and a commit repeated after a lost connection is applied at
 """
 
 import contextlib
-import hashlib
 import logging
 import threading
 import time
@@ -19,7 +18,6 @@ from kazoo.exceptions import (
     BadVersionError,
     KazooException,
     NoAuthError,
-    NodeExistsError,
     NoNodeError,
     NotEmptyError,
     SessionExpiredError,
@@ -30,10 +28,9 @@ from holdfast.releases import BASE_FORMAT
 from holdfast.state.election import MOST_BYTES, Election
 from holdfast.state.format import SCHEMA_PATH, OldestReader, Schema, check_features, read_schema
 from holdfast.state.ownership import explained, protect
+from holdfast.state.reader import FOLDER, NodeReader
 from holdfast.state.store import (
     LAST_RECORD,
-    RESERVED_PATHS,
-    CorruptRecord,
     Fenced,
     LeadershipLost,
     Nodes,
@@ -51,9 +48,7 @@ from holdfast.zookeeper.client import DISCONNECTED, NotSent, ZkTls, connect_prob
 
 TRANSACTION_BYTES = MOST_BYTES
 
-_FOLDER = b"-"  # the data of a folder's node; an emptied record looks different
 _NODE_OVERHEAD_BYTES = 100
-_READS_IN_FLIGHT = 500
 _TELL_SECONDS = 10.0
 _POLL_SECONDS = 0.2
 _MOST_REPAIRS = 3
@@ -105,6 +100,7 @@ class ZooKeeperStore:
         self._client = new_client(hosts, session_timeout=session_timeout, auth=auth, tls=tls)
         self._client.add_listener(self._session_changed)
         self._election = Election(self._client, self._root, address, start)
+        self._reader = NodeReader(self._client, self._root)
         self._up = Event()
         self._sessions_lost = 0
         self._guard = threading.Lock()
@@ -240,7 +236,7 @@ class ZooKeeperStore:
             try:
                 with explained(self._root, self._user):
                     self._check_schema()
-                    nodes = self._read_all()
+                    nodes = self._reader.records()
                 break
             except DISCONNECTED as error:
                 if not self._leading:
@@ -258,11 +254,13 @@ class ZooKeeperStore:
             self._raise_if_lost()
             try:
                 with explained(self._root, self._user):
-                    paths = self._kept_paths()
-                    found = self._many(self._client.get_async, paths)
-                    return {path: bytes(node[0]) for path, node in found}
+                    found = self._reader.kept()
+                break
             except DISCONNECTED:
                 self._wait_up()
+        if found is not None:
+            self._known |= {"backup", *found}
+        return found or {}
 
     def migrate(self, steps: Sequence[Nodes], records: Mapping[str, Record]) -> None:
         """Write the steps of a migration in their order; the store has `records` afterwards.
@@ -282,7 +280,7 @@ class ZooKeeperStore:
             try:
                 with explained(self._root, self._user):
                     before = self._read_epoch()
-                    nodes = self._read_all()
+                    nodes = self._reader.records()
                     if self._read_epoch() == before:
                         return {path: each for path, each in nodes.items() if each is not None}
             except DISCONNECTED as error:
@@ -290,16 +288,8 @@ class ZooKeeperStore:
         raise StoreError("the records change too often to be copied")
 
     def keep_copy(self, path: str) -> str:
-        """Copy a record that is valid JSON but has wrong content to `backup/`; return where that
-        is.
-        """
-        try:
-            raw, _ = self._client.get(self._at(path))
-        except NoNodeError:
-            return f"{self._at(path)} does not exist."
-        except (*DISCONNECTED, KazooException) as error:
-            return f"Cannot copy {self._at(path)}: {error!r}"
-        return self._back_up(path, bytes(raw))
+        """Copy a record that has wrong content to `backup/`; return a sentence on where it is."""
+        return self._reader.keep_copy(path)
 
     def commit(self, writes: Writes) -> None:
         """See `Store`. If the connection is interrupted, return only when the result is known."""
@@ -537,7 +527,7 @@ class ZooKeeperStore:
                 transaction.set_data(self._at(path), raw)
             else:
                 if slash and folder not in self._known and folder not in created:
-                    transaction.create(self._at(folder), _FOLDER)
+                    transaction.create(self._at(folder), FOLDER)
                     created.add(folder)
                 transaction.create(self._at(path), raw)
         results: list[Any] = transaction.commit()
@@ -598,71 +588,6 @@ class ZooKeeperStore:
             "of 1 MB, or ZooKeeper is overloaded. It is unknown whether the transaction was "
             "applied."
         )
-
-    # -- reading
-
-    def _read_all(self) -> dict[str, Record | None]:
-        """Return path -> record for every node up to two levels below the root, except our own
-        nodes.
-
-        None for a folder. Records are decoded one by one, so that they are not in memory twice.
-        """
-        self._client.sync(self._root)
-        try:
-            children = self._client.get_children(self._root)
-        except NoNodeError:
-            return {}
-        top = sorted(set(children) - RESERVED_PATHS)
-        paths = list(top)
-        for folder, below in self._many(self._client.get_children_async, top):
-            paths += [f"{folder}/{name}" for name in sorted(below)]
-        return {
-            path: self._decoded(path, bytes(node[0]))
-            for path, node in self._many(self._client.get_async, paths)
-        }
-
-    def _kept_paths(self) -> list[str]:
-        """Return the paths of the nodes in `backup/`, and note that they exist."""
-        try:
-            paths = [f"backup/{name}" for name in self._client.get_children(self._at("backup"))]
-        except NoNodeError:
-            return []
-        self._known |= {"backup", *paths}
-        return sorted(paths)
-
-    def _many(self, read: Callable[[str], Any], paths: list[str]) -> Iterator[tuple[str, Any]]:
-        """Send many reads without waiting for each; return the answers, without missing nodes."""
-        for start in range(0, len(paths), _READS_IN_FLIGHT):
-            some = paths[start : start + _READS_IN_FLIGHT]
-            pending = [read(self._at(path)) for path in some]
-            for path, request in zip(some, pending, strict=True):
-                try:
-                    answer = request.get()
-                except NoNodeError:
-                    continue
-                yield path, answer
-
-    def _decoded(self, path: str, raw: bytes) -> Record | None:
-        if raw == _FOLDER and "/" not in path:
-            return None
-        try:
-            return decode(f"{self._root}/{path}", raw)
-        except CorruptRecord as error:
-            kept = self._back_up(path, raw)
-            raise CorruptRecord(error.path, raw, error.problem, kept) from error
-
-    def _back_up(self, path: str, raw: bytes) -> str:
-        """Copy a damaged record once; return a sentence that says where the copy is."""
-        digest = hashlib.sha256(raw).hexdigest()[:16]
-        copy = self._at(f"backup/{path.replace('/', '__')}-{digest}")
-        try:
-            self._client.make_path(self._at("backup"))
-            self._client.create(copy, raw)
-        except NodeExistsError:  # copied by an earlier start
-            pass
-        except (*DISCONNECTED, KazooException) as error:
-            return f"Cannot copy it to {copy}: {error!r}"
-        return f"A copy is at {copy}."
 
     # -- the connection
 
