@@ -1,8 +1,10 @@
 """A real API server on a free port of this machine, and the command line pointed at it."""
 
+import sys
 from collections.abc import Callable, Iterator
 
 import pytest
+import structlog
 from click.testing import CliRunner, Result
 
 from holdfast_cli.main import main
@@ -10,6 +12,15 @@ from tests.unit.api.pictures import Source, answered, well
 from tests.unit.api.serving import app_of, serving
 
 Run = Callable[..., Result]
+
+
+@pytest.fixture(autouse=True)
+def server_log_apart():
+    """The API runs in this process: by default it would log into the output of the command."""
+    before = structlog.get_config()
+    structlog.configure(logger_factory=structlog.PrintLoggerFactory(sys.__stderr__))
+    yield
+    structlog.configure(**before)
 
 
 @pytest.fixture(scope="session")
