@@ -19,6 +19,11 @@ from tests.releases.captured import captures
 
 FORMER = [each for each in captures() if each.about["format"] < BASE_FORMAT]
 each_capture = pytest.mark.parametrize("capture", FORMER, ids=str)
+first_capture_others_slow = pytest.mark.parametrize(
+    "capture",
+    [FORMER[0], *(pytest.param(each, marks=pytest.mark.slow) for each in FORMER[1:])],
+    ids=str,
+)
 
 
 class Disk:
@@ -88,12 +93,12 @@ def check_crashes(capture, disk, plan):
     assert len(seen) >= 2
 
 
-@each_capture
+@first_capture_others_slow
 def test_a_crash_at_any_write_of_the_upgrade_is_harmless(capture):
     check_crashes(capture, Disk(capture), migration.plan_upgrade)
 
 
-@each_capture
+@first_capture_others_slow
 def test_a_crash_at_any_write_of_the_rollback_is_harmless(capture):
     disk = Disk(capture).start()
     check_crashes(capture, disk, migration.plan_rollback)
