@@ -18,6 +18,8 @@ def _texts(command: click.Command, parent: click.Context | None, name: str) -> I
     context = click.Context(
         command, parent, name, terminal_width=90, max_content_width=90, **command.context_settings
     )
+    # click keeps the option from a command's first use, which may have been in `dcos holdfast`.
+    command._help_option = None
     yield f"## {context.command_path}\n\n{command.get_help(context)}"
     if isinstance(command, click.Group):
         for below, one in command.commands.items():
