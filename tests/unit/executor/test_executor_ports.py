@@ -16,7 +16,8 @@ def test_a_port_counts_as_used_at_the_address_of_the_task(address: str, told: bo
 
 
 @pytest.mark.parametrize("address", ["127.0.0.2", "0.0.0.0", "::1"])
-def test_it_tells_where_its_programs_listen(address: str) -> None:
+def test_it_tells_where_its_programs_listen(address, monkeypatch):
+    monkeypatch.setattr(port_users, "MOST_SHOWN", 10_000)  # servers of other tests are listed, too
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     with socket.create_server((address, 0), family=family) as server:
         shown = f"[{address}]" if ":" in address else address
