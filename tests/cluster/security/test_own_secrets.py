@@ -37,6 +37,7 @@ NO_SECRET = {
         "rebuild_use",
         "rebuild_services",
         "roll_back",
+        "version",
         "restore_records",
         "from_backup",
         "from_time",
