@@ -98,6 +98,7 @@ def backups(service: Scheduler) -> list[str]:
     return [each["instance"] for each in found]
 
 
+@pytest.mark.slow
 def test_one_member_backs_up_for_all_and_what_it_did_for_that_is_undone(
     cluster: Cluster, folder: Path
 ) -> None:

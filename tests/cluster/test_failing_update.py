@@ -79,6 +79,7 @@ def test_a_version_that_crashes_after_a_while_takes_down_one(
 BAD = '[ "$POD_INSTANCE_INDEX" = 1 ] && { echo bad option >&2; exit 3; }; exec sleep 100000'
 
 
+@pytest.mark.slow
 def test_a_repaired_version_reaches_the_instance_that_crashes(
     cluster: Cluster, tmp_path: Path
 ) -> None:

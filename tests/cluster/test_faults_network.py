@@ -115,6 +115,7 @@ def test_a_partition_that_heals_after_the_replacement(service: Scheduler) -> Non
     assert_nothing_is_lost(service, before)
 
 
+@pytest.mark.slow
 def test_an_order_given_while_the_master_is_out_of_reach(service: Scheduler) -> None:
     """It is stored, and carried out once when the master is there again."""
     before, net = place(service, "node-2"), service.cluster.network

@@ -54,6 +54,7 @@ def out_of_reach(service: Scheduler, name: str) -> Place:
     return where
 
 
+@pytest.mark.slow
 def test_one_letter_gives_nothing_up_and_a_name_can_be_undone(service: Scheduler) -> None:
     where = out_of_reach(service, "node-0")
     code, said = holdfast(service, "recover", typed="y\ny\n")

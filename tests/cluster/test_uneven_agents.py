@@ -53,6 +53,7 @@ def ran_anew(scheduler: Scheduler, before: dict[str, Any]) -> bool:
     return bool(now["id"] != then["id"])
 
 
+@pytest.mark.slow
 def test_an_agent_that_starts_nothing_is_left(
     cluster_factory: ClusterFactory, tmp_path: Path
 ) -> None:

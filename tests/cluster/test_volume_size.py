@@ -95,6 +95,7 @@ def sizes(service: Scheduler) -> set[float]:
     return {one["volumes"][0]["size"] for one in service.instances().values()}
 
 
+@pytest.mark.slow
 def test_databases_that_cannot_run_as_they_are_full(cluster: Cluster, tmp_path: Path) -> None:
     """One grows by its rule, the other one by an order; both have all of their data."""
     svc_yml = tmp_path / "svc.yml"

@@ -22,6 +22,7 @@ def one_agent(cluster_factory: ClusterFactory) -> Cluster:
     return cluster_factory(ClusterSpec(agents=1, zones=("a",)))
 
 
+@pytest.mark.slow
 def test_a_failing_deployment_tells_its_cause(one_agent: Cluster, tmp_path: Path) -> None:
     svc_yml = tmp_path / "svc.yml"
     svc_yml.write_text(SVC_YML)
