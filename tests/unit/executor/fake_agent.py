@@ -3,6 +3,7 @@
 A real process of the executor is run against it, so tests see what an agent would see.
 """
 
+import itertools
 import json
 import os
 import shutil
@@ -38,6 +39,24 @@ def eventually(probe: Callable[[], T], what: str, timeout: float = DEADLINE) -> 
         if time.monotonic() > deadline:
             raise AssertionError(f"not within {timeout} s: {what}")
         time.sleep(0.01)
+
+
+_TURNS = itertools.count()
+
+
+def own_port():
+    """Return a free port that the kernel gives to nobody else while the agent is stopped.
+
+    It lies below the ephemeral ports, in a block that depends on the process.
+    """
+    first = 10_000 + os.getpid() % 1000 * 20
+    for port in (first + next(_TURNS) % 20 for _ in range(20)):
+        try:
+            socket.create_server(("127.0.0.1", port)).close()
+        except OSError:
+            continue
+        return port
+    raise AssertionError(f"no port from {first} on is free")
 
 
 class FakeAgent:
@@ -98,8 +117,8 @@ class FakeAgent:
             def handle_error(self, request: object, client_address: object) -> None:
                 """Connections are cut on purpose."""
 
+        self.port = self.port or own_port()
         self._server = Server(("127.0.0.1", self.port), Handler)
-        self.port = self._server.server_address[1]
         threading.Thread(target=self._server.serve_forever, args=(0.01,), daemon=True).start()
 
     def stop(self) -> None:
