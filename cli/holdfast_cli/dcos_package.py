@@ -16,7 +16,7 @@ from typing import Any
 import jsonschema
 import yaml
 
-from holdfast_executor import mustache
+from holdfast_executor.contract import mustache
 
 CONFIG, APP = "config.json", "marathon.json.mustache"
 DETAILS, RESOURCE = "package.json", "resource.json"

@@ -29,7 +29,7 @@ from holdfast_cli.dcos_package import (
     wrong_options,
 )
 from holdfast_cli.definition import OF_THE_SCHEDULER
-from holdfast_executor import mustache
+from holdfast_executor.contract import mustache
 
 OF_DCOS = (
     *("DCOS_SERVICE_ACCOUNT_CREDENTIAL", "MESOS_MODULES", "MESOS_AUTHENTICATEE"),

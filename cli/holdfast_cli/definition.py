@@ -149,7 +149,7 @@ def given(
     from holdfast.service.failure_section import REPLACEMENT_SETTINGS
     from holdfast.service.load import open_file, values_for
     from holdfast.service.problems import ServiceError
-    from holdfast_executor import mustache
+    from holdfast_executor.contract import mustache
 
     variables = {**environment(env_file), **(options or {})}
     try:

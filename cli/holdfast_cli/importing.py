@@ -55,7 +55,7 @@ def import_(
     from holdfast.service.problems import ServiceError
     from holdfast_cli.dcos_package import PackageError, read_package
     from holdfast_cli.dcos_settings import take
-    from holdfast_executor.mustache import TemplateError
+    from holdfast_executor.contract.mustache import TemplateError
 
     if folder.exists():
         raise Refused(f"{folder} already exists. Choose another folder, or delete it.")

@@ -73,7 +73,7 @@ def run(context: click.Context, svc_yml: Path, options: tuple[str, ...], timeout
 
 def _settings(svc_yml: Path, options: tuple[str, ...]) -> dict[str, str]:
     """Return the options by name. Raises Invalid for those that the service does not have."""
-    from holdfast_executor import mustache
+    from holdfast_executor.contract import mustache
 
     known = mustache.names(svc_yml.read_text())
     settings = {}

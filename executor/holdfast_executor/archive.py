@@ -16,7 +16,6 @@ from pathlib import Path
 from holdfast_executor.contract import ARCHIVE_NAME
 
 _TIMESTAMP = (1980, 1, 1, 0, 0, 0)
-_NOT_SHIPPED = ("archive.py",)
 _MAIN = "import sys\nfrom holdfast_executor.main import main\nsys.exit(main())\n"
 
 
@@ -28,9 +27,9 @@ def build(destination: Path) -> Path:
     """
     package = Path(__file__).parent
     entries: dict[str, bytes] = {"__main__.py": _MAIN.encode()}
-    for source in sorted(package.glob("*.py")):
-        if source.name not in _NOT_SHIPPED:
-            name = f"{package.name}/{source.name}"
+    for source in sorted(package.rglob("*.py")):
+        if source != Path(__file__):
+            name = source.relative_to(package.parent).as_posix()
             entries[name] = source.read_bytes()
             entries[f"{name}c"] = _compiled(name, entries[name])
     destination.mkdir(parents=True, exist_ok=True)

@@ -10,7 +10,7 @@ import termios
 from functools import partial
 from typing import Callable, Mapping, Sequence
 
-from holdfast_executor.contract import RLimit
+from holdfast_executor.contract.launch import RLimit
 from holdfast_executor.process import SpawnError, describe_exit, exit_code, spawn
 from holdfast_executor.reactor import READ, WRITE, Reactor
 from holdfast_executor.runner import CannotAttach, Exit, Operator, Terminal

@@ -22,7 +22,7 @@ from holdfast_executor.contract import (
     ENV_SECRET_VARIABLES,
     ENV_VOLUMES,
 )
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 
 _TRUE = ("1", "t", "T", "TRUE", "true", "True")
 _FALSE = ("0", "f", "F", "FALSE", "false", "False")

@@ -30,7 +30,7 @@ from holdfast_executor.runner import (
     Operator,
     Terminal,
 )
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 
 ASK_AGAIN = 0.1
 """Seconds between checks of what still runs in a container that was asked to end."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from holdfast_executor.causes import NO_CAUSES, Causes
+from holdfast_executor.contract.causes import NO_CAUSES, Causes
 
 
 class Guest(Protocol):

@@ -6,7 +6,7 @@ import os
 import re
 
 from holdfast_executor import safe_files
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 
 _NAMED = re.compile(r"(\S+): (?:cannot execute|not found|No such file|bad interpreter)")
 """Matches the program in what shells say."""

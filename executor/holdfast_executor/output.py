@@ -14,15 +14,12 @@ import stat
 import time
 from typing import Callable, Pattern, Sequence, Union
 
-from holdfast_executor import masking
+from holdfast_executor.contract import MAX_NOTES, NOTE_SECONDS, masking, notes_of
 from holdfast_executor.reactor import READ, Reactor
 from holdfast_executor.safe_files import open_own
 
 FILE_LIMIT = 10 * 1024 * 1024
 """Maximum bytes of a file before it is rotated."""
-NOTE_SECONDS = 10
-MOST_NOTES = 50_000
-"""The maximum for each file: about 1 MB, or six days of continuous output."""
 READ_SIZE = 64 * 1024
 TAIL_SIZE = 8192
 MOST_LINES = 20
@@ -35,11 +32,6 @@ _FRAME = re.compile(r"at \S+\(|File \"|\.\.\. \d+ more|goroutine \d+ ")
 """Lines of a stack trace in Java, Python and Go."""
 _SANDBOX = re.compile(r"/\S{1,300}/runs/[0-9a-f-]{36}/")
 """The path of a sandbox, which can be as long as a whole message."""
-
-
-def notes_of(name: str) -> str:
-    """Return the name of the file that records when each part of `name` was written."""
-    return f".{name}.times"
 
 
 def _appending(path: str) -> int:
@@ -58,7 +50,7 @@ class Times:
         self._path = os.path.join(folder, notes_of(name))
         self._full = os.path.join(folder, notes_of(f"{name}.1"))
         self._next = 0.0
-        self._left = MOST_NOTES
+        self._left = MAX_NOTES
 
     def note(self, size: int) -> None:
         """Record the time before data is appended to a file with this size."""
@@ -75,7 +67,7 @@ class Times:
         with contextlib.suppress(OSError):
             os.replace(self._path, self._full)
         self._next = 0.0
-        self._left = MOST_NOTES
+        self._left = MAX_NOTES
 
 
 class RotatingFile:

@@ -11,7 +11,7 @@ import signal
 import termios
 from typing import Mapping, Sequence
 
-from holdfast_executor.contract import RLimit
+from holdfast_executor.contract.launch import RLimit
 
 _SH, _BASH = "/bin/sh", "/bin/bash"
 _PR_SET_PDEATHSIG = 1

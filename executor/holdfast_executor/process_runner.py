@@ -9,9 +9,10 @@ from typing import Callable, Mapping, Sequence
 
 from holdfast_executor import proctree
 from holdfast_executor.attached_process import AttachedProcess
-from holdfast_executor.causes import OUT_OF_MEMORY
 from holdfast_executor.checks import CommandCheck
-from holdfast_executor.contract import ENV_ATTACHED, RLimit
+from holdfast_executor.contract import ENV_ATTACHED
+from holdfast_executor.contract.causes import OUT_OF_MEMORY
+from holdfast_executor.contract.launch import RLimit
 from holdfast_executor.output import Pump, Sink
 from holdfast_executor.process import (
     SpawnError,

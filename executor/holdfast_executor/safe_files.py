@@ -13,7 +13,7 @@ import os
 import stat
 from typing import Iterator
 
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 
 MOST_LINKS = 40
 _PART = os.O_PATH | os.O_NOFOLLOW

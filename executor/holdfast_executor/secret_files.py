@@ -7,16 +7,12 @@ import json
 import os
 from typing import Callable, Iterable, Mapping
 
-from holdfast_executor import masking, safe_files
-from holdfast_executor.confidential import Secret
-from holdfast_executor.contract import (
-    ENV_SECRET_FILES,
-    ENV_SECRET_VARIABLES,
-    ContractError,
-    TaskLaunch,
-)
+from holdfast_executor import safe_files
+from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES, masking
+from holdfast_executor.contract.confidential import Secret
+from holdfast_executor.contract.launch import ContractError, TaskLaunch
 from holdfast_executor.templates import ConfigError, inside
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 
 MODE = 0o600
 MOST_BYTES = 1 << 20

@@ -12,11 +12,11 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any, Callable, Mapping, Protocol, Sequence
 
-from holdfast_executor import features
 from holdfast_executor.connection import Connection
+from holdfast_executor.contract import features
+from holdfast_executor.contract.session_order import PATH, SessionOrder
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.runner import Attached, CannotAttach, Exit, Operator, Terminal
-from holdfast_executor.session_order import PATH, SessionOrder
 from holdfast_executor.websocket import BINARY, CLOSE, PING, PONG, TEXT, WebSocket, frame
 
 if TYPE_CHECKING:

@@ -7,11 +7,11 @@ import sys
 from functools import partial
 from typing import TYPE_CHECKING, Callable, Mapping, Protocol, Sequence
 
+from holdfast_executor.contract.session_order import SessionOrder
 from holdfast_executor.output import Pump
 from holdfast_executor.process import SpawnError, spawn
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.runner import Attached, Operator, Terminal
-from holdfast_executor.session_order import SessionOrder
 
 if TYPE_CHECKING:
     from holdfast_executor.session import Session

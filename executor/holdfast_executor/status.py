@@ -6,7 +6,7 @@ import base64
 import os
 from typing import Any, Dict, NamedTuple
 
-from holdfast_executor.causes import Causes
+from holdfast_executor.contract.causes import Causes
 
 Message = Dict[str, Any]
 

@@ -10,9 +10,8 @@ import socket
 import time
 from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping, Sequence
 
-from holdfast_executor import checks, environment, masking, port_users, secret_files, status
+from holdfast_executor import checks, environment, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
-from holdfast_executor.causes import NO_CAUSES, Causes
 from holdfast_executor.container_runner import ContainerRunner
 from holdfast_executor.contract import (
     ENV_CONTAINER,
@@ -21,9 +20,10 @@ from holdfast_executor.contract import (
     ENV_SECRET_VARIABLES,
     ENV_VOLUMES,
     SANDBOX_IN_CONTAINER,
-    ContractError,
-    TaskLaunch,
+    masking,
 )
+from holdfast_executor.contract.causes import NO_CAUSES, Causes
+from holdfast_executor.contract.launch import ContractError, TaskLaunch
 from holdfast_executor.entered_container import EnteredContainer
 from holdfast_executor.fetched_files import FetchedFiles
 from holdfast_executor.hook_gate import HookGate
@@ -37,9 +37,9 @@ from holdfast_executor.sessions import Sessions
 from holdfast_executor.settings import Settings
 from holdfast_executor.task import Task, TaskPlan
 from holdfast_executor.updates import UpdateLog
-from holdfast_executor.volume_locks import VolumeLocks
-from holdfast_executor.volume_meter import VolumeMeter
-from holdfast_executor.volume_paths import Volumes, mounts_of, volumes_of
+from holdfast_executor.volumes.locks import VolumeLocks
+from holdfast_executor.volumes.meter import VolumeMeter
+from holdfast_executor.volumes.paths import Volumes, mounts_of, volumes_of
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls

@@ -4,15 +4,9 @@ from __future__ import annotations
 
 from typing import Callable, Mapping, Protocol, Sequence
 
-from holdfast_executor import (
-    checks,
-    disk_space,
-    interpreter,
-    port_users,
-    secret_files,
-    templates,
-)
-from holdfast_executor.causes import (
+from holdfast_executor import checks, interpreter, port_users, secret_files, templates
+from holdfast_executor.check_runner import CheckRunner
+from holdfast_executor.contract.causes import (
     DISK_FULL,
     HEALTH_CHECK,
     NO_CAUSES,
@@ -20,15 +14,15 @@ from holdfast_executor.causes import (
     PORT_IN_USE,
     Causes,
 )
-from holdfast_executor.check_runner import CheckRunner
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.fetched_files import FetchedFiles
 from holdfast_executor.hook_gate import HookGate
 from holdfast_executor.output import most_telling
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.runner import Attached, CannotAttach, Exit, Operator, Runner, Terminal
-from holdfast_executor.volume_locks import VolumeLocks
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes import disk_space
+from holdfast_executor.volumes.locks import VolumeLocks
+from holdfast_executor.volumes.paths import Volumes
 
 FIRST_SWEEP = 0.02
 """Seconds until the next check for remaining processes; doubled up to LAST_SWEEP."""

@@ -6,14 +6,10 @@ import os
 import re
 from typing import Iterable, Mapping
 
-from holdfast_executor import mustache, safe_files
-from holdfast_executor.contract import (
-    CONFIG_TEMPLATE_FOLDER,
-    ENV_SECRET_VARIABLES,
-    ConfigTemplate,
-    TaskLaunch,
-)
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor import safe_files
+from holdfast_executor.contract import CONFIG_TEMPLATE_FOLDER, ENV_SECRET_VARIABLES, mustache
+from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch
+from holdfast_executor.volumes.paths import Volumes
 
 AS_IT_IS = "surrogateescape"
 """How Python represents bytes of the environment that are not UTF-8."""

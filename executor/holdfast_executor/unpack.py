@@ -15,7 +15,7 @@ import sys
 from typing import IO, TYPE_CHECKING, Callable, Sequence
 
 from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 
 if TYPE_CHECKING:
     import tarfile

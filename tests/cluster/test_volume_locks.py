@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor.lock_holders import holders
+from holdfast_executor.volumes.lock_holders import holders
 from tests.cluster.one_writer import forget, one_writer, starts, volume
 from tests.cluster.running_service import Scheduler, wait_until
 

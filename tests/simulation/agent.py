@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any, Protocol
 
 from holdfast.mesos.messages import AgentFeatures
-from holdfast_executor.volume_locks import PATIENCE
+from holdfast_executor.volumes.locks import PATIENCE
 from tests.simulation import resources
 from tests.simulation.clock import START, Clock
 from tests.simulation.machine import (

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.resources import Bag, Json
 
 TERMINAL = frozenset(

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from holdfast.core import events as ev
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.recovery.proposal import REPLACE_POD, proposal
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.simulation.neighbour import neighbour
 from tests.simulation.schedule import Planned
 from tests.simulation.victims import chosen, seconds_of

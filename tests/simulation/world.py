@@ -26,7 +26,7 @@ from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import Goal, ServiceSpec
 from holdfast.state.store import Writes
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import command_for
 from tests.simulation import resources
 from tests.simulation.agent import ABROAD, Agent

@@ -14,7 +14,7 @@ from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT, CallResult
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import Fenced, Writes
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.api.pictures import framework, well
 
 

@@ -16,7 +16,7 @@ from holdfast.core.events import Verb
 from holdfast.core.launch.secrets import AUTHORITY_PATH
 from holdfast.core.records.causes import CauseCode
 from holdfast.secrets.own import OwnAuthority
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.collecting import some
 from tests.releases.captured import RECORDS, SUMS, captures, checksums
 from tests.releases.definitions import FIRST_WITH_BACKUPS

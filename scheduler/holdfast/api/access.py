@@ -27,7 +27,7 @@ from holdfast.api.passwords import PasswordChecks, TooMany
 from holdfast.api.source import ANONYMOUS, caller
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.logs import SparingLog
-from holdfast_executor.session_order import PATH as SESSIONS
+from holdfast_executor.contract.session_order import PATH as SESSIONS
 
 WEBSOCKET = "WEBSOCKET"
 READS = frozenset({"GET", "HEAD"})

@@ -9,7 +9,7 @@ from holdfast.discovery.instances import advertised_names, endpoint_spec, listen
 from holdfast.discovery.leader_watch import Leaders
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.task_env import common_variables
-from holdfast_executor import mustache
+from holdfast_executor.contract import mustache
 
 
 def endpoint_names(view: View) -> list[str]:

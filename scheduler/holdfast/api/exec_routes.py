@@ -13,7 +13,7 @@ from holdfast.api.source import ServiceSource, Unanswered, ask
 from holdfast.core import events as ev
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.view import View
-from holdfast_executor.session_order import PATH
+from holdfast_executor.contract.session_order import PATH
 
 
 def add_exec(

@@ -16,7 +16,7 @@ from starlette.websockets import WebSocket, WebSocketDisconnect, WebSocketState
 from holdfast.api.credentials import digest_of
 from holdfast.mesos import calls
 from holdfast.mesos.channel import CallResult, Outcome, rejected
-from holdfast_executor.session_order import SessionOrder
+from holdfast_executor.contract.session_order import SessionOrder
 
 ATTEMPTS = 3
 CALL_BACK_SECONDS = 5.0

@@ -13,7 +13,7 @@ from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.view import View
 from holdfast.releases import FORMAT
 from holdfast.service.instance_names import type_and_index
-from holdfast_executor.features import FEATURES
+from holdfast_executor.contract.features import FEATURES
 
 
 class OlderExecutorBody(TypedDict):

@@ -16,7 +16,7 @@ from holdfast.service.document import Null, parse
 from holdfast.service.env_file import EnvFileError, read_env_file
 from holdfast.service.problems import Report, Stopped
 from holdfast.service.section import Entry, Keys, Section, open_section
-from holdfast_executor.masking import Mask
+from holdfast_executor.contract.masking import Mask
 
 FILE = Keys(("repositories", "records"))
 REPOSITORY = Keys(("url", "env-file", "services"))

@@ -21,7 +21,7 @@ from holdfast.mesos.messages import (
 )
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from enum import StrEnum
 from typing import Self
 
 from holdfast.service.model import PodSpec, SecretSpec
-from holdfast_executor.confidential import Secret
+from holdfast_executor.contract.confidential import Secret
 
 
 @dataclass(frozen=True, slots=True)

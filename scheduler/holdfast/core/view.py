@@ -23,7 +23,7 @@ from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import Domains
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 
 STALLED_SECONDS = 120.0
 """After so long without a place, or without getting ready, something hinders an instance."""

@@ -8,7 +8,7 @@ from holdfast.core import events as ev
 from holdfast.engine.exit import EXIT_LEADERSHIP_LOST, EXIT_REFUSED_BY_MASTER, Fatal
 from holdfast.mesos.events import EventListener
 from holdfast.mesos.messages import InverseOffer, MasterInfo, Offer, OperationStatus, TaskStatus
-from holdfast_executor.volume_use import VolumeUse, decode
+from holdfast_executor.contract.volume_use import VolumeUse, decode
 
 log = structlog.get_logger("holdfast")
 

@@ -29,7 +29,7 @@ from holdfast.mesos.channel import CallResult, Outcome
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import Unavailable
 from holdfast.state.store import Store, StoreUnavailable, Writes
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 
 TICK_SECONDS = 1.0
 RETRY_SECONDS = 0.2

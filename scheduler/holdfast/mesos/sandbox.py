@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from holdfast.mesos.agent_api import Call, NoAnswer
-from holdfast_executor.output import MOST_NOTES, NOTE_SECONDS, notes_of
+from holdfast_executor.contract import MAX_NOTES, NOTE_SECONDS, notes_of
 
 MOST_BYTES = 256 * 1024
 """The maximum size of one answer."""
@@ -159,7 +159,7 @@ def begin_of(notes: bytes, moment: float, size: int) -> int:
         return 0
     if known[0][0] > moment:
         return known[0][1]
-    last = known[-1][1] if len(known) >= MOST_NOTES else size
+    last = known[-1][1] if len(known) >= MAX_NOTES else size
     return next((begin for at, begin in known if at + NOTE_SECONDS > moment), last)
 
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import lru_cache
 
-from holdfast_executor import causes
+from holdfast_executor.contract import causes
 
 
 class Sign(StrEnum):

@@ -18,7 +18,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.shortage import Signer, Stage
-from holdfast_executor.confidential import Certificate
+from holdfast_executor.contract.confidential import Certificate
 
 AuthorityKey = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
 

@@ -15,9 +15,9 @@ from holdfast.secrets.authority import Authority, to_pem
 from holdfast.secrets.own import OwnAuthority
 from holdfast.secrets.store import SecretStore, Unavailable
 from holdfast.service.name_limits import LONGEST_TEXT
-from holdfast_executor.confidential import Secret
-from holdfast_executor.contract import TaskLaunch
-from holdfast_executor.masking import ENV_REPOSITORY, Mask
+from holdfast_executor.contract.confidential import Secret
+from holdfast_executor.contract.launch import TaskLaunch
+from holdfast_executor.contract.masking import ENV_REPOSITORY, Mask
 
 NO_AUTHORITY = (
     "the scheduler has no certificate authority; start it with --state-key-file, or with"

@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import pkcs12
 
 from holdfast.secrets.authority import Authority, Issued, to_pem
-from holdfast_executor.confidential import Certificate, Secret
+from holdfast_executor.contract.confidential import Certificate, Secret
 
 PASSWORD = b"notsecure"
 """Not a secret: Java requires a password. The permissions of the files protect them."""

@@ -13,7 +13,7 @@ from holdfast.service.changes import pod_changed
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import MIN_READY_SECS, PodSpec, ReadBy, ServiceSpec
 from holdfast.service.sandbox_files import SDK_BOOTSTRAP, fetched_name
-from holdfast_executor.mustache import USUAL_NAME
+from holdfast_executor.contract.mustache import USUAL_NAME
 
 _TAG = re.compile(r"\{\{\{(.*?)\}\}\}|\{\{&?(.*?)\}\}", re.DOTALL)
 

@@ -26,7 +26,7 @@ from holdfast.service.size import MOST_SETTINGS, too_large
 from holdfast.service.task_env import SETTING
 from holdfast.service.template_lines import KEEP_BRACES, render
 from holdfast.service.template_variables import MOST_REMARKS, template_remarks
-from holdfast_executor import mustache
+from holdfast_executor.contract import mustache
 
 __all__ = [
     "Definition",

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, TypeGuard
 from urllib.parse import quote, quote_plus
 
-from holdfast_executor import credentials, masking
+from holdfast_executor.contract import credentials, masking
 
 NOT_SHOWN = credentials.NOT_SHOWN
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 import yaml
 
 from holdfast.service.redact import NOT_SHOWN, looks_secret, shown_pairs, without_logins
-from holdfast_executor import credentials, mustache
+from holdfast_executor.contract import credentials, mustache
 
 _PAIRS_IN_TEXT = ("labels", "driver-options")
 """Keys whose value can be a text with names and values."""

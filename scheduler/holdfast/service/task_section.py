@@ -25,7 +25,7 @@ from holdfast.service.model import (
 from holdfast.service.resource_section import dns_name, read_resources
 from holdfast.service.section import Entry, Section, open_section
 from holdfast.service.template_lines import KEEP_BRACES
-from holdfast_executor import mustache
+from holdfast_executor.contract import mustache
 
 MAX_KILL_GRACE_S = 3600  # the longest time for which dcos-commons declines offers
 MAX_TEMPLATE_BYTES = 1024 * 1024  # the limit of dcos-commons' bootstrap

@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from holdfast_executor import mustache
+from holdfast_executor.contract import mustache
 
 _OPEN, _CLOSE = "\ue0f0", "\ue0f1"  # private-use characters, which mean nothing in Mustache or YAML
 _MARKER = re.compile(f"{_OPEN}([0-9]+){_CLOSE}")

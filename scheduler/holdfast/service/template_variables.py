@@ -10,7 +10,8 @@ from holdfast.service.plan_parameters import is_possible
 from holdfast.service.problems import Kind, Problem, also
 from holdfast.service.task_env import common_variables, task_environment
 from holdfast.service.template_lines import KEEP_BRACES
-from holdfast_executor import contract, mustache
+from holdfast_executor import contract
+from holdfast_executor.contract import mustache
 
 MOST_REMARKS = 100
 """For one definition: a large template for another program can have thousands of tags."""

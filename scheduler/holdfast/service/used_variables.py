@@ -6,7 +6,7 @@ from pathlib import Path
 from holdfast.service.failure_section import REPLACEMENT_SETTINGS
 from holdfast.service.load import open_file
 from holdfast.service.task_env import SETTING
-from holdfast_executor import mustache
+from holdfast_executor.contract import mustache
 
 
 def settings_of(svc_yml: Path, environment: Mapping[str, str]) -> dict[str, str]:

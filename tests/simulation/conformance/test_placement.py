@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.conformance.cluster import Cluster
 
 

@@ -45,7 +45,7 @@ from holdfast.service.model import (
     TransportEncryptionSpec,
     VolumeSpec,
 )
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import reply_with
 
 NOW = 1_700_000_000.0

@@ -21,7 +21,7 @@ from holdfast.engine.loop import Engine
 from holdfast.logs import log_to_stderr
 from holdfast.mesos.channel import CallResult, Outcome
 from holdfast.mesos.messages import TaskState, TaskStatus
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.core.test_plan_engine import sidecar
 from tests.unit.core.world import World
 

@@ -6,7 +6,7 @@ from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Predecessor
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import HookSpec, HooksSpec, ReadinessCheckSpec
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.core.test_plan_engine import DATA, build, deployed, task
 from tests.unit.core.world import World
 

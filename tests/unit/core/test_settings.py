@@ -14,7 +14,7 @@ from holdfast.core.updates.update import update
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import EncryptionType, ServiceSpec, TransportEncryptionSpec
 from holdfast.service.task_env import Domains
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
 

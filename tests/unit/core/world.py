@@ -27,7 +27,7 @@ from holdfast.mesos.status_signs import signs_in
 from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.commands import command_for, status_of
 from tests.unit.core.made_up_offers import offer
 

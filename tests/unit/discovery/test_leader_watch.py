@@ -20,7 +20,7 @@ from holdfast.discovery import leader_watch
 from holdfast.discovery.leader_watch import LeaderWatch, Undecided
 from holdfast.secrets import authority
 from holdfast.service.extra_model import EndpointSpec, RoleCheck
-from holdfast_executor.confidential import Certificate
+from holdfast_executor.contract.confidential import Certificate
 from tests.unit.api.pictures import SERVICE, Source, pod, well
 from tests.unit.api.serving import client_of
 from tests.unit.service.admission.allowing import allowing

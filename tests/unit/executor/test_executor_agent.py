@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from holdfast_executor import updates
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 
 

@@ -15,10 +15,11 @@ import holdfast_executor
 from holdfast_executor import bootstrap
 from holdfast_executor.archive import build, digest
 from holdfast_executor.contract import ARCHIVE_NAME
-from holdfast_executor.start_command import START, start_command
+from holdfast_executor.contract.start_command import START, start_command
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor
 
-SOURCES = sorted(Path(holdfast_executor.__file__).parent.glob("*.py"))
+PACKAGE = Path(holdfast_executor.__file__).parent
+SOURCES = sorted(PACKAGE.rglob("*.py"))
 
 
 def test_the_same_sources_give_the_same_bytes(tmp_path: Path) -> None:
@@ -45,10 +46,11 @@ def test_it_holds_the_package_and_nothing_of_the_scheduler(archive: Path) -> Non
     assert names == sorted(names)
     assert "__main__.py" in names
     assert all(name.startswith("holdfast_executor/") for name in names if name != "__main__.py")
-    assert "holdfast_executor/archive.py" not in names
+    sources = {str(source.relative_to(PACKAGE.parent)) for source in SOURCES}
+    assert sources - set(names) == {"holdfast_executor/archive.py"}
 
 
-@pytest.mark.parametrize("source", SOURCES, ids=lambda path: path.name)
+@pytest.mark.parametrize("source", SOURCES, ids=lambda path: str(path.relative_to(PACKAGE)))
 def test_sources_are_python_3_8_of_the_standard_library(source: Path) -> None:
     tree = ast.parse(source.read_text(), feature_version=(3, 8))
     imported = set()

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from holdfast_executor.contract import ConfigTemplate, Hook, TaskLaunch
+from holdfast_executor.contract.launch import ConfigTemplate, Hook, TaskLaunch
 from tests.unit.containing import containing
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually, task_info
 from tests.unit.executor.fake_containers import EXECUTOR_CONTAINER, INSIDE, FakeContainers

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from holdfast_executor.confidential import Certificate, Secret
-from holdfast_executor.contract import (
+from holdfast_executor.contract.confidential import Certificate, Secret
+from holdfast_executor.contract.launch import (
     ConfigTemplate,
     ContractError,
     Hook,

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from holdfast_executor import disk_space
+from holdfast_executor.volumes import disk_space
 
 
 def disks(monkeypatch: pytest.MonkeyPatch, *, free: int, files: int) -> None:

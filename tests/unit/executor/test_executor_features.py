@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-from holdfast_executor import features, framework_message, volume_use
-from holdfast_executor.confidential import Certificate, Secret
-from holdfast_executor.contract import ConfigTemplate, Hook, RLimit, TaskLaunch
-from holdfast_executor.session_order import SessionOrder
+from holdfast_executor.contract import features, framework_message, volume_use
+from holdfast_executor.contract.confidential import Certificate, Secret
+from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
+from holdfast_executor.contract.session_order import SessionOrder
 from tests.releases.install import installed
 from tests.releases.table import BY_VERSION
 from tests.unit.executor.fake_agent import RunningExecutor, eventually

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from holdfast_executor.mustache import (
+from holdfast_executor.contract.mustache import (
     CONFIG,
     DEFINITION,
     EMPTY,

@@ -12,11 +12,11 @@ from pathlib import Path
 import pytest
 
 from holdfast_executor import templates
-from holdfast_executor.causes import PORT_IN_USE, Causes
-from holdfast_executor.confidential import Secret
-from holdfast_executor.contract import ConfigTemplate, Hook, RLimit, TaskLaunch
+from holdfast_executor.contract.causes import PORT_IN_USE, Causes
+from holdfast_executor.contract.confidential import Secret
+from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
 from holdfast_executor.process import _set_limit, describe_exit
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 from tests.unit.containing import containing
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually, task_info
 

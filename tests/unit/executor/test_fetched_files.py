@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor.confidential import Secret
-from holdfast_executor.contract import FETCHED_FOLDER, ConfigTemplate, TaskLaunch
+from holdfast_executor.contract import FETCHED_FOLDER
+from holdfast_executor.contract.confidential import Secret
+from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch
 from tests.unit.containing import containing
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 from tests.unit.executor.test_unpack import Members, tar

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from holdfast_executor.confidential import Secret
-from holdfast_executor.contract import Hook, TaskLaunch
-from holdfast_executor.credentials import NOT_SHOWN
-from holdfast_executor.masking import ENV_REPOSITORY, Mask
+from holdfast_executor.contract.confidential import Secret
+from holdfast_executor.contract.credentials import NOT_SHOWN
+from holdfast_executor.contract.launch import Hook, TaskLaunch
+from holdfast_executor.contract.masking import ENV_REPOSITORY, Mask
 from tests.unit.executor.test_executor_tasks import check, readiness
 
 VALUE = 'Zq7 "k/&ü+0123456789xyz'

@@ -3,8 +3,8 @@
 import pytest
 
 from holdfast_executor import safe_files, templates
-from holdfast_executor.contract import ConfigTemplate
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.contract.launch import ConfigTemplate
+from holdfast_executor.volumes.paths import Volumes
 
 
 @pytest.fixture

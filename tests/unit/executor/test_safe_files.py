@@ -5,11 +5,11 @@ import os
 import pytest
 
 from holdfast_executor import interpreter, secret_files, templates
-from holdfast_executor.confidential import Secret
 from holdfast_executor.container_runner import make_mount_point
-from holdfast_executor.contract import ConfigTemplate
+from holdfast_executor.contract.confidential import Secret
+from holdfast_executor.contract.launch import ConfigTemplate
 from holdfast_executor.output import RotatingFile
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 NOBODY = 65534

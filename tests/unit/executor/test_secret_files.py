@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from holdfast_executor import bootstrap
-from holdfast_executor.confidential import Certificate, Secret
-from holdfast_executor.contract import ConfigTemplate, RLimit, TaskLaunch
+from holdfast_executor.contract.confidential import Certificate, Secret
+from holdfast_executor.contract.launch import ConfigTemplate, RLimit, TaskLaunch
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor
 from tests.unit.executor.test_volume_locks import RESOURCES
 

@@ -21,7 +21,7 @@ from holdfast.api import connections
 from holdfast.api.app import create_app
 from holdfast.api.sessions import Executors
 from holdfast.mesos.channel import SENT, CallResult
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests import collecting
 from tests.unit.api.pictures import Source, pod, task, well
 from tests.unit.api.serving import serving

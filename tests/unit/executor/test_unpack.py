@@ -13,7 +13,7 @@ import pytest
 from holdfast_executor import unpack
 from holdfast_executor.contract import FETCHED_FOLDER
 from holdfast_executor.unpack import UnpackError, place_all
-from holdfast_executor.volume_paths import Volumes
+from holdfast_executor.volumes.paths import Volumes
 from tests.unit.containing import containing
 
 Members = Mapping[str, str | tuple[str, str] | None]

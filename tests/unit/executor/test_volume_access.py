@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor.volume_access import close_to_others
+from holdfast_executor.volumes.access import close_to_others
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor.lock_holders import holders
 from holdfast_executor.reactor import Reactor
-from holdfast_executor.volume_locks import VolumeLocks
-from holdfast_executor.volume_paths import volumes_of
+from holdfast_executor.volumes.lock_holders import holders
+from holdfast_executor.volumes.locks import VolumeLocks
+from holdfast_executor.volumes.paths import volumes_of
 from tests.unit.containing import containing
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor.volume_use import decode
+from holdfast_executor.contract.volume_use import decode
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 
 MEGABYTE = 1 << 20

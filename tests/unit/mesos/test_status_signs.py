@@ -6,7 +6,7 @@ from holdfast.backup.on_agent import made_line
 from holdfast.core.tasks.cause import kind_of
 from holdfast.mesos.parse import parse_task_status
 from holdfast.mesos.status_signs import NO_SIGNS, Sign
-from holdfast_executor.causes import DISK_FULL, NO_CAUSES, PORT_IN_USE, Causes
+from holdfast_executor.contract.causes import DISK_FULL, NO_CAUSES, PORT_IN_USE, Causes
 from holdfast_executor.status import Reported, task_status
 
 

@@ -18,7 +18,7 @@ from holdfast.notify.message import Kind, Status
 from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast.notify.words import instances, title
 from holdfast.service.model import BackupSpec, Goal, TaskSpec
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.api.pictures import SERVICE, framework, pod, task, well
 
 ETCD_0 = Subject(SERVICE.name, "etcd-0")

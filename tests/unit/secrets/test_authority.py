@@ -17,7 +17,7 @@ from cryptography.x509 import verification
 
 from holdfast.secrets import authority, forms
 from holdfast.secrets.authority import Authority, AuthorityError
-from holdfast_executor.confidential import Certificate
+from holdfast_executor.contract.confidential import Certificate
 
 NOW = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
 YEAR = datetime.timedelta(days=365)

@@ -21,8 +21,8 @@ from holdfast.secrets.delivery import NO_AUTHORITY, REPOSITORY, Delivery, Reposi
 from holdfast.secrets.store import SecretStore, Unavailable
 from holdfast.service.model import SecretSpec
 from holdfast.state.memory import MemoryStore
-from holdfast_executor.confidential import Certificate, Secret
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.confidential import Certificate, Secret
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.containing import containing
 
 NOW = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)

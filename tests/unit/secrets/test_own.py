@@ -15,7 +15,7 @@ from holdfast.secrets import forms
 from holdfast.secrets.authority import AuthorityError
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.own import OwnAuthority
-from holdfast_executor.confidential import Certificate
+from holdfast_executor.contract.confidential import Certificate
 
 NOW = datetime.datetime(2029, 6, 1, tzinfo=datetime.UTC)
 KEY = "k" * 40

@@ -4,7 +4,7 @@ from holdfast.core.errors import Conflict
 from holdfast.core.events import ExecInPod
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
 from holdfast.core.records.ledger import Ledger
-from holdfast_executor.features import EXEC
+from holdfast_executor.contract.features import EXEC
 
 
 def admit_command(ledger: Ledger, command: ExecInPod) -> str:

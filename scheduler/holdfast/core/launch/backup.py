@@ -16,7 +16,7 @@ from holdfast.service.model import (
     TaskSpec,
     trial_plan,
 )
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 
 
 def as_backup(

@@ -12,8 +12,8 @@ from holdfast.core.records.pods import Json, Pod
 from holdfast.mesos.parse import parse_labels
 from holdfast.service.changes import pod_changed
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
-from holdfast_executor import features
-from holdfast_executor.contract import ConfigTemplate, TaskLaunch
+from holdfast_executor.contract import features
+from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch
 
 VERSION_LABEL, FEATURES_LABEL = "holdfast_version", "holdfast_features"
 

@@ -12,8 +12,8 @@ from holdfast.core.records.pods import Certified, Json, Reservation, Task
 from holdfast.core.shortage import PodSecrets, Signer
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.task_env import Domains, task_host, task_instance_name
-from holdfast_executor.confidential import Certificate, Secret
 from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES
+from holdfast_executor.contract.confidential import Certificate, Secret
 
 VALIDITY_SECONDS = 365 * 86400.0
 """How long a task's certificate is valid, from its launch on."""

@@ -26,15 +26,9 @@ from holdfast.service.model import (
 )
 from holdfast.service.sandbox_files import fetched_name
 from holdfast.service.task_env import USUAL_DOMAINS, Domains, discovered_name, task_environment
-from holdfast_executor.contract import (
-    ARCHIVE_NAME,
-    FETCHED_FOLDER,
-    ConfigTemplate,
-    Hook,
-    RLimit,
-    TaskLaunch,
-)
-from holdfast_executor.start_command import start_command
+from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER
+from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
+from holdfast_executor.contract.start_command import start_command
 
 SLEEP = "echo 'This task is PAUSED until it is resumed'; while true; do sleep 3600; done"
 """What a paused task runs, unless PAUSE_OVERRIDE_CMD says otherwise. Tools of dcos-commons look for

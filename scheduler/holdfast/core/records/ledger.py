@@ -41,7 +41,7 @@ from holdfast.service.encode import pod_config_id, to_json
 from holdfast.service.instance_names import task_prefix, type_and_index, type_of
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, VolumeKind
 from holdfast.service.one_off import task_changed
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 
 TARGET_PATH = "target"
 PAUSED = "paused/"

@@ -12,7 +12,7 @@ from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign, Signs, signs_in
 from holdfast.service.model import PodSpec
 from holdfast.service.redact import without_logins
-from holdfast_executor.masking import Mask
+from holdfast_executor.contract.masking import Mask
 
 CHECKED = "REASON_TASK_CHECK_STATUS_UPDATED"
 LONGEST = 500

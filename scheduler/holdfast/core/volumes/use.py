@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from holdfast.core.records.pods import Pod, Volume
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 
 FILLING = 0.9
 """A volume of whose size so much is used is told; one with a little less is not well again yet."""

@@ -21,7 +21,7 @@ from holdfast.service.model import (
     TaskSpec,
     VolumeSpec,
 )
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.test_plan_engine import build
 from tests.unit.core.world import World

@@ -23,7 +23,7 @@ from holdfast.service.model import (
     TransportEncryptionSpec,
     VipSpec,
 )
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.test_plan_engine import DATA, build, deployed, plan, task, with_pod
 from tests.unit.core.world import World

@@ -34,7 +34,7 @@ from holdfast.service.model import (
     VipSpec,
     Visibility,
 )
-from holdfast_executor.contract import TaskLaunch
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.core.made_up_offers import offer, service
 
 WEB = PortSpec("web", 0, advertise=True, vip=VipSpec("front", 80))

@@ -12,8 +12,8 @@ from holdfast.api.version_routes import version_body
 from holdfast.core.events import Verb
 from holdfast.core.launch.executor_release import release_of, required_by
 from holdfast.core.records.plan import Status
-from holdfast_executor.contract import TaskLaunch
-from holdfast_executor.features import FEATURES
+from holdfast_executor.contract.features import FEATURES
+from holdfast_executor.contract.launch import TaskLaunch
 from tests.older_executors import executors_of
 from tests.unit.core.world import ENDS, World
 from tests.unit.service.definitions import model

@@ -11,7 +11,7 @@ from holdfast.core.volumes.rule import next_size
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign, Signs
 from holdfast.service.model import GrowthRule, ServiceSpec, VolumeSpec
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.test_volume_growth import sizes
 from tests.unit.core.volumes.test_grow import size_of

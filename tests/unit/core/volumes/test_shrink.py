@@ -8,7 +8,7 @@ from holdfast.core.records.plan import Status
 from holdfast.core.volumes.grow import grow_volumes
 from holdfast.core.volumes.shrink import shrink_volumes
 from holdfast.service.model import VolumeSpec
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.test_volume_growth import deployed, sizes, with_size
 from tests.unit.core.volumes.test_grow import grow, size_of

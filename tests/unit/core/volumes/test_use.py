@@ -4,7 +4,7 @@ from holdfast.core import events as ev
 from holdfast.core.effects import Revive
 from holdfast.core.events import Verb
 from holdfast.core.records.plan import Status
-from holdfast_executor.volume_use import VolumeUse
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
 

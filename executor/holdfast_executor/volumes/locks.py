@@ -13,9 +13,9 @@ import fcntl
 import os
 from typing import Callable, Iterable, Protocol
 
-from holdfast_executor.lock_holders import holders
 from holdfast_executor.reactor import Reactor, Timer
-from holdfast_executor.volume_access import close_to_others
+from holdfast_executor.volumes.access import close_to_others
+from holdfast_executor.volumes.lock_holders import holders
 
 PATIENCE = 15.0
 """Seconds to wait for a lock. Usually a forgotten executor ends its tasks in that time; if not, the

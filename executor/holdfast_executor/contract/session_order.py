@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from holdfast_executor import features, framework_message
+from holdfast_executor.contract import features, framework_message
 
 PATH = "/v1/sessions"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Mapping, NamedTuple
 
-from holdfast_executor import features, framework_message
+from holdfast_executor.contract import features, framework_message
 
 _KEY = "volume_use"
 

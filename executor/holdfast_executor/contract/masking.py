@@ -13,8 +13,8 @@ from itertools import takewhile
 from operator import eq
 from typing import Iterable, Iterator, Mapping
 
-from holdfast_executor import credentials, escapes
-from holdfast_executor.credentials import NOT_SHOWN, SECRET_NAME
+from holdfast_executor.contract import credentials, escapes
+from holdfast_executor.contract.credentials import NOT_SHOWN, SECRET_NAME
 
 ENV_REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
 """The variable with a backup repository as JSON; its `environment` has the credentials."""

@@ -10,7 +10,7 @@ import base64
 import json
 from typing import Any, Collection
 
-from holdfast_executor import features
+from holdfast_executor.contract import features
 
 _LATER = "_v3"
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 from typing import Any, Callable, Mapping
 
+from holdfast_executor.contract.volume_use import VolumeUse, encode
 from holdfast_executor.output import Pump
 from holdfast_executor.process import SpawnError, spawn
 from holdfast_executor.reactor import Reactor
-from holdfast_executor.volume_use import VolumeUse, encode
 
 EVERY_SECONDS = 60.0
 REST = 20

@@ -13,7 +13,7 @@ import math
 import signal
 from typing import Any, Mapping, NamedTuple
 
-from holdfast_executor import confidential, features
+from holdfast_executor.contract import confidential, features
 
 VERSION = 1
 VERSION_WITH_CONTAINER = 2
@@ -24,43 +24,6 @@ VERSION_WITH_FEATURES = 3
 """The version of records that require features. Executors of 0.1.0 and 0.2.0 ignore `requires` and
 other unknown keys, but they refuse this version.
 """
-
-SANDBOX_IN_CONTAINER = "/mnt/mesos/sandbox"
-"""The path of the sandbox in a task's own container, as in Mesos."""
-
-ENV_TASK_ID = "MESOS_TASK_ID"
-ENV_SANDBOX = "MESOS_SANDBOX"
-ENV_CONTAINER_IP = "MESOS_CONTAINER_IP"
-ENV_LAUNCH = "HOLDFAST_LAUNCH"
-"""Set by the executor to a value that is unique for each launch; marks the processes of the
-task.
-"""
-
-ENV_ATTACHED = "HOLDFAST_ATTACHED"
-"""Marks the processes of a command that an operator runs beside the task, in the same way."""
-
-ENV_CONTAINER = "HOLDFAST_CONTAINER"
-"""Tells a command next to the executor the mark of the container that it can enter."""
-
-ENV_SECRET_VARIABLES = "HOLDFAST_SECRET_VARIABLES"
-"""The names of secret variables, separated by commas. Their values are never printed."""
-ENV_SECRET_FILES = "HOLDFAST_SECRET_FILES"
-"""The files in the sandbox that the agent creates from secrets, separated by commas."""
-
-ENV_VOLUMES = "HOLDFAST_VOLUMES"
-"""The volumes in the sandbox, separated by commas. `bootstrap` does not write to them by
-accident.
-"""
-
-CONFIG_TEMPLATE_PREFIX = "CONFIG_TEMPLATE_"
-CONFIG_TEMPLATE_FOLDER = "config-templates"
-FETCHED_FOLDER = ".fetched"
-"""The folder for files that the agent fetches for the service; each file has a numbered folder. No
-volume can have this name.
-"""
-BOOTSTRAP_NAME = "bootstrap"
-UNPACK_NAME = "unpack"
-ARCHIVE_NAME = "holdfast-executor.pyz"
 
 HOOK_NAMES = ("create", "replace")
 

@@ -1,0 +1,1 @@
+"""What the executor does with the volumes in its sandbox."""
