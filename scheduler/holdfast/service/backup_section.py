@@ -127,5 +127,9 @@ def _task(backup: Section, name: str) -> TaskSpec:
             late_after=backup.duration("late-after", 0),
             verify=verify.words("command", "") if verify is not None else "",
             verify_every=verify.duration("every", 0) if verify is not None else 0,
+            timeout=backup.duration("timeout", 0),
+            check_every=backup.duration("check-every", 0),
+            restore_check=backup.words("restore-check", ""),
+            prune=backup.words("prune", ""),
         ),
     )

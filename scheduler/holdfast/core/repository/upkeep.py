@@ -1,0 +1,35 @@
+"""Lists and removes backups, and notes in the repository what is known of them."""
+
+from __future__ import annotations
+
+from typing import Sequence
+
+from holdfast.core.repository.contents import REPORT, Stored, backups_in
+from holdfast.core.repository.ports import Repository
+from holdfast.core.repository.trouble import Failed
+
+
+def listed(repository: Repository) -> list[Stored]:
+    """Return its backups, the oldest first."""
+    return backups_in(repository.folder, repository.snapshots() or ())
+
+
+def report(repository: Repository, backup: Stored, installation: str, *results: str) -> None:
+    """Note what came of a test restore, or of a check."""
+    tags = (REPORT, *results, backup.short_id, installation)
+    repository.save(REPORT, tags, [" ".join(results).encode()])
+
+
+def remove(repository: Repository, backups: Sequence[Stored]) -> None:
+    """Remove backups. Their manifests and their blocks go only when they are seen to be gone:
+    restic 0.17 and 0.18 succeed also if they could not remove a snapshot."""
+    ids = [each.id for each in backups]
+    repository.forget(ids)
+    if left := [each.short_id for each in listed(repository) if each.id in ids]:
+        raise Failed(
+            f"the storage did not delete {', '.join(left)}, so no data was removed. Do its"
+            " credentials allow to delete?"
+        )
+    if attached := [id_ for each in backups for id_ in each.attached]:
+        repository.forget(attached)
+    repository.prune()
