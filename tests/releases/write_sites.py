@@ -53,7 +53,8 @@ def sites():
                 except LookupError as error:
                     raise LookupError(
                         f"{name}, line {record.lineno}: cannot tell what is stored ({error}). Name"
-                        " the path with a constant, and the record with a function `..._to_json`"
+                        " the path with a constant, and the record with a `Codec` or a function"
+                        " `..._to_json`"
                     ) from error
 
 
@@ -131,7 +132,7 @@ class _Scope:
             case ast.Name(name):
                 return self.names[name]
             case ast.Attribute(owner, name):
-                return vars(self._global(owner))[name]
+                return getattr(self._global(owner), name)
         raise LookupError(ast.unparse(node))
 
     def _assigned(self, name):

@@ -15,6 +15,7 @@ from pathlib import Path
 from pydantic_core import to_jsonable_python
 
 from holdfast import releases
+from holdfast.codec import Codec
 from holdfast.secrets.own import OwnAuthority
 from holdfast.service.encode import with_all_keys
 from holdfast.service.hosted import split_path
@@ -69,6 +70,8 @@ def _shape(encoder):
     if encoder is OwnAuthority.to_record:
         kind = OwnAuthority
         values = [dataclasses.replace(each, password="any") for each in samples(kind)]
+    elif isinstance(codec := getattr(encoder, "__self__", None), Codec):
+        values = samples(codec.kind)
     else:
         values = samples(next(iter(typing.get_type_hints(encoder).values())))
     records = [json.loads(encode(record)) for record in map(encoder, values) if record]

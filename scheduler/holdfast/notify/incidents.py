@@ -6,11 +6,14 @@ of its own, since each is told of other things.
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple
+from typing import Annotated, NamedTuple
 
+from pydantic import PlainSerializer
+
+from holdfast.codec import Codec
 from holdfast.notify.alerts import Level
 from holdfast.notify.message import Kind, Status
-from holdfast.notify.subjects import Subject, subject_from_json, subject_to_json
+from holdfast.notify.subjects import Subject
 
 SOON_SECONDS = 60.0
 """After so long it is told that an operator must act, and that all is well again."""
@@ -18,6 +21,11 @@ SOON_SECONDS = 60.0
 JOINS = 0.5
 """What fails for this part of the time joins an incident: machines of a rack are not lost in the
 same second, and still are one message."""
+
+_Subjects = Annotated[
+    frozenset[Subject], PlainSerializer(lambda subjects: [s._asdict() for s in sorted(subjects)])
+]
+"""Stored as a sorted list of objects."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,8 +36,11 @@ class Incident:
     route: str
     kind: Kind
     since: float
-    subjects: frozenset[Subject]
-    left: frozenset[Subject]
+    subjects: _Subjects
+    left: _Subjects
+
+
+INCIDENT = Codec(Incident)
 
 
 class Change(NamedTuple):
@@ -132,27 +143,3 @@ def _began(
 
 def _kind(level: Level) -> Kind:
     return Kind.ACTION_REQUIRED if level is Level.ACTION_REQUIRED else Kind.FAILURE
-
-
-def incident_to_json(incident: Incident) -> dict[str, Any]:
-    """Return the record of an incident; `incident_from_json` is its inverse."""
-    return {
-        "id": incident.id,
-        "route": incident.route,
-        "kind": incident.kind.value,
-        "since": incident.since,
-        "subjects": [subject_to_json(each) for each in sorted(incident.subjects)],
-        "left": [subject_to_json(each) for each in sorted(incident.left)],
-    }
-
-
-def incident_from_json(data: Mapping[str, Any]) -> Incident:
-    """Raises KeyError, TypeError or ValueError when `data` is no such record."""
-    return Incident(
-        id=data["id"],
-        route=data["route"],
-        kind=Kind(data["kind"]),
-        since=float(data["since"]),
-        subjects=frozenset(map(subject_from_json, data["subjects"])),
-        left=frozenset(map(subject_from_json, data["left"])),
-    )

@@ -1,9 +1,9 @@
 """Notifications: what one says, and its record."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from typing import Any
+
+from holdfast.codec import Codec
 
 
 class Kind(StrEnum):
@@ -46,38 +46,7 @@ class Notification:
     instances: tuple[str, ...]
 
 
-def notification_to_json(message: Notification) -> dict[str, Any]:
-    """Return the record of a notification; `notification_from_json` is its inverse."""
-    return {
-        "id": message.id,
-        "number": message.number,
-        "route": message.route,
-        "key": message.key,
-        "kind": message.kind.value,
-        "status": message.status.value if message.status else None,
-        "at": message.at,
-        "title": message.title,
-        "text": message.text,
-        "services": list(message.services),
-        "instances": list(message.instances),
-    }
-
-
-def notification_from_json(data: Mapping[str, Any]) -> Notification:
-    """Raises KeyError, TypeError or ValueError when `data` is no such record."""
-    return Notification(
-        id=data["id"],
-        number=int(data["number"]),
-        route=data["route"],
-        key=data["key"],
-        kind=Kind(data["kind"]),
-        status=Status(data["status"]) if data["status"] else None,
-        at=float(data["at"]),
-        title=data["title"],
-        text=data["text"],
-        services=tuple(data["services"]),
-        instances=tuple(data["instances"]),
-    )
+NOTIFICATION = Codec(Notification)
 
 
 def rehearsal(route: str, key: str, at: float) -> tuple[Notification, Notification]:

@@ -16,21 +16,8 @@ from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.load import Record
 from holdfast.notify import words
 from holdfast.notify.alerts import Level, alerts
-from holdfast.notify.incidents import (
-    Change,
-    Incident,
-    Watch,
-    follow,
-    incident_from_json,
-    incident_to_json,
-)
-from holdfast.notify.message import (
-    Kind,
-    Notification,
-    Status,
-    notification_from_json,
-    notification_to_json,
-)
+from holdfast.notify.incidents import INCIDENT, Change, Incident, Watch, follow
+from holdfast.notify.message import NOTIFICATION, Kind, Notification, Status
 from holdfast.notify.routes import PROBLEMS, Route, Routes
 from holdfast.notify.subjects import SCHEDULER, Subject
 from holdfast.state.store import Writes
@@ -68,10 +55,10 @@ class Notifier:
         self._looked = 0.0
         self._over = False
         self._writes: dict[str, Record | None] = {}
-        waiting = sorted(self._read(stored, NOTIFICATIONS, notification_from_json), key=_number)
+        waiting = sorted(self._read(stored, NOTIFICATIONS, NOTIFICATION.from_json), key=_number)
         self._waiting = {each.id: each for each in waiting}
         self._number = waiting[-1].number if waiting else 0
-        incidents = self._read(stored, INCIDENTS, incident_from_json)
+        incidents = self._read(stored, INCIDENTS, INCIDENT.from_json)
         self._forget_others(incidents)
         self._watches = {
             route.name: Watch(tuple(each for each in incidents if each.route == route.name))
@@ -167,7 +154,7 @@ class Notifier:
         for incident in set(before.incidents) - set(watch.incidents):
             self._writes[INCIDENTS + incident.id] = None
         for incident in set(watch.incidents) - set(before.incidents):
-            self._writes[INCIDENTS + incident.id] = incident_to_json(incident)
+            self._writes[INCIDENTS + incident.id] = INCIDENT.to_json(incident)
         known = {each.id for each in before.incidents}
         for change in changes:
             id_ = self._new_id() if change.incident.id in known else change.incident.id
@@ -214,7 +201,7 @@ class Notifier:
     def _add(self, message: Notification) -> None:
         self._number = message.number
         self._waiting[message.id] = message
-        self._writes[NOTIFICATIONS + message.id] = notification_to_json(message)
+        self._writes[NOTIFICATIONS + message.id] = NOTIFICATION.to_json(message)
         self._changed = True
         of_route = [each for each in self._waiting.values() if each.route == message.route]
         if len(of_route) > MOST_WAITING and (surplus := _surplus(of_route)):

@@ -1,6 +1,5 @@
 """What an alert is about. Incidents store their subjects, so these are codes and names only."""
 
-from collections.abc import Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -43,14 +42,3 @@ _LABELS = {
 }
 
 SCHEDULER = Subject("", "", SubjectKind.SCHEDULER)
-
-
-def subject_to_json(subject: Subject) -> dict[str, str]:
-    """Return the subject as JSON; `subject_from_json` is its inverse."""
-    service, name, kind, owner = subject
-    return {"service": service, "name": name, "kind": kind.value, "owner": owner}
-
-
-def subject_from_json(data: Mapping[str, str]) -> Subject:
-    """Raises KeyError, TypeError or ValueError when `data` is no subject."""
-    return Subject(data["service"], data["name"], SubjectKind(data["kind"]), data["owner"])

@@ -12,7 +12,7 @@ from holdfast.core.records.load import Record
 from holdfast.rebuild.choices import NO_CHOICES, CannotRebuild, Choices
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.service import FoundService, RebuiltService
-from holdfast.service.hosted import HOSTED_PATH, Hosted, hosted_to_json, record_path
+from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path
 from holdfast.service.model import ServiceSpec
 
 
@@ -70,7 +70,7 @@ def rebuild_many(
         raise CannotRebuild(".\n".join(problems))
     ids, made = _records(found, named, ended, cluster, choices, now)
     writes: list[tuple[str, Record | None]] = [(MULTI_PATH, {})]
-    writes += [(record_path(s.name, HOSTED_PATH), hosted_to_json(h)) for h, s in services]
+    writes += [(record_path(s.name, HOSTED_PATH), HOSTED.to_json(h)) for h, s in services]
     lines = [f"{service}: {line}" for service, each in made.items() for line in each.lines]
     lines += [f"{service}: it gets no records, and its volumes are kept" for service in others]
     writes += new_records(ids, (each.ledger for each in made.values()))

@@ -70,7 +70,7 @@ def _encoded(
     return record, sorted(filter(None, required))
 
 
-def from_json(document: dict[str, Any]) -> ServiceSpec:
+def from_json(document: Mapping[str, Any]) -> ServiceSpec:
     """Return the service that `to_json` encoded.
 
     Raises UnknownSetting, or pydantic.ValidationError; both are a ValueError.

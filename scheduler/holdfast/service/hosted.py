@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any
 
+from holdfast.codec import Codec
 from holdfast.service.instance_names import service_key
 from holdfast.service.load import Warn, loads
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -50,6 +50,9 @@ class Hosted:
         return text
 
 
+HOSTED = Codec(Hosted)
+
+
 def _with_own_secrets(pod: PodSpec, folder: str) -> PodSpec:
     own = (replace(each, secret=f"{folder}/{each.secret.lstrip('/')}") for each in pod.secrets)
     return replace(pod, secrets=tuple(own))
@@ -71,18 +74,3 @@ def split_path(path: str) -> tuple[str, str]:
     """Return the service key and the path given to `record_path`; ("", path) for other records."""
     key, colon, rest = path.partition(":")
     return (key, rest) if colon and "/" not in key else ("", path)
-
-
-def hosted_to_json(hosted: Hosted) -> dict[str, Any]:
-    """Return the record as JSON; `hosted_from_json` reads it."""
-    return {
-        "name": hosted.name,
-        "yaml": hosted.yaml,
-        "environment": dict(hosted.environment),
-        "files": dict(hosted.files),
-    }
-
-
-def hosted_from_json(data: Mapping[str, Any]) -> Hosted:
-    """Return the record from JSON. Raises KeyError or TypeError if `data` is invalid."""
-    return Hosted(data["name"], data["yaml"], dict(data["environment"]), dict(data["files"]))

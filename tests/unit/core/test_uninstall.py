@@ -10,13 +10,7 @@ from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.records.load import is_being_uninstalled
 from holdfast.core.records.plan import Status
-from holdfast.core.records.uninstall import (
-    Forgotten,
-    Left,
-    Uninstalling,
-    uninstalling_from_json,
-    uninstalling_to_json,
-)
+from holdfast.core.records.uninstall import UNINSTALLING, Forgotten, Left, Uninstalling
 from holdfast.core.uninstall import LOOK_SECONDS
 from holdfast.mesos.messages import InverseOffer, TaskState, Unavailability
 from holdfast.service.encode import config_id
@@ -227,7 +221,7 @@ def test_deregistering_is_stored_before_the_framework_is_torn_down() -> None:
     for _ in range(100):
         effects = world.step(after=1.0)
         if any(isinstance(effect, ef.Teardown) for effect in effects):
-            assert uninstalling_from_json(world.store.load()["uninstalling"]).deregistering
+            assert UNINSTALLING.from_json(world.store.load()["uninstalling"]).deregistering
             return
         world.round()
     raise AssertionError("the framework is never torn down")
@@ -320,7 +314,7 @@ def test_the_record_survives_being_stored() -> None:
         forgotten=(Forgotten("db-0", "host-1", ("v1", "v2"), 4.0),),
         left=(Left("v9", "volume", 10.0, "host-2", "other"),),
     )
-    assert uninstalling_from_json(uninstalling_to_json(record)) == record
+    assert UNINSTALLING.from_json(UNINSTALLING.to_json(record)) == record
 
 
 def test_what_others_took_at_once_is_taken_for_given_back_after_a_while() -> None:

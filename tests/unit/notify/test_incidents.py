@@ -8,13 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from holdfast.notify.alerts import Level
-from holdfast.notify.incidents import (
-    Change,
-    Watch,
-    follow,
-    incident_from_json,
-    incident_to_json,
-)
+from holdfast.notify.incidents import INCIDENT, Change, Watch, follow
 from holdfast.notify.message import Kind, Status
 from holdfast.notify.subjects import Subject
 
@@ -51,8 +45,8 @@ class Told:
 
     def fail_over(self) -> None:
         """Another scheduler goes on, with what was stored."""
-        stored = [json.dumps(incident_to_json(each)) for each in self.watch.incidents]
-        self.watch = Watch(tuple(incident_from_json(json.loads(each)) for each in stored))
+        stored = [json.dumps(INCIDENT.to_json(each)) for each in self.watch.incidents]
+        self.watch = Watch(tuple(INCIDENT.from_json(json.loads(each)) for each in stored))
 
 
 levels = st.dictionaries(st.sampled_from(DB), st.sampled_from(Level))

@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.load import open_services
-from holdfast.core.records.framework_ids import FRAMEWORK_PATH, framework_ids_from_json
+from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH
 from holdfast.daemon.service_folders import read_services
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
@@ -27,7 +27,7 @@ def made_again(capture, folder, stopped):
         agents = tuple(replace(agent, in_use=frozenset()) for agent in cluster.agents)
         cluster = replace(cluster, agents=agents, tasks=(), ended=(), executors=())
     records = converted(capture.records, capture.about["format"])
-    ids = framework_ids_from_json(records[FRAMEWORK_PATH])
+    ids = FRAMEWORK_IDS.from_json(records[FRAMEWORK_PATH])
     framework = Framework("data", "root", "data-principal", "zk:2181")
     only = load(capture.folder / "svc.yml", {}) if capture.kind == "single" else None
     lost = {

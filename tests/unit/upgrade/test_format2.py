@@ -12,7 +12,7 @@ from holdfast.core.records.encode import pod_from_json, pod_to_json, retired_fro
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.load import BadRecord, open_ledger
 from holdfast.core.records.pods import BackupSource, Certified, Port, Predecessor, Volume
-from holdfast.notify.incidents import incident_from_json
+from holdfast.notify.incidents import INCIDENT
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 from holdfast.upgrade.errors import CannotUpgrade
 from holdfast.upgrade.format2 import to_format_3
@@ -181,7 +181,7 @@ def test_an_incident_stays_about_the_same_subjects():
     }
     data = {"id": "1", "route": "r", "kind": "failure", "since": 1.0}
     data |= {"subjects": [["db", label] for label in expected], "left": [["", "scheduler"]]}
-    incident = incident_from_json(converted(data, "incidents/1"))
+    incident = INCIDENT.from_json(converted(data, "incidents/1"))
     assert (incident.subjects, incident.left) == (set(expected.values()), {SCHEDULER})
 
 

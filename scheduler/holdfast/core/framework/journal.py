@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from holdfast.core.effects import Journalled
 from holdfast.core.errors import Outcome
 from holdfast.core.events import Verb
-from holdfast.core.records.journal import KEPT, STORED_STATUS, Entry, entry_from_json, entry_to_json
-from holdfast.core.records.load import BadRecord, Record, Stored
+from holdfast.core.records.journal import ENTRY, KEPT, STORED_STATUS, Entry
+from holdfast.core.records.load import Record, Stored, read_folder
 
 FOLDER = "commands/"
 
@@ -40,7 +40,7 @@ class FrameworkJournal:
 
     def __init__(self, stored: Stored) -> None:
         """Raises BadRecord."""
-        found = dict(_read(path, data) for path, data in stored.items() if path.startswith(FOLDER))
+        found = dict(read_folder(stored, FOLDER, _numbered).values())
         self.commands = deque((found[number] for number in sorted(found)), maxlen=KEPT)
         self._next = max(found, default=-1) + 1
 
@@ -63,7 +63,7 @@ class FrameworkJournal:
         for each in [command for command in commands if command not in self.commands]:
             entry = Entry(self._next, each.at, each.by, each.what, each.status, each.text)
             path = f"{FOLDER}{entry.number % KEPT:03}"
-            writes[path] = {**entry_to_json(entry), "service": each.service}
+            writes[path] = {**ENTRY.to_json(entry), "service": each.service}
             self.commands.append(each)
             self._next += 1
         return writes
@@ -75,9 +75,6 @@ def _did(command: Journalled, verb: Verb) -> bool:
     return done and f"{command.what} ".startswith(f"{verb} ")
 
 
-def _read(path: str, data: Record) -> tuple[int, Journalled]:
-    try:
-        entry = entry_from_json(data)
-        return entry.number, entry.journalled(str(data["service"]))
-    except (KeyError, TypeError, ValueError) as error:
-        raise BadRecord(path, error) from error
+def _numbered(record: Record) -> tuple[int, Journalled]:
+    entry = ENTRY.from_json(record)
+    return entry.number, entry.journalled(str(record["service"]))

@@ -5,11 +5,7 @@ from dataclasses import replace
 
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.service import deletions
-from holdfast.core.records.framework_ids import (
-    FRAMEWORK_PATH,
-    FrameworkIds,
-    framework_ids_to_json,
-)
+from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import (
     BadRecord,
@@ -17,17 +13,12 @@ from holdfast.core.records.load import (
     Stored,
     is_being_uninstalled,
     open_ledger,
+    read_record,
     stored_target,
 )
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.updates.update import update
-from holdfast.service.hosted import (
-    HOSTED_PATH,
-    Hosted,
-    hosted_from_json,
-    record_path,
-    split_path,
-)
+from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path, split_path
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
 
@@ -49,10 +40,10 @@ def open_services(
     if only is not None:
         records = {service_key(only.name): records.get(service_key(only.name), {})}
     for key, of_it in records.items():
-        hosted = _hosted(key, of_it)
-        if hosted is None and only is None:
+        if HOSTED_PATH not in of_it and only is None:
             continue
         try:
+            hosted = read_record(of_it, HOSTED_PATH, HOSTED.from_json)
             # What runs goes on, also if a newer release would no longer accept its svc.yml.
             spec = stored_target(of_it) or _definition(only, hosted, framework)
             if ending is not None and ending.deregistering:
@@ -81,7 +72,7 @@ def new_records(ids: FrameworkIds, ledgers: Iterable[Ledger]) -> list[tuple[str,
         for ledger in ledgers
         for path, data in ledger.take_writes()
     ]
-    return [*writes, (FRAMEWORK_PATH, framework_ids_to_json(ids))]
+    return [*writes, (FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(ids))]
 
 
 def last_records(stored: Stored) -> dict[str, Record | None]:
@@ -106,15 +97,6 @@ def _by_service(stored: Stored) -> dict[str, dict[str, Record]]:
         if key:
             records.setdefault(key, {})[rest] = data
     return records
-
-
-def _hosted(key: str, records: Stored) -> Hosted | None:
-    if HOSTED_PATH not in records:
-        return None
-    try:
-        return hosted_from_json(records[HOSTED_PATH])
-    except (KeyError, TypeError, ValueError) as error:
-        raise BadRecord(f"{key}:{HOSTED_PATH}", error) from error
 
 
 def _definition(

@@ -25,13 +25,9 @@ from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.records.framework_ids import (
-    FRAMEWORK_PATH,
-    framework_ids_from_json,
-    framework_ids_to_json,
-)
+from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
 from holdfast.core.records.ledger import GIVEN_UP_PATH, Ledger
-from holdfast.core.records.load import Record, Stored, open_ledger
+from holdfast.core.records.load import Record, Stored, open_ledger, read_record
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.records.unrecorded import Unrecorded, newest, runs
@@ -112,7 +108,7 @@ class FrameworkScheduler:
         self._surely_at: float | None = None
         self._writes: dict[str, Record | None] = {}
         self._out: list[ef.Effect] = []
-        self._ids = framework_ids_from_json(stored.get(FRAMEWORK_PATH))
+        self._ids = read_record(stored, FRAMEWORK_PATH, FRAMEWORK_IDS.from_json) or NONE_YET
         self._discipline = OfferDiscipline(limit, stored.get(SELECTED_PATH, {}).get("services", ()))
         self._journal = FrameworkJournal(stored)
         self._uninstall = FrameworkUninstall(stored, many=start is None)
@@ -302,7 +298,7 @@ class FrameworkScheduler:
                 self._told = self._surely_at = None
                 if event.framework_id != self.framework_id:
                     self._ids = self._ids.renewed(event.framework_id)
-                    self._writes[FRAMEWORK_PATH] = framework_ids_to_json(self._ids)
+                    self._writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
             case ev.Disconnected():
                 self._subscription = None
                 self._failed_calls.clear()
@@ -361,7 +357,7 @@ class FrameworkScheduler:
             return
         if self._subscription is None or not self._kills.begin(id_, now):
             return
-        self._writes.setdefault(FRAMEWORK_PATH, framework_ids_to_json(self._ids))
+        self._writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(self._ids))
         self._out.append(ef.Kill(id_, status.agent_id))
         self._out.append(ef.Log(f"killing {id_}: its service was removed"))
 

@@ -32,7 +32,7 @@ from holdfast.core.updates.update import (
 from holdfast.core.view import View
 from holdfast.service.admission.commands import command_ids
 from holdfast.service.admission.policy import Policy
-from holdfast.service.hosted import HOSTED_PATH, Hosted, hosted_to_json, record_path
+from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path
 from holdfast.service.instance_names import service_key
 from holdfast.state.store import LAST_RECORD
 
@@ -181,7 +181,7 @@ class HostedService:
     ) -> Iterator[ef.Effect]:
         """Answer the order that added the service, with the `warning` if any, and begin."""
         name = self.ledger.service.name
-        yield ef.Write(HOSTED_PATH, hosted_to_json(order.hosted))
+        yield ef.Write(HOSTED_PATH, HOSTED.to_json(order.hosted))
         text = (
             f"{name} was added. Its URL ends with /v1/service/{service_key(name)}: there `holdfast"
             " plan show deploy` shows the progress"
@@ -202,7 +202,7 @@ class HostedService:
             take_start(self.ledger, self._start, leads=True)
         if answer.outcome is Outcome.DONE and self.hosted is not None:
             self.hosted = order.hosted
-            yield ef.Write(HOSTED_PATH, hosted_to_json(order.hosted))
+            yield ef.Write(HOSTED_PATH, HOSTED.to_json(order.hosted))
         yield from self._answer(ev.Verb.UPDATE_START, order, answer, now, warning)
         yield from self._go_on(now)
 

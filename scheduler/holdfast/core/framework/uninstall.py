@@ -9,14 +9,9 @@ from dataclasses import replace
 from holdfast.core.effects import Effect, Log, Teardown, Wipe
 from holdfast.core.framework.view import waits_for
 from holdfast.core.plans.derive import DEPLOY
-from holdfast.core.records.load import BadRecord, Record, Stored
+from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.core.records.plan import Phase, Plan, Status, Step
-from holdfast.core.records.uninstall import (
-    UNINSTALLING_PATH,
-    Uninstalling,
-    uninstalling_from_json,
-    uninstalling_to_json,
-)
+from holdfast.core.records.uninstall import UNINSTALLING, UNINSTALLING_PATH, Uninstalling
 from holdfast.core.uninstall import DEREGISTER
 from holdfast.core.view import View
 from holdfast.service.model import Strategy
@@ -39,11 +34,7 @@ class FrameworkUninstall:
 
     def __init__(self, stored: Stored, many: bool) -> None:
         """Raises BadRecord."""
-        data = stored.get(UNINSTALLING_PATH)
-        try:
-            self.record = uninstalling_from_json(data) if data is not None else None
-        except (KeyError, TypeError, ValueError) as error:
-            raise BadRecord(UNINSTALLING_PATH, error) from error
+        self.record = read_record(stored, UNINSTALLING_PATH, UNINSTALLING.from_json)
         self._many = many
         self._stored = self.record
         self._asked = -1e9
@@ -67,7 +58,7 @@ class FrameworkUninstall:
         if self.record is None or self.record == self._stored:
             return {}
         self._stored = self.record
-        return {UNINSTALLING_PATH: {**uninstalling_to_json(self.record), MANY: self._many}}
+        return {UNINSTALLING_PATH: {**UNINSTALLING.to_json(self.record), MANY: self._many}}
 
     def subscribed(self) -> None:
         """What was sent to the master before may be lost."""

@@ -1,19 +1,17 @@
-"""Stores the records of pod instances, of what they left behind, and of destroy intents as JSON."""
+"""Stores the records of pod instances, of what they left behind, and of destroy intents as JSON.
+
+What each pod instance has is converted by hand: that is done at each status update, and for all
+instances at the start.
+"""
 
 from collections.abc import Mapping
-from dataclasses import asdict
 from typing import Any
 from urllib.parse import quote
 
-from holdfast.core.records.causes import (
-    NO_MESSAGE,
-    Cause,
-    cause_from_json,
-    cause_to_json,
-)
-from holdfast.core.records.failures import failure_from_json, failure_to_json
+from holdfast.codec import Codec
+from holdfast.core.records.causes import NO_MESSAGE, Cause, cause_from_json, cause_to_json
+from holdfast.core.records.failures import FAILURE
 from holdfast.core.records.pods import (
-    BackupSource,
     Certified,
     DestroyIntent,
     Mount,
@@ -30,6 +28,10 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ANY_ROLE
 
 Json = Mapping[str, Any]
+
+INTENT = Codec(DestroyIntent)
+_SEEN = Codec(Seen)
+_PREDECESSOR = Codec(Predecessor)
 
 
 def pod_path(name: str) -> str:
@@ -76,7 +78,7 @@ def _task_to_json(task: Task) -> dict[str, Any]:
         **({"certified": _certified_to_json(task.certified)} if task.certified else {}),
         **({"proving": task.proving} if task.proving is not None else {}),
         **({"last_status": task.last_status} if task.last_status else {}),
-        **({"failed": failure_to_json(task.failed)} if task.failed else {}),
+        **({"failed": FAILURE.to_json(task.failed)} if task.failed else {}),
         **({"fenced": list(task.fenced)} if task.fenced else {}),
         **({"confirmed_stopped": True} if task.confirmed_stopped else {}),
         **({"mount": task.mount.value} if task.mount else {}),
@@ -103,7 +105,7 @@ def _task_from_json(data: Json) -> Task:
         certified=_certified_from_json(data["certified"]) if data.get("certified") else None,
         proving=data.get("proving"),
         last_status=data.get("last_status", ""),
-        failed=failure_from_json(data["failed"]) if data.get("failed") else None,
+        failed=FAILURE.from_json(data["failed"]) if data.get("failed") else None,
         fenced=tuple(data.get("fenced", ())),
         confirmed_stopped=data.get("confirmed_stopped", False),
         mount=Mount(data["mount"]) if data.get("mount") else None,
@@ -128,7 +130,7 @@ def _reservation_to_json(reservation: Reservation) -> dict[str, Any]:
         "pre_reserved_role": reservation.pre_reserved_role,
         "framework_id": reservation.framework_id,
         "used": reservation.used,
-        "seen": _seen_to_json(reservation.seen) if reservation.seen else None,
+        "seen": _SEEN.to_json(reservation.seen) if reservation.seen else None,
     }
 
 
@@ -162,26 +164,6 @@ def _volume_from_json(data: Json) -> Volume:
     )
 
 
-def _seen_to_json(seen: Seen) -> dict[str, Any]:
-    return {
-        "cpus": seen.cpus,
-        "memory_mb": seen.memory_mb,
-        "gpus": seen.gpus,
-        "ports": sorted(seen.ports),
-        "volumes": sorted(seen.volumes),
-    }
-
-
-def _seen_from_json(data: Json) -> Seen:
-    return Seen(
-        cpus=data["cpus"],
-        memory_mb=data["memory_mb"],
-        gpus=data["gpus"],
-        ports=frozenset(data["ports"]),
-        volumes=frozenset(data["volumes"]),
-    )
-
-
 def _reservation_from_json(data: Json) -> Reservation:
     return Reservation(
         resource_id=data["resource_id"],
@@ -200,25 +182,7 @@ def _reservation_from_json(data: Json) -> Reservation:
         pre_reserved_role=data.get("pre_reserved_role", ANY_ROLE),
         framework_id=data["framework_id"],
         used=data.get("used", True),
-        seen=_seen_from_json(data["seen"]) if data.get("seen") else None,
-    )
-
-
-def _replaced_to_json(replaced: Predecessor) -> dict[str, Any]:
-    source = {"source": asdict(replaced.source)} if replaced.source else {}
-    return {"ip": replaced.ip, "hostname": replaced.hostname, **source}
-
-
-def _replaced_from_json(data: Json) -> Predecessor:
-    ip, hostname = data["ip"], data["hostname"]
-    return Predecessor(
-        ip, hostname, _source_from_json(data["source"]) if "source" in data else None
-    )
-
-
-def _source_from_json(data: Json) -> BackupSource:
-    return BackupSource(
-        data["backup"], data["snapshot"], data["time"], data["instance"], data["service"]
+        seen=_SEEN.from_json(data["seen"]) if data.get("seen") else None,
     )
 
 
@@ -232,7 +196,7 @@ def pod_to_json(pod: Pod) -> dict[str, Any]:
         "executor": pod.executor,
         "deployed": pod.deployed,
         "hook": pod.hook,
-        "replaced": _replaced_to_json(pod.replaced) if pod.replaced else None,
+        "replaced": _PREDECESSOR.to_json(pod.replaced) if pod.replaced else None,
         "spared": dict(pod.spared),
         "restart": cause_to_json(pod.restart) if pod.restart else None,
         "replace_at": pod.replace_at,
@@ -249,7 +213,7 @@ def pod_from_json(data: Json) -> Pod:
         executor=data["executor"],
         deployed=data["deployed"],
         hook=data["hook"],
-        replaced=_replaced_from_json(data["replaced"]) if data.get("replaced") else None,
+        replaced=_PREDECESSOR.from_json(data["replaced"]) if data.get("replaced") else None,
         spared=data["spared"],
         restart=_optional_cause(data["restart"]),
         replace_at=data["replace_at"],
@@ -274,15 +238,6 @@ def retired_from_json(data: Json) -> Retired:
         reason=cause_from_json(data["reason"]),
         at=data["at"],
     )
-
-
-def intent_to_json(intent: DestroyIntent) -> dict[str, Any]:
-    return {"volume_id": intent.volume_id, "at": intent.at, "owner": intent.owner}
-
-
-def intent_from_json(data: Json) -> DestroyIntent:
-    """Raises KeyError or TypeError when `data` is not such a record."""
-    return DestroyIntent(volume_id=data["volume_id"], at=data["at"], owner=data["owner"])
 
 
 def paused_from_json(data: Mapping[str, Any]) -> frozenset[str]:

@@ -1,10 +1,11 @@
 """The last failure of a task, kept over its relaunches."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
-from typing import Any
+from typing import Annotated
+
+from holdfast.codec import OMIT_EMPTY, Codec
 
 FORGOTTEN_SECONDS = 24 * 3600.0
 """After so long without a failure the next one is counted as the first."""
@@ -41,7 +42,7 @@ class LastFailure:
     at: float
     times: int
     first: float
-    full_volumes: tuple[str, ...] = ()
+    full_volumes: Annotated[tuple[str, ...], OMIT_EMPTY] = ()
 
     def __str__(self) -> str:
         if self.times == 1:
@@ -61,25 +62,4 @@ def next_failure(
     return LastFailure(kind, text, now, before.times + 1, before.first)
 
 
-def failure_to_json(failure: LastFailure) -> dict[str, Any]:
-    """Return the failure as JSON; `failure_from_json` is its inverse."""
-    return {
-        "kind": failure.kind.value,
-        "text": failure.text,
-        "at": failure.at,
-        "times": failure.times,
-        "first": failure.first,
-        **({"full_volumes": list(failure.full_volumes)} if failure.full_volumes else {}),
-    }
-
-
-def failure_from_json(data: Mapping[str, Any]) -> LastFailure:
-    """Raises ValueError for an unknown kind, and KeyError or TypeError for what is no failure."""
-    return LastFailure(
-        kind=FailureKind(data["kind"]),
-        text=data["text"],
-        at=data["at"],
-        times=data["times"],
-        first=data["first"],
-        full_volumes=tuple(data.get("full_volumes", ())),
-    )
+FAILURE = Codec(LastFailure)

@@ -4,11 +4,12 @@ After its failover timeout a framework goes on under a new id, on volumes that a
 one before. So none of them is ever forgotten.
 """
 
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Annotated
 
-Json = Mapping[str, Any]
+from pydantic import Field
+
+from holdfast.codec import Codec
 
 FRAMEWORK_PATH = "framework"
 
@@ -17,7 +18,7 @@ FRAMEWORK_PATH = "framework"
 class FrameworkIds:
     """`current` is None before the first subscription; `former` are those it had, oldest first."""
 
-    current: str | None = None
+    current: Annotated[str | None, Field(alias="id")] = None
     former: tuple[str, ...] = ()
 
     @property
@@ -37,11 +38,4 @@ NONE_YET = FrameworkIds()
 """Of a framework that Mesos does not know yet."""
 
 
-def framework_ids_to_json(ids: FrameworkIds) -> dict[str, Any]:
-    """Return the record as JSON; `framework_ids_from_json` is its inverse."""
-    return {"id": ids.current, "former": list(ids.former)}
-
-
-def framework_ids_from_json(data: Json | None) -> FrameworkIds:
-    """Return the ids in the record, if there is one. Raises KeyError."""
-    return NONE_YET if data is None else FrameworkIds(data["id"], tuple(data["former"]))
+FRAMEWORK_IDS = Codec(FrameworkIds)

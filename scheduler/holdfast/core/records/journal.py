@@ -5,10 +5,10 @@ stored in one transaction with what the command changed. Values of parameters ar
 """
 
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass
-from typing import Any
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 
+from holdfast.codec import Codec
 from holdfast.core.effects import Journalled, Reply
 from holdfast.core.errors import Outcome
 
@@ -67,18 +67,4 @@ def journal_path(entry: Entry) -> str:
     return f"journal/{entry.number % KEPT:03}"
 
 
-def entry_to_json(entry: Entry) -> dict[str, Any]:
-    """Return the record of an entry; `entry_from_json` is its inverse."""
-    return asdict(entry)
-
-
-def entry_from_json(data: Mapping[str, Any]) -> Entry:
-    """Raises KeyError or ValueError when `data` is no such record."""
-    return Entry(
-        number=int(data["number"]),
-        at=float(data["at"]),
-        by=str(data["by"]),
-        what=str(data["what"]),
-        status=int(data["status"]),
-        text=str(data["text"]),
-    )
+ENTRY = Codec(Entry)

@@ -12,10 +12,10 @@ from holdfast.core.records import maintenance
 from holdfast.core.records.backups import BackupRecord, backup_path, backup_to_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.index import Index, PeerAddresses
-from holdfast.core.records.journal import Entry, Journal, entry_to_json, journal_path
-from holdfast.core.records.overrides import PlanOverrides, orders_to_json
+from holdfast.core.records.journal import ENTRY, Entry, Journal, journal_path
+from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
-from holdfast.core.records.replacements import ReplacementHistory, history_to_json
+from holdfast.core.records.replacements import HISTORY, ReplacementHistory
 from holdfast.core.records.sizes import (
     SIZES_PATH,
     OrderedSize,
@@ -26,12 +26,12 @@ from holdfast.core.records.sizes import (
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.core.records.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
 from holdfast.core.records.uninstall import (
+    HOLDING,
+    UNINSTALLING,
     UNINSTALLING_PATH,
     HeldReservation,
     Uninstalling,
     holding_path,
-    holding_to_json,
-    uninstalling_to_json,
 )
 from holdfast.core.records.unrecorded import ROLL_CALL, Unrecorded, newest
 from holdfast.core.records.writers import unfenced_volumes
@@ -225,7 +225,7 @@ class Ledger:
 
     def put_intent(self, intent: DestroyIntent) -> None:
         self.intents[intent.volume_id] = intent
-        self._write(records.intent_path(intent.volume_id), records.intent_to_json(intent))
+        self._write(records.intent_path(intent.volume_id), records.INTENT.to_json(intent))
 
     def drop_intent(self, volume_id: str) -> None:
         del self.intents[volume_id]
@@ -233,7 +233,7 @@ class Ledger:
 
     def put_orders(self, orders: PlanOverrides) -> None:
         self.orders[orders.plan] = orders
-        self._write(orders_path(orders.plan), orders_to_json(orders))
+        self._write(orders_path(orders.plan), OVERRIDES.to_json(orders))
 
     def put_backup(self, record: BackupRecord) -> None:
         self.backups[record.plan] = record
@@ -258,16 +258,16 @@ class Ledger:
         self, by: str, words: Sequence[str], reply: Reply, now: float
     ) -> Journalled:
         entry = self.journal.note(by, words, reply, now)
-        self._write(journal_path(entry), entry_to_json(entry))
+        self._write(journal_path(entry), ENTRY.to_json(entry))
         return entry.journalled()
 
     def put_uninstalling(self, record: Uninstalling) -> None:
         self.uninstalling = record
-        self._write(UNINSTALLING_PATH, uninstalling_to_json(record))
+        self._write(UNINSTALLING_PATH, UNINSTALLING.to_json(record))
 
     def put_holding(self, holding: HeldReservation) -> None:
         self.holdings[holding.id] = holding
-        self._write(holding_path(holding.id), holding_to_json(holding))
+        self._write(holding_path(holding.id), HOLDING.to_json(holding))
 
     def forget_all(self, record: Uninstalling) -> None:
         """Nothing is to be written any more: the store is about to be wiped."""
@@ -276,16 +276,16 @@ class Ledger:
 
     def put_history(self, history: ReplacementHistory) -> None:
         self.history = history
-        self._write(HISTORY_PATH, history_to_json(history))
+        self._write(HISTORY_PATH, HISTORY.to_json(history))
 
     def put_window(self, window: maintenance.Window) -> None:
         self.windows[window.agent_id] = window
-        self._write(maintenance.window_path(window.agent_id), maintenance.window_to_json(window))
+        self._write(maintenance.window_path(window.agent_id), maintenance.WINDOW.to_json(window))
 
     def put_cordon(self, cordon: maintenance.Cordon) -> None:
         self.cordons[cordon.hostname] = cordon
         self._tell_on_host(cordon.hostname)
-        self._write(maintenance.cordon_path(cordon.hostname), maintenance.cordon_to_json(cordon))
+        self._write(maintenance.cordon_path(cordon.hostname), maintenance.CORDON.to_json(cordon))
 
     def drop_cordon(self, hostname: str) -> None:
         del self.cordons[hostname]

@@ -7,7 +7,7 @@ from holdfast.core.records import encode as records
 from holdfast.core.records.backups import BACKUPS, backup_from_json
 from holdfast.core.records.encode import paused_from_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
-from holdfast.core.records.journal import entry_from_json
+from holdfast.core.records.journal import ENTRY
 from holdfast.core.records.ledger import (
     DEPLOYED_PATH,
     GIVEN_UP_PATH,
@@ -16,17 +16,12 @@ from holdfast.core.records.ledger import (
     TARGET_PATH,
     Ledger,
 )
-from holdfast.core.records.maintenance import cordon_from_json, window_from_json
-from holdfast.core.records.overrides import orders_from_json
-from holdfast.core.records.replacements import history_from_json
+from holdfast.core.records.maintenance import CORDON, WINDOW
+from holdfast.core.records.overrides import OVERRIDES
+from holdfast.core.records.replacements import HISTORY
 from holdfast.core.records.sizes import SIZES_PATH, sizes_from_json
 from holdfast.core.records.starts import STARTS, start_from_json
-from holdfast.core.records.uninstall import (
-    HOLDINGS,
-    UNINSTALLING_PATH,
-    holding_from_json,
-    uninstalling_from_json,
-)
+from holdfast.core.records.uninstall import HOLDING, HOLDINGS, UNINSTALLING, UNINSTALLING_PATH
 from holdfast.service.encode import config_id, from_json
 from holdfast.service.model import ServiceSpec
 
@@ -55,7 +50,7 @@ def open_ledger(
 
     `framework` are the ids of the framework, which the service shares. Raises BadRecord.
     """
-    configs = _all(stored, "configs/", lambda data: from_json(dict(data)))
+    configs = read_folder(stored, "configs/", from_json)
     target = stored.get(TARGET_PATH)
     target_id = config_id(definition) if target is None else target["id"]
     service = definition if target is None else configs.get(target_id)
@@ -68,23 +63,25 @@ def open_ledger(
         {**configs, target_id: service},
         framework=framework,
         given_up=stored.get(GIVEN_UP_PATH, {}).get("ids", ()),
-        pods=_by(lambda p: p.name, _all(stored, "pods/", records.pod_from_json)),
-        retired=_by(lambda r: r.id, _all(stored, "retired/", records.retired_from_json)),
-        intents=_by(lambda i: i.volume_id, _all(stored, "intents/", records.intent_from_json)),
-        orders=_by(lambda o: o.plan, _all(stored, "plans/", orders_from_json)),
-        journal=_all(stored, "journal/", entry_from_json).values(),
-        files=_all(stored, "files/", lambda data: str(data["content"])),
-        windows=_all(stored, "windows/", window_from_json),
-        cordons=_all(stored, "cordons/", cordon_from_json),
+        pods=_by(lambda p: p.name, read_folder(stored, "pods/", records.pod_from_json)),
+        retired=_by(lambda r: r.id, read_folder(stored, "retired/", records.retired_from_json)),
+        intents=_by(
+            lambda i: i.volume_id, read_folder(stored, "intents/", records.INTENT.from_json)
+        ),
+        orders=_by(lambda o: o.plan, read_folder(stored, "plans/", OVERRIDES.from_json)),
+        journal=read_folder(stored, "journal/", ENTRY.from_json).values(),
+        files=read_folder(stored, "files/", lambda data: str(data["content"])),
+        windows=read_folder(stored, "windows/", WINDOW.from_json),
+        cordons=read_folder(stored, "cordons/", CORDON.from_json),
         deployed=deployed["config"] if deployed else None,
         updating=deployed is not None if target is None else target["updating"],
-        uninstalling=_one(stored, UNINSTALLING_PATH, uninstalling_from_json),
-        paused=_all(stored, PAUSED, paused_from_json),
-        holdings=_by(lambda h: h.id, _all(stored, HOLDINGS, holding_from_json)),
-        history=_one(stored, HISTORY_PATH, history_from_json),
-        starts=_by(lambda s: s.scheduler, _all(stored, STARTS, start_from_json)),
-        backups=_all(stored, BACKUPS, backup_from_json),
-        sizes=_one(stored, SIZES_PATH, sizes_from_json) or {},
+        uninstalling=read_record(stored, UNINSTALLING_PATH, UNINSTALLING.from_json),
+        paused=read_folder(stored, PAUSED, paused_from_json),
+        holdings=_by(lambda h: h.id, read_folder(stored, HOLDINGS, HOLDING.from_json)),
+        history=read_record(stored, HISTORY_PATH, HISTORY.from_json),
+        starts=_by(lambda s: s.scheduler, read_folder(stored, STARTS, start_from_json)),
+        backups=read_folder(stored, BACKUPS, backup_from_json),
+        sizes=read_record(stored, SIZES_PATH, sizes_from_json) or {},
     )
     if target is None:
         ledger.store_target()
@@ -96,7 +93,7 @@ def open_ledger(
 def stored_target(stored: Stored) -> ServiceSpec | None:
     """Return the service that the records say to run, None without one. Raises BadRecord."""
     target = stored.get(TARGET_PATH, {}).get("id")
-    return _all(stored, f"configs/{target}", lambda data: from_json(dict(data))).get("")
+    return read_folder(stored, f"configs/{target}", from_json).get("")
 
 
 def is_being_uninstalled(stored: Stored) -> bool:
@@ -104,26 +101,22 @@ def is_being_uninstalled(stored: Stored) -> bool:
     return UNINSTALLING_PATH in stored
 
 
-def _one(stored: Stored, path: str, read: Callable[[Record], T]) -> T | None:
-    """The record at the path, read; None without one."""
-    if path not in stored:
-        return None
+def read_record(stored: Stored, path: str, read: Callable[[Record], T]) -> T | None:
+    """Return what `read` makes of the record; None without one. Raises BadRecord."""
+    return _read(stored, path, read) if path in stored else None
+
+
+def read_folder(stored: Stored, prefix: str, read: Callable[[Record], T]) -> dict[str, T]:
+    """Return what `read` makes of each record there, by the rest of its path. Raises BadRecord."""
+    paths = (path for path in stored if path.startswith(prefix))
+    return {path.removeprefix(prefix): _read(stored, path, read) for path in paths}
+
+
+def _read(stored: Stored, path: str, read: Callable[[Record], T]) -> T:
     try:
         return read(stored[path])
-    except (KeyError, TypeError, ValueError) as error:
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise BadRecord(path, error) from error
-
-
-def _all(stored: Stored, prefix: str, read: Callable[[Mapping[str, Any]], T]) -> dict[str, T]:
-    """Every record under the prefix, read; by the rest of its path."""
-    result = {}
-    for path, data in stored.items():
-        if path.startswith(prefix):
-            try:
-                result[path.removeprefix(prefix)] = read(data)
-            except (KeyError, TypeError, ValueError) as error:
-                raise BadRecord(path, error) from error
-    return result
 
 
 def _by(key: Callable[[T], str], items: Mapping[str, T]) -> dict[str, T]:

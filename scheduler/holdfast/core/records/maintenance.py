@@ -1,8 +1,8 @@
 """The records of machines under maintenance: accepted windows, and hosts an operator closed."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any
+
+from holdfast.codec import Codec
 
 LEAD_SECONDS = 300.0
 """For so long before its window begins an agent counts as going down."""
@@ -50,15 +50,6 @@ def window_path(agent_id: str) -> str:
     return f"windows/{agent_id}"
 
 
-def window_to_json(window: Window) -> dict[str, Any]:
-    return {"agent_id": window.agent_id, "start": window.start, "end": window.end}
-
-
-def window_from_json(data: Mapping[str, Any]) -> Window:
-    """Raises KeyError when `data` is not such a record."""
-    return Window(data["agent_id"], data["start"], data["end"])
-
-
 @dataclass(frozen=True, slots=True)
 class Cordon:
     """An operator services the host since `at`: what is there is stopped, nothing starts there."""
@@ -71,10 +62,5 @@ def cordon_path(hostname: str) -> str:
     return f"cordons/{hostname}"
 
 
-def cordon_to_json(cordon: Cordon) -> dict[str, Any]:
-    return {"hostname": cordon.hostname, "at": cordon.at}
-
-
-def cordon_from_json(data: Mapping[str, Any]) -> Cordon:
-    """Raises KeyError when `data` is not such a record."""
-    return Cordon(data["hostname"], data["at"])
+WINDOW = Codec(Window)
+CORDON = Codec(Cordon)

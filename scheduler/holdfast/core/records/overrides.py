@@ -6,12 +6,10 @@ as in dcos-commons (PlansQueries).
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
 
+from holdfast.codec import Codec, SortedSet
 from holdfast.core.errors import Outcome
 from holdfast.core.records.plan import Phase, Plan, Status, Step
-
-Json = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,13 +37,13 @@ class PlanOverrides:
 
     plan: str
     interrupted: bool = False
-    phases: frozenset[str] = frozenset()
-    forced: frozenset[tuple[str, str]] = frozenset()
+    phases: SortedSet[str] = frozenset()
+    forced: SortedSet[tuple[str, str]] = frozenset()
     canaries: Mapping[str, Canary] = field(default_factory=dict)
     about: str = ""
     run: int = 0
     parameters: Mapping[str, str] = field(default_factory=dict, repr=False)
-    done: frozenset[tuple[str, str]] = frozenset()
+    done: SortedSet[tuple[str, str]] = frozenset()
     started: float = 0.0
 
     @property
@@ -148,43 +146,4 @@ def restart(orders: PlanOverrides, phase: Phase | None, step: Step | None) -> Pl
     return new if step else replace(new, phases=new.phases - {phase.name})
 
 
-def orders_to_json(orders: PlanOverrides) -> dict[str, Any]:
-    """Return the orders as a record; `orders_from_json` is its inverse."""
-    return {
-        "plan": orders.plan,
-        "interrupted": orders.interrupted,
-        "phases": sorted(orders.phases),
-        "forced": _pairs(orders.forced),
-        "canaries": {
-            name: {"steps": list(canary.steps), "released": canary.released}
-            for name, canary in orders.canaries.items()
-        },
-        "about": orders.about,
-        "run": orders.run,
-        "parameters": dict(orders.parameters),
-        "done": _pairs(orders.done),
-        "started": orders.started,
-    }
-
-
-def orders_from_json(data: Json) -> PlanOverrides:
-    """Raises KeyError, TypeError or ValueError when `data` is not such a record."""
-    return PlanOverrides(
-        plan=data["plan"],
-        interrupted=data["interrupted"],
-        phases=frozenset(data["phases"]),
-        forced=frozenset((phase, step) for phase, step in data["forced"]),
-        canaries={
-            name: Canary(tuple(canary["steps"]), canary["released"])
-            for name, canary in data["canaries"].items()
-        },
-        about=data["about"],
-        run=data["run"],
-        parameters=data["parameters"],
-        done=frozenset((phase, step) for phase, step in data["done"]),
-        started=data.get("started", 0.0),
-    )
-
-
-def _pairs(steps: frozenset[tuple[str, str]]) -> list[list[str]]:
-    return sorted([phase, step] for phase, step in steps)
+OVERRIDES = Codec(PlanOverrides, optional={"started"})

@@ -7,10 +7,11 @@ before the call that acts on it is sent.
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Any
+from typing import Annotated, Any
 
 from immutables import Map
 
+from holdfast.codec import OMIT_EMPTY, SortedSet
 from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.failures import LastFailure
 from holdfast.mesos.messages import TaskState
@@ -99,8 +100,8 @@ class Seen:
     cpus: float
     memory_mb: float
     gpus: float
-    ports: frozenset[int]
-    volumes: frozenset[str]
+    ports: SortedSet[int]
+    volumes: SortedSet[str]
 
     def shared_with(self, other: "Seen") -> "Seen":
         """Return what both of them have."""
@@ -310,7 +311,7 @@ class Predecessor:
 
     ip: str
     hostname: str
-    source: BackupSource | None = None
+    source: Annotated[BackupSource | None, OMIT_EMPTY] = None
 
 
 @dataclass(frozen=True, slots=True)

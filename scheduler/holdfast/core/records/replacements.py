@@ -1,8 +1,8 @@
 """Record of former replacements, which limits and disasters depend on."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any
+
+from holdfast.codec import Codec
 
 HOUR = 3600.0
 
@@ -21,15 +21,4 @@ class ReplacementHistory:
         return replace(self, replacements=(*recent, now))
 
 
-def history_to_json(history: ReplacementHistory) -> dict[str, Any]:
-    """Return the record as JSON; `history_from_json` is its inverse."""
-    return {
-        "replacements": list(history.replacements),
-        "disaster": history.disaster,
-        "ended": history.ended,
-    }
-
-
-def history_from_json(data: Mapping[str, Any]) -> ReplacementHistory:
-    """Raises KeyError or TypeError when `data` is not such a record."""
-    return ReplacementHistory(tuple(data["replacements"]), data["disaster"], data["ended"])
+HISTORY = Codec(ReplacementHistory)

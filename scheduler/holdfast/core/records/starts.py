@@ -130,7 +130,7 @@ def start_from_json(data: Mapping[str, Any]) -> SchedulerStart:
     """Raises KeyError, TypeError or ValueError when `data` is no such record."""
     return SchedulerStart(
         data["scheduler"],
-        from_json(dict(data["definition"])),
+        from_json(data["definition"]),
         data["version"],
         data["since"],
         tuple(data["refused"]),

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from holdfast.core.records.load import BadRecord, Record, Stored
+from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.core.roles.election import Election, Seen, Standing
 
 ROLES_PATH = "roles"
@@ -25,18 +25,19 @@ def elections_to_json(elections: Mapping[str, Election]) -> Record | None:
 
 def stored_elections(stored: Stored) -> dict[str, Election]:
     """Return the elections in the records of a service, by endpoint. Raises BadRecord."""
-    try:
-        return {
-            endpoint: Election(
-                data["elected"],
-                frozenset(data["former"]),
-                {name: _seen_from_json(seen) for name, seen in data["seen"].items()},
-                frozenset(data.get("late", ())),
-            )
-            for endpoint, data in stored.get(ROLES_PATH, {"endpoints": {}})["endpoints"].items()
-        }
-    except (AttributeError, KeyError, TypeError, ValueError) as error:
-        raise BadRecord(ROLES_PATH, error) from error
+    return read_record(stored, ROLES_PATH, _elections_from_json) or {}
+
+
+def _elections_from_json(record: Record) -> dict[str, Election]:
+    return {
+        endpoint: Election(
+            data["elected"],
+            frozenset(data["former"]),
+            {name: _seen_from_json(seen) for name, seen in data["seen"].items()},
+            frozenset(data.get("late", ())),
+        )
+        for endpoint, data in record["endpoints"].items()
+    }
 
 
 def _seen_to_json(seen: Seen) -> dict[str, Any]:

@@ -5,7 +5,7 @@ takes over, or the scheduler is started with a file that is refused.
 """
 
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.load import BadRecord, Record, Stored
+from holdfast.core.records.load import Record, Stored, read_record
 from holdfast.service.admission.commands import command_ids
 
 FILE_COMMANDS_PATH = "file-commands"
@@ -30,7 +30,5 @@ def file_commands_to_json(ids: frozenset[str]) -> Record | None:
 
 def stored_file_commands(stored: Stored) -> frozenset[str]:
     """Return the ids in the records of a service. Raises BadRecord."""
-    try:
-        return frozenset(stored.get(FILE_COMMANDS_PATH, {"ids": ()})["ids"])
-    except (KeyError, TypeError) as error:
-        raise BadRecord(FILE_COMMANDS_PATH, error) from error
+    ids = read_record(stored, FILE_COMMANDS_PATH, lambda record: frozenset(record["ids"]))
+    return ids or frozenset()

@@ -19,7 +19,7 @@ from holdfast.core.settings import CoreSettings
 from holdfast.core.shortage import Shortage, Signer, Stage
 from holdfast.core.tasks.status import CrashBackoff
 from holdfast.mesos.messages import TaskState, TaskStatus
-from holdfast.service.hosted import Hosted, hosted_to_json
+from holdfast.service.hosted import HOSTED, Hosted
 from tests.commands import command_for, status_of
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import MASTER, SETTINGS, Agent, World
@@ -422,7 +422,7 @@ def test_without_records_all_is_uninstalled() -> None:
 
 
 def test_a_framework_that_mesos_never_knew_is_wiped_at_once() -> None:
-    stored = {"multi": {}, "one:definition": hosted_to_json(hosted("one"))}
+    stored = {"multi": {}, "one:definition": HOSTED.to_json(hosted("one"))}
     multi = FrameworkScheduler(
         stored, FRAMEWORK, SETTINGS, lambda: "id", 0.0, scheduler="ours", uninstall=True
     )

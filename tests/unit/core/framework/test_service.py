@@ -19,6 +19,6 @@ def test_every_folder_that_may_have_records_is_deleted_with_the_service(
         read.append(prefix.removesuffix("/"))
         return {}
 
-    monkeypatch.setattr(load, "_all", note)
+    monkeypatch.setattr(load, "read_folder", note)
     load.open_ledger({}, service())
     assert sorted(read) == sorted(RECORD_FOLDERS)

@@ -8,12 +8,11 @@ from hypothesis import strategies as st
 
 from holdfast.core.errors import Outcome
 from holdfast.core.records.overrides import (
+    OVERRIDES,
     Canary,
     PlanOverrides,
     force_complete,
     interrupt,
-    orders_from_json,
-    orders_to_json,
     proceed,
     restart,
     start,
@@ -148,5 +147,5 @@ ORDERS = st.builds(
 
 @given(ORDERS)
 def test_orders_survive_being_stored(orders: PlanOverrides) -> None:
-    stored = json.loads(json.dumps(orders_to_json(orders)))
-    assert orders_from_json(stored) == orders
+    stored = json.loads(json.dumps(OVERRIDES.to_json(orders)))
+    assert OVERRIDES.from_json(stored) == orders

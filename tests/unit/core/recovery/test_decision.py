@@ -8,11 +8,7 @@ import pytest
 from holdfast.core.instances.replace import RESTARTED
 from holdfast.core.records.causes import DRAINED
 from holdfast.core.records.pods import Pod, Reservation, Task
-from holdfast.core.records.replacements import (
-    ReplacementHistory,
-    history_from_json,
-    history_to_json,
-)
+from holdfast.core.records.replacements import HISTORY, ReplacementHistory
 from holdfast.core.recovery.decision import Choice, RecoveryDecision, RecoveryInputs, verdict
 from holdfast.core.recovery.failure import Failure, FailureCause, failure_of
 from holdfast.mesos.messages import TaskState
@@ -190,7 +186,7 @@ def test_limits_put_it_off(history: ReplacementHistory, deadline: float, words: 
 def test_history_forgets_what_is_an_hour_old() -> None:
     history = ReplacementHistory((0.0, 1000.0)).with_replacement(4000.0)
     assert history == ReplacementHistory((1000.0, 4000.0))
-    assert history_from_json(history_to_json(history)) == history
+    assert HISTORY.from_json(HISTORY.to_json(history)) == history
 
 
 @pytest.mark.parametrize(

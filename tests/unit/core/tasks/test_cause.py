@@ -6,11 +6,10 @@ from holdfast.core.effects import ReadFetchError
 from holdfast.core.events import FetchErrorRead, StatusReceived
 from holdfast.core.records.causes import reported
 from holdfast.core.records.failures import (
+    FAILURE,
     FORGOTTEN_SECONDS,
     FailureKind,
     LastFailure,
-    failure_from_json,
-    failure_to_json,
     next_failure,
 )
 from holdfast.core.records.pods import Pod, Task
@@ -138,9 +137,9 @@ def test_a_full_disk_is_no_fault_of_the_file_server() -> None:
 
 def test_an_unknown_kind_is_not_guessed() -> None:
     failed = LastFailure(FailureKind.CRASHED, "exit code 1", 5.0, 2, 1.0, ("data",))
-    assert failure_from_json(failure_to_json(failed)) == failed
+    assert FAILURE.from_json(FAILURE.to_json(failed)) == failed
     with pytest.raises(ValueError, match="eaten"):
-        failure_from_json({**failure_to_json(failed), "kind": "eaten"})
+        FAILURE.from_json({**FAILURE.to_json(failed), "kind": "eaten"})
 
 
 def failed(at: float) -> LastFailure:
