@@ -158,3 +158,11 @@ def test_after_a_failure_the_executor_is_fetched_past_the_cache_of_the_agent() -
     world.end("db-0-node", TaskState.FAILED)
     world.settle()
     assert not cached()
+
+
+def test_a_slow_download_of_one_pod_holds_up_no_launch_that_uses_the_cache() -> None:
+    spec = service(1)
+    pod = replace(spec.pods[0], uris=("https://files.example.org/slow.tgz",))
+    world = deployed(replace(spec, pods=(pod,)))
+    uris = (world.pod("db-0").executor or {})["command"]["uris"]
+    assert [uri.get("cache", False) for uri in uris] == [False, False]

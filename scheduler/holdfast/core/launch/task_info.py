@@ -149,7 +149,9 @@ def executor_info(
             "value": settings.executor_uri,
             "output_file": ARCHIVE_NAME,
             "extract": False,
-            "cache": cached,
+            # An entry of the cache is complete when all URIs of its container are (fetcher.cpp,
+            # __fetch). Until then, every other launch on that agent waits for it.
+            "cache": cached and not spec.uris,
         },
         # The agent leaves them packed: it would unpack them over the volumes. The executor does it.
         *(
