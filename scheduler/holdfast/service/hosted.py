@@ -65,6 +65,30 @@ def backup_folder(service: str, instance: str, backup: str) -> str:
     return f"{service_key(service)}/{instance}/{backup}"
 
 
+def backup_folders(service: ServiceSpec, made_by: str = "") -> dict[str, str]:
+    """Return the folders that the definition backs up to, each with the name of its repository.
+    `made_by` gives those that another service with this definition has."""
+    name = made_by or service.name
+    return {
+        backup_folder(name, f"{pod.type}-{index}", backup.name): backup.repository
+        for pod, backup in service.backups.values()
+        for index in range(pod.count)
+    }
+
+
+def index_folder(service: str) -> str:
+    """Return the folder in which the scheduler notes the service's folders: restic lists none."""
+    return f"{service_key(service)}/index"
+
+
+def witness_folders(service: ServiceSpec, repository: str, new: str) -> tuple[str, ...]:
+    """Return the folders of a repository of which the first that exists must accept the password,
+    before the folder `new` is created with it."""
+    folders = backup_folders(service)
+    others = (folder for folder in folders if folders[folder] == repository and folder != new)
+    return (index_folder(service.name), *others)
+
+
 def record_path(name: str, path: str) -> str:
     """Return the path of a service's record in the store that all services share."""
     return f"{service_key(name)}:{path}"
