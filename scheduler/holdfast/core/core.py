@@ -9,6 +9,7 @@ from dataclasses import replace
 from functools import partial
 
 from holdfast.core import events as ev
+from holdfast.core.backups.repositories import RepositoryTroubles
 from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
 from holdfast.core.commands.handler import CommandHandler
@@ -135,6 +136,7 @@ class Core:
         self._schedule = BackupSchedule(
             ledger, self._coordinator, self._commands.carry_out, conduct.repositories
         )
+        self._repositories = RepositoryTroubles()
         self._update_fails = False
         self.unfinished = False
         """Whether offers are left to be used, so that the next step is wanted at once."""
@@ -203,7 +205,7 @@ class Core:
         if self._uninstall.begun:
             return replace(view, plans=(self._uninstall.plan(now),))
         plans, explanations = self._explained(view, now)
-        faults = self._schedule.faults
+        faults = self._schedule.faults | self._repositories.faults(ledger.service)
         return replace(
             view,
             plans=plans,
@@ -213,7 +215,7 @@ class Core:
             starting=self._waits.starting(),
             growth=self._growth.proposed,
             backup_faults=faults,
-            notes=(*view.notes, *faults.values()),
+            notes=(*view.notes, *faults.values(), *self._repositories.notes(ledger.service)),
         )
 
     def impossible_backups(self) -> Iterable[str]:
@@ -357,6 +359,8 @@ class Core:
                 self._evaluator.launcher.signer = shortage.signer
             case ev.VolumesMeasured(volumes):
                 self.ledger.note_use(volumes)
+            case ev.RepositoriesChecked():
+                self._out.send(*self._repositories.take(event))
             case ev.Tick():
                 pass
             case ev.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():

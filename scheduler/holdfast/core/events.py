@@ -6,6 +6,7 @@ from enum import StrEnum
 from typing import ClassVar
 
 from holdfast.core.effects import Call
+from holdfast.core.records.catalog import Found
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.roles.election import Answer
@@ -153,6 +154,16 @@ class ShortageChanged:
 
 
 @dataclass(frozen=True, slots=True)
+class RepositoriesChecked:
+    """The `troubles` of the repositories of a service in words, by name, and those whose password
+    is `changing`."""
+
+    service: str
+    troubles: Mapping[str, str]
+    changing: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class FrameworkRemoved:
     """The framework is torn down; the master has nothing of it any more."""
 
@@ -170,6 +181,7 @@ class Verb(StrEnum):
     POD_RESTORE = "restore"
     BACKUP_VERIFY = "backup verify"
     BACKUP_DELETE = "backup delete"
+    BACKUP_CHANGE_PASSWORD = "backup change-password"
     RECOVER = "recover"
     POD_PAUSE = "pod pause"
     POD_RESUME = "pod resume"
@@ -280,10 +292,27 @@ class VerifyBackup(Command):
 
 @dataclass(frozen=True)
 class DeleteBackup(Command):
-    """Journal that a backup of `instance` is about to be deleted, or the `failure` to do so."""
+    """Allow and journal that a backup of `instance` is deleted, or journal the `failure` to do so.
+
+    `found` is the listing. `last` names the instance whose last good backup may go.
+    """
 
     verb = Verb.BACKUP_DELETE
     instance: str = ""
+    failure: str = ""
+    last: str = ""
+    found: Found = field(default=Found(), repr=False)
+
+    def arguments(self) -> list[str]:
+        return [name for name in super().arguments() if name != "found"]
+
+
+@dataclass(frozen=True)
+class ChangePassword(Command):
+    """Journal that the password of a repository is about to be changed, or how that has ended."""
+
+    verb = Verb.BACKUP_CHANGE_PASSWORD
+    result: str = ""
     failure: str = ""
 
 
@@ -476,6 +505,7 @@ Event = (
     | FetchErrorRead
     | VolumesMeasured
     | ShortageChanged
+    | RepositoriesChecked
     | FrameworkRemoved
     | Tick
     | Command

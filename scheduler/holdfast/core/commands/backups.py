@@ -1,23 +1,13 @@
-"""Carries out the commands to restore a backup on trial, and to delete one."""
+"""Carries out the command to restore a backup on trial."""
 
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
-from holdfast.core.events import DeleteBackup, VerifyBackup
+from holdfast.core.events import VerifyBackup
 from holdfast.core.plans.derive import step_name
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.service.model import TRIAL, backup_task, trial_plan
-
-
-def delete_backup(command: DeleteBackup) -> str:
-    """Return the text for the journal; the API deletes the backup after that is stored.
-
-    If that fails, it gives the command again with the `failure`. Then this raises Conflict.
-    """
-    if command.failure:
-        raise Conflict(command.failure)
-    return f"Backup {command.target} of {command.instance} is being deleted"
 
 
 def verify_backup(ledger: Ledger, command: VerifyBackup, now: float) -> str:

@@ -4,9 +4,11 @@ from collections.abc import Callable, Container, Iterable, Sequence
 from typing import Any, TypeVar
 
 from holdfast.core import events as ev
+from holdfast.core.backups.deletion import delete_backup
+from holdfast.core.backups.repositories import change_password
 from holdfast.core.backups.restore import restore_all, restore_pod
 from holdfast.core.certificate_renewal import rotate
-from holdfast.core.commands.backups import delete_backup, verify_backup
+from holdfast.core.commands.backups import verify_backup
 from holdfast.core.commands.exec import admit_command
 from holdfast.core.commands.pause import carry_out, ordered_change, stopped_by
 from holdfast.core.commands.plans import command_plan
@@ -124,7 +126,8 @@ class CommandHandler:
             _on(ev.ResumePod, self._pause),
             _on(ev.ExecInPod, lambda c, now: admit_command(ledger, c)),
             _on(ev.VerifyBackup, lambda c, now: verify_backup(ledger, c, now)),
-            _on(ev.DeleteBackup, lambda c, now: delete_backup(c)),
+            _on(ev.DeleteBackup, lambda c, now: delete_backup(ledger, c)),
+            _on(ev.ChangePassword, lambda c, now: change_password(c)),
             _on(ev.DestroyVolume, self._destroy_volume),
             _on(ev.ForgetVolume, self._forget_volume),
             _on(ev.RestoreVolume, self._restore),

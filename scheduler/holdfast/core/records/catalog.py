@@ -91,11 +91,12 @@ class Unread:
 @dataclass(frozen=True, slots=True)
 class Found:
     """The complete `backups` and the `incomplete` ones, the latest first. It proves that a backup
-    does not exist only if nothing is `unread`."""
+    does not exist only if nothing is `unread`. `folders` are those that exist and were read."""
 
     backups: tuple[Backup, ...] = ()
     unread: tuple[Unread, ...] = ()
     incomplete: tuple[Backup, ...] = ()
+    folders: frozenset[Place] = frozenset()
 
     @property
     def unreadable(self) -> dict[str, str]:
@@ -134,9 +135,10 @@ def listing(
     folders: Iterable[tuple[Place, Sequence[Snapshot]]], unread: Iterable[Unread] = ()
 ) -> Found:
     """Return the listing of folders, each with its snapshots."""
+    read = dict(folders)
     found = [
         Backup(place.repository, stored)
-        for place, snapshots in folders
+        for place, snapshots in read.items()
         for stored in backups_in(place.folder, snapshots)
     ]
     found.sort(key=lambda each: (-each.at, each.id))
@@ -144,6 +146,7 @@ def listing(
         backups=tuple(each for each in found if each.stored.complete),
         unread=tuple(unread),
         incomplete=tuple(each for each in found if not each.stored.complete),
+        folders=frozenset(read),
     )
 
 

@@ -1,0 +1,119 @@
+"""Tells what is wrong with a repository of backups, and the way out."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from holdfast.core.effects import Log
+from holdfast.core.errors import Conflict
+from holdfast.core.events import ChangePassword, RepositoriesChecked
+from holdfast.core.records.backups import BackupOf, BackupRecord
+from holdfast.core.records.catalog import Found, Place, Unread
+from holdfast.core.repository.trouble import Trouble
+from holdfast.service.hosted import backup_folder
+from holdfast.service.model import ServiceSpec
+
+PASSWORD, FORMER_PASSWORD = "RESTIC_PASSWORD", "FORMER_RESTIC_PASSWORD"
+"""Variables of `env-file`. The second one is there while the password is changed."""
+
+WAYS_OUT = {
+    Trouble.UNREACHABLE: "Check that the storage runs, its `url`, and the credentials in its"
+    " env-file",
+    Trouble.WRONG_PASSWORD: f"Put the right {PASSWORD} into its env-file. To change the password,"
+    f" or if there are two, add the other one as {FORMER_PASSWORD}, and type `holdfast backup"
+    " change-password {repository}`",
+    Trouble.NOT_SHARED: "Mount its disk on the scheduler's machine and on all agents",
+    Trouble.LOCKED: "Another program works on it. Try again when that has ended; the lock of one"
+    " that was killed ends after 30 minutes",
+    Trouble.FULL: "Enlarge the storage. Or free a few MB on it, and then delete old backups with"
+    " `holdfast backup delete`",
+    Trouble.DAMAGED: "Copy the missing files back if the storage has a copy, and type `holdfast"
+    " backup now`",
+}
+"""By trouble. Each follows a sentence on the cause."""
+
+
+def with_way_out(cause: str, trouble: Trouble, repository: str) -> str:
+    """Return the cause of a trouble of the repository, and what to do about it."""
+    way_out = WAYS_OUT.get(trouble, "").format(repository=repository)
+    return ". ".join(filter(None, (cause.rstrip(". "), way_out)))
+
+
+def recorded(service: ServiceSpec, records: Mapping[str, BackupRecord]) -> set[Place]:
+    """Return the folders of which the records know that a backup was made."""
+    return {
+        Place(backup.repository, backup_folder(service.name, instance, backup.name))
+        for plan, (_, backup) in service.backups.items()
+        if plan in records
+        for instance in records[plan].made
+    }
+
+
+def with_vanished(found: Found, expected: set[Place]) -> Found:
+    """Return the listing, which also says which `expected` folders no repository has."""
+    there = {place.folder for place in found.folders}
+    unread = {(each.repository, each.instance) for each in found.unread}
+    why = (
+        "it has no backups, although the scheduler's records know of some. Check its `url`, that"
+        " the right disk is mounted, and that no rule of the storage deletes old files. If you"
+        " mean to begin anew there, type `holdfast backup now`"
+    )
+    vanished = (
+        Unread(place.repository, Trouble.NO_SUCH_BACKUP, why, place.instance)
+        for place in sorted(expected)
+        if place.folder not in there
+        and not unread & {(place.repository, ""), (place.repository, place.instance)}
+    )
+    return replace(found, unread=(*found.unread, *vanished))
+
+
+def emptied(found: Found, expected: set[Place]) -> list[Place]:
+    """Return the `expected` folders that are there, but have no complete backup any more."""
+    filled = {each.place.folder for each in found.backups}
+    return sorted(place for place in expected & found.folders if place.folder not in filled)
+
+
+class RepositoryTroubles:
+    """What the scheduler found when it last looked at the repositories of a service."""
+
+    def __init__(self) -> None:
+        self._last = RepositoriesChecked("", {})
+
+    def take(self, event: RepositoriesChecked) -> Iterator[Log]:
+        """Yield what is new."""
+        before, self._last = self._last.troubles, event
+        for name, why in event.troubles.items():
+            if name not in before:
+                yield Log(f"repository {name}: {why}", warning=True)
+        for name in sorted(before.keys() - event.troubles.keys()):
+            yield Log(f"repository {name} works again")
+
+    def faults(self, service: ServiceSpec) -> dict[BackupOf, str]:
+        """Return the backups whose repository has a trouble, with the reason."""
+        troubles = self._last.troubles
+        return {
+            BackupOf(plan, pod.type): f"{plan} of {pod.type} is at risk: repository {name}: {why}"
+            for plan, (pod, backup) in service.backups.items()
+            for name, why in troubles.items()
+            if name == backup.repository
+        }
+
+    def notes(self, service: ServiceSpec) -> list[str]:
+        """Return what is to be said besides the `faults`."""
+        used = {backup.repository for _, backup in service.backups.values()}
+        others = self._last.troubles.items()
+        return [
+            *(f"repository {name}: {why}" for name, why in others if name not in used),
+            *(
+                f"the env-file of repository {name} has {FORMER_PASSWORD}. Delete that line when"
+                f" `holdfast backup change-password {name}` has succeeded"
+                for name in self._last.changing
+            ),
+        ]
+
+
+def change_password(command: ChangePassword) -> str:
+    """Return the text for the journal; the change begins after that is stored. At its end the
+    command is given again, with the `result` or the `failure`. Raises Conflict."""
+    if command.failure:
+        raise Conflict(command.failure)
+    return command.result or f"The password of {command.target} is being changed"
