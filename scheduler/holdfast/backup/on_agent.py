@@ -33,9 +33,10 @@ from holdfast.backup.agent.commands import (
     undone,
 )
 from holdfast.backup.agent.container import variables_inside
+from holdfast.backup.agent.download import fetch
 from holdfast.backup.agent.interrupted import complete, empty_again
 from holdfast.backup.agent.isolation import NOT_ISOLATED, isolated, stand_in
-from holdfast.backup.agent.restic import Restic, fetch, last_words, repository_of
+from holdfast.backup.agent.restic import Restic, last_words, repository_of
 from holdfast.backup.agent.snapshots import (
     FAILED,
     REPORT,

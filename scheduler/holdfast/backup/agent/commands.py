@@ -17,6 +17,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, Callable, Iterator, Mapping, Sequence
 
 from holdfast.backup.agent.container import CONTAINER, LAUNCH_MARK, enter, libc
+from holdfast.core.repository.trouble import Failed as Failed
 
 FOLDER = ".holdfast-backup"
 """In the sandbox: what is kept from one backup to the next."""
@@ -37,10 +38,6 @@ PAUSES = (1.0, 5.0, 0.0)
 
 GUARD = 'exec 3<&0; { read -r done <&3 || { date; eval "$1"; }; } >>"$0" 2>&1 &'
 """Runs a command if its input ends without a word: then the program that had it open was killed."""
-
-
-class Failed(Exception):
-    """Why there is no backup, or why nothing was restored."""
 
 
 def make_own_folder() -> None:

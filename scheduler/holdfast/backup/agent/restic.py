@@ -1,4 +1,7 @@
-"""Runs restic, which the scheduler sends, on the repository of one pod instance.
+"""One folder of a repository, worked on with restic: the `Repository` of the steps.
+
+Each start of restic takes half a second to derive the key. So the listing is kept until something
+is written, and locks are looked at only when one was in the way.
 
 Part of the program on agents, and used by the scheduler: Python 3.8 and the standard library are
 all it has.
@@ -11,147 +14,391 @@ import json
 import os
 import re
 import socket
-import subprocess
+import tempfile
 import time
-import urllib.request
 from contextlib import suppress
-from typing import Any, Callable, Mapping
+from itertools import chain
+from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
-from holdfast.backup.agent.commands import FOLDER, Failed, die_with_parent, make_own_folder
-from holdfast.backup.agent.snapshots import seconds
+from holdfast.backup.agent import restic_failures as failures
+from holdfast.backup.agent.restic_call import BLOCK, Broke, Call, Ended, Limits
+from holdfast.core.repository.contents import Snapshot, seconds
+from holdfast.core.repository.trouble import Failed, Trouble
 
-BLOCK = 1 << 20
-STALE_SECONDS = 1800
+URL = "RESTIC_REPOSITORY"
 
-REMOVING = os.path.join(FOLDER, "removing")
-"""The id of the last process that removed data: if it was killed, its lock is still there."""
+SHARED = "holdfast-backups"
+"""The file that tells a repository's folder from one where its disk is not mounted."""
+
+OPEN_SECONDS, STALL_SECONDS = 30.0, 300.0
+"""How long restic may get no further while it opens a repository, and at other work."""
+
+LOCK_PAUSE, STALE_SECONDS = 3.0, 1800.0
+"""The pause between tries while a lock is in the way, and the age of one that nobody renews."""
+
+SAME_PLACE = 64 << 20
+"""Two reads that break off within so many bytes have met the same block: restic reads ahead."""
+
+SET_ASIDE = "damaged"
+"""The folder for files of blocks that are not what was saved."""
+
+
+class Options(NamedTuple):
+    """`limit` is the seconds of each call, `stall` those without progress, which is also how long
+    a lock is waited for. `host` is the name that snapshots get. `cache` is restic's folder for
+    that; "" for none. `flags` are added to each call.
+
+    `own`: only this caller saves here, one thing at a time. The file `note` has the id of its last
+    process that locked the repository for itself. By both, locks of killed runs are known.
+
+    `masked` removes credentials from errors, and `show` gets restic's errors as they come.
+    """
+
+    limit: float | None = None
+    stall: float = STALL_SECONDS
+    host: str = "holdfast"
+    cache: str = ""
+    flags: Sequence[str] = ()
+    own: bool = False
+    note: str = os.devnull
+    masked: Callable[[str], str] = str
+    show: Callable[[bytes], object] | None = None
+
+
+def urls_of(url: str, folder: str) -> list[str]:
+    """Return where a folder may be. The first with a repository counts; a new one gets the last.
+
+    rest-server allows two levels of folders, of which one may be the user's. Other servers of that
+    protocol allow any, and have the folders that releases before 0.4.0 made.
+    """
+    flat = [f"{url}/{folder.replace('/', '~')}"] if url.startswith("rest:") else []
+    return list(dict.fromkeys([f"{url}/{folder}", *flat]))
+
+
+def path_of(url: str) -> str | None:
+    """Return the folder of this machine that restic takes a URL for; None for other storage."""
+    if url.startswith("local:"):
+        return url[len("local:") :]
+    return url if url.startswith(("/", "../")) or ":" not in url else None
+
+
+class Restic:
+    """`environment` is all that restic gets, with the URL of the whole repository. All raises
+    Failed. One thread uses it at a time."""
+
+    def __init__(
+        self,
+        program: str,
+        environment: Mapping[str, str],
+        folder: str,
+        options: Options = Options(),  # noqa: B008 (it cannot be changed)
+    ) -> None:
+        self.folder = folder
+        self._program, self._environment, self._options = program, environment, options
+        self._urls = urls_of(environment[URL], folder)
+        self._listing: list[Snapshot] | None = None
+        self._unreadable_locks: set[str] = set()
+
+    def snapshots(self) -> Sequence[Snapshot] | None:
+        while self._listing is None:
+            ended = self._try("snapshots", "--json", "--no-lock", stall=OPEN_SECONDS)
+            if ended.code == 0:
+                self._listing = json_in(ended.output) or []
+                del self._urls[1:]
+            elif not failures.is_missing(ended):
+                raise self._failure(ended, Trouble.UNREACHABLE)
+            elif len(self._urls) > 1:
+                del self._urls[0]
+            else:
+                self._must_be_new()
+                return None
+        return self._listing
+
+    def create(self) -> None:
+        ended = self._try("init", url=self._url(), stall=OPEN_SECONDS)
+        if ended.code != 0:
+            raise self._failure(ended, Trouble.UNREACHABLE)
+        self._listing = []
+
+    def is_whole(self) -> bool:
+        return self._passes("check", "--no-lock", "--no-cache")
+
+    def read_part(self, part: int, parts: int) -> bool:
+        subset = f"--read-data-subset={part}/{parts}"
+        ended = self._try("check", "--no-lock", "--no-cache", subset, url=self._url())
+        if ended.code != 0:
+            self._must_answer(ended)
+            self._drop_corrupt(ended.errors + ended.output.decode("utf-8", "replace"))
+        return ended.code == 0
+
+    def repair(self) -> None:
+        self.run("rebuild-index", "--no-cache", alone=True)
+
+    def has_blocks(self, snapshot: str) -> bool:
+        words = ("stats", "--no-lock", "--no-cache", "--mode", "raw-data", snapshot)
+        return self._passes(*words) or self._passes(*words)  # one failure may be the network's
+
+    def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
+        words = ["backup", "--json", "--quiet", "--stdin", "--stdin-filename", file]
+        words += ["--host", self._options.host, *(f"--tag={tag}" for tag in tags)]
+        url, rest = self._url(), iter(blocks)
+        self._listing = None
+        begun = time.monotonic()
+        first: list[bytes] = []  # what the pipe took, to send it again if a lock was in the way
+        while True:
+            sent, ended = 0, None
+            with self._call(words, url) as call:
+                try:
+                    for number, block in enumerate(chain(list(first), rest)):
+                        if number == len(first) and sent <= BLOCK:
+                            first.append(block)
+                        call.write(block)
+                        sent += len(block)
+                except Broke:
+                    ended = call.end()
+                    ended = ended._replace(code=failures.FAILURE) if ended.code == 0 else ended
+                ended = ended or call.end()
+            if ended.code == 0:
+                return str(json_in(ended.output)["snapshot_id"])
+            if sent > BLOCK:
+                self._must_answer(ended)
+                raise self._failure(ended, Trouble.OTHER)
+            self._wait_for_locks(ended, begun, alone=False)
+
+    def read(self, snapshot: str, file: str) -> Iterator[bytes]:
+        words, length = ("dump", "--no-lock", snapshot, f"/{file}"), 0
+        with self._call(words, self._url()) as call:
+            for block in call.blocks():
+                length += len(block)
+                yield block
+            ended = call.end()
+        if ended.code != 0:
+            self._must_answer(ended)
+            if not self._breaks_again(words, length):
+                raise self._failure(ended, Trouble.UNREACHABLE)
+            raise Failed(
+                f"blocks of the backup are lost or damaged. Use another one ({self._words(ended)})",
+                Trouble.DAMAGED,
+            )
+
+    def forget(self, snapshots: Sequence[str]) -> None:
+        self.run("forget", *snapshots, alone=True)
+
+    def prune(self) -> None:
+        listing = self._listing
+        self.run("prune", alone=True)
+        self._listing = listing
+
+    def run(self, *words: str, alone: bool = False, cwd: str | None = None) -> bytes:
+        """Return the output of any command. `alone`: it locks the repository for itself."""
+        url, begun = self._url(), time.monotonic()
+        if "--no-lock" not in words:
+            self._listing = None
+        while True:
+            with self._call(words, url, cwd=cwd) as call:
+                if alone:
+                    with open(self._options.note, "w") as file:
+                        file.write(str(call.pid))
+                ended = call.end()
+            if ended.code == 0:
+                return ended.output
+            if "--no-lock" in words:
+                self._must_answer(ended)
+                raise self._failure(ended, Trouble.OTHER)
+            self._wait_for_locks(ended, begun, alone)
+
+    def _url(self) -> str:
+        if len(self._urls) > 1:
+            self.snapshots()
+        return self._urls[0]
+
+    def _call(
+        self, words: Sequence[str], url: str, stall: float = STALL_SECONDS, cwd: str | None = None
+    ) -> Call:
+        options = self._options
+        cache = f"--cache-dir={options.cache}" if options.cache else "--no-cache"
+        try:
+            return Call(
+                [self._program, *words, cache, *options.flags],
+                {**self._environment, URL: url},
+                Limits(options.limit, min(stall, options.stall)),
+                options.show,
+                cwd,
+            )
+        except OSError as error:
+            raise Failed(f"restic could not be started: {error}") from error
+
+    def _try(self, *words: str, url: str = "", stall: float = STALL_SECONDS) -> Ended:
+        with self._call(words, url or self._urls[0], stall) as call:
+            return call.end()
+
+    def _passes(self, *words: str) -> bool:
+        """Return whether a command succeeds, in a repository that answers."""
+        ended = self._try(*words, url=self._url())
+        if ended.code != 0:
+            self._must_answer(ended)
+        return ended.code == 0
+
+    def _words(self, ended: Ended) -> str:
+        return failures.last_words(ended._replace(errors=self._options.masked(ended.errors)))
+
+    def _failure(self, ended: Ended, otherwise: Trouble) -> Failed:
+        trouble = failures.trouble_of(ended) or otherwise
+        words = self._words(ended)
+        return failures.failure(trouble, f"restic: {words}" if trouble is Trouble.OTHER else words)
+
+    def _must_answer(self, failed: Ended) -> list[str]:
+        """Raise Failed if the cause of a failure is known, or the repository does not answer a
+        second look. Return the ids of its locks."""
+        if failures.trouble_of(failed) is not None:
+            raise self._failure(failed, Trouble.OTHER)
+        ended = self._try("list", "locks", "--no-lock", stall=OPEN_SECONDS)
+        if ended.code != 0:
+            raise self._failure(ended, Trouble.UNREACHABLE)
+        return sorted(ended.output.decode().split())
+
+    def _must_be_new(self) -> None:
+        """Raise Failed if a folder of this machine shows that it is not simply without backups."""
+        root = path_of(self._environment[URL])
+        if root is None:
+            return
+        must_be_shared(root)
+        with suppress(FileNotFoundError):
+            if os.listdir(os.path.join(root, self.folder, "snapshots")):
+                raise Failed(
+                    f"{self.folder} of the repository has backups, but has lost its file `config`."
+                    " Put that back, or move the folder away",
+                    Trouble.DAMAGED,
+                )
+
+    def _breaks_again(self, words: Sequence[str], where: int) -> bool:
+        """Return whether a second read breaks off where the first did, as no network does."""
+        length = 0
+        with self._call(words, self._url()) as call:
+            for block in call.blocks():
+                length += len(block)
+                if length > where + SAME_PLACE:
+                    return False
+            ended = call.end()
+        if ended.code != 0:
+            self._must_answer(ended)
+        return ended.code != 0 and length >= where - SAME_PLACE
+
+    def _wait_for_locks(self, failed: Ended, begun: float, alone: bool) -> None:
+        """Return when a command that has failed is worth another try; else raise Failed.
+
+        `restic unlock` alone sends SIGHUP to whichever process has the number of a killed one by
+        now, which may be the database.
+        """
+        ids = self._must_answer(failed)
+        locks = {id_: self._lock(id_) for id_ in ids}
+        in_the_way = [each for each in locks.values() if alone or each is None or each["exclusive"]]
+        if not in_the_way and not failures.was_locked(failed):
+            raise self._failure(failed, Trouble.OTHER)
+        left = [
+            id_ in self._unreadable_locks if lock is None else is_left_behind(lock, self._options)
+            for id_, lock in locks.items()
+        ]
+        self._unreadable_locks = {id_ for id_, lock in locks.items() if lock is None}
+        if left and all(left) and self._must_answer(failed) == ids:
+            self._try("unlock", "--remove-all", stall=OPEN_SECONDS)
+            if set(ids).isdisjoint(self._must_answer(failed)):
+                return
+        patience = min(self._options.stall, self._options.limit or STALL_SECONDS)
+        if time.monotonic() + LOCK_PAUSE > begun + patience:
+            hosts = sorted({str(each["hostname"]) for each in in_the_way if each is not None})
+            raise failures.failure(Trouble.LOCKED, f"on {', '.join(hosts) or 'an unknown host'}")
+        time.sleep(LOCK_PAUSE)
+
+    def _lock(self, id_: str) -> Mapping[str, Any] | None:
+        """Return a lock; None if it is gone, or is what an upload left that broke off."""
+        ended = self._try("cat", "lock", id_, "--no-lock", stall=LOCK_PAUSE * 2)
+        with suppress(ValueError):
+            return dict(json.loads(ended.output))
+        return None
+
+    def _drop_corrupt(self, complaints: str) -> None:
+        """Take the files of blocks out of use that a check names, if a second look agrees."""
+        named = tuple(set(re.findall(r"\b[0-9a-f]{8,64}\b", complaints)))
+        packs = self.run("list", "packs", "--no-lock").decode().split()
+        corrupt = [id_ for id_ in packs if id_.startswith(named) and not self._is_intact(id_)]
+        if not corrupt:
+            return
+        path = path_of(self._url())
+        if path is not None:
+            os.makedirs(os.path.join(path, SET_ASIDE), exist_ok=True)
+            for id_ in corrupt:
+                os.rename(f"{path}/data/{id_[:2]}/{id_}", os.path.join(path, SET_ASIDE, id_))
+        elif self._version() >= (0, 17):
+            with tempfile.TemporaryDirectory() as place:  # for the copies that restic makes
+                self.run("repair", "packs", *corrupt, alone=True, cwd=place)
+        else:
+            raise Failed(
+                "the repository has damaged files. Give the scheduler restic 0.17 or later, or"
+                f" delete {self.folder}/data/{corrupt[0][:2]}/{corrupt[0]}",
+                Trouble.DAMAGED,
+            )
+        self.repair()
+
+    def _is_intact(self, pack: str) -> bool:
+        """A file of blocks has its digest as its name."""
+        digest = hashlib.sha256(self.run("cat", "pack", pack, "--no-lock"))
+        return digest.hexdigest() == pack
+
+    def _version(self) -> tuple[int, ...]:
+        found = re.search(rb"(\d+)\.(\d+)", self._try("version").output)
+        return tuple(map(int, found.groups())) if found else ()
+
+
+def must_be_shared(path: str) -> None:
+    """Raise Failed unless the folder of a repository is the one that the scheduler has marked."""
+    if not os.path.isabs(path):
+        raise Failed(
+            f"the `url` {path} is another folder for each task. Use an absolute path",
+            Trouble.NOT_SHARED,
+        )
+    if not os.path.exists(os.path.join(path, SHARED)):
+        raise Failed(
+            f"the repository's folder lacks the scheduler's file {SHARED}. Is its disk mounted?"
+            f" Nothing was read or written in {path}",
+            Trouble.NOT_SHARED,
+        )
+
+
+def is_left_behind(lock: Mapping[str, Any], options: Options) -> bool:
+    """Return whether nobody can be at work with it. restic renews locks every five minutes.
+
+    In its own folder an instance makes one backup at a time. But it may have been replaced on
+    another machine, and a scheduler on this one may be removing data.
+    """
+    if time.time() - seconds(lock["time"]) > STALE_SECONDS:
+        return True
+    if lock["hostname"] != socket.gethostname():
+        return False
+    if not lock["exclusive"]:
+        return options.own
+    with suppress(FileNotFoundError), open(options.note) as file:
+        return file.read() == str(lock["pid"])
+    return False
+
+
+def json_in(output: bytes) -> Any:
+    """Return the last JSON in the output of restic, some versions of which add their progress."""
+    for line in reversed(output.splitlines()):
+        with suppress(ValueError):
+            if line.startswith((b"{", b"[", b"null")):
+                return json.loads(line)
+    raise Failed(f"restic has answered with something other than JSON: {output[-60:]!r}")
+
 
 MISSING = re.compile(r"[Nn]o such file|does(n't| not) exist|[Nn]ot found|NoSuch|\b404\b")
 """Matches the words of restic for a repository that is not there. `Is there a repository` may also
 mean that it cannot reach one."""
 
 
-def fetch(url: str, sha256: str) -> str:
-    """Return the path of restic, which is fetched from the scheduler unless it is there."""
-    make_own_folder()
-    program = os.path.abspath(os.path.join(FOLDER, "restic-" + sha256))
-    if os.path.exists(program):
-        return program
-    partial = f"{program}.{os.getpid()}"
-    try:
-        with urllib.request.urlopen(url, timeout=60) as answer, open(partial, "wb") as file:
-            digest = hashlib.sha256()
-            for block in iter(lambda: answer.read(BLOCK), b""):
-                digest.update(block)
-                file.write(block)
-        if digest.hexdigest() != sha256:
-            raise Failed("restic was changed on its way from the scheduler")
-        os.chmod(partial, 0o700)
-        os.replace(partial, program)
-    except OSError as error:
-        why = getattr(error, "reason", error)  # urllib wraps it
-        why = getattr(why, "strerror", None) or why
-        raise Failed(f"restic could not be fetched from the scheduler: {why}") from error
-    finally:
-        with suppress(FileNotFoundError):
-            os.unlink(partial)
-    return program
-
-
 def repository_of(environment: Mapping[str, str], folder: str) -> dict[str, str]:
     """Return what restic needs to work on one folder, which is a repository of its own."""
     return {**environment, "RESTIC_REPOSITORY": f"{environment['RESTIC_REPOSITORY']}/{folder}"}
-
-
-class Restic:
-    """Runs restic on one repository."""
-
-    def __init__(
-        self, program: str, environment: Mapping[str, str], masked: Callable[[str], str] = str
-    ) -> None:
-        """`masked` removes credentials from errors; on agents the executor does that."""
-        self._masked = masked
-        self._program = program
-        self._environment = dict(environment)
-
-    def start(self, *arguments: str, **streams: Any) -> subprocess.Popen[bytes]:
-        """Start it. It dies with this program, so that it never takes half a stream for a whole."""
-        return subprocess.Popen(
-            [self._program, *arguments],
-            env=self._environment,
-            preexec_fn=die_with_parent,
-            **streams,
-        )
-
-    def run(self, *arguments: str, input: bytes = b"", note: str = os.devnull) -> bytes:
-        """Return what it says. Its process id is written to the file `note`. Raises Failed with its
-        last words."""
-        pipe = subprocess.PIPE
-        process = self.start(*arguments, stdin=pipe, stdout=pipe, stderr=pipe)
-        with open(note, "w") as file:
-            file.write(str(process.pid))
-        output, errors = process.communicate(input)
-        if process.returncode != 0:
-            why = self._masked(last_words(errors, process.returncode))
-            raise Failed(f"restic {arguments[0]}: {why}")
-        return output
-
-    def open(self) -> None:
-        """Make the repository of this instance if there is none, and remove the locks that its
-        killed runs have left."""
-        try:
-            self.unlock(own=True)
-        except Failed as error:
-            if not MISSING.search(str(error)):
-                raise
-            self.run("init")
-
-    def unlock(self, own: bool = False) -> None:
-        """Remove the locks that killed runs have left. `own`: only this instance backs up here.
-
-        `restic unlock` alone sends SIGHUP to whichever process has the number of a killed one by
-        now, which may be the database.
-        """
-        ids = self.run("list", "locks", "--no-lock").decode().split()
-        locks = [json.loads(self.run("cat", "lock", id_, "--no-lock")) for id_ in ids]
-        if locks and all(is_left_behind(lock, own) for lock in locks):
-            self.run("unlock", "--remove-all")
-
-    def remove(self, *snapshots: str) -> None:
-        """Remove them, and what only they have, with the repository locked for all others."""
-        self.run("forget", "--prune", *snapshots, note=REMOVING)
-
-    def snapshots(self) -> list[dict[str, Any]]:
-        """Return all that is in the repository; nothing without one."""
-        try:
-            found: list[dict[str, Any]] = json.loads(self.run("snapshots", "--json", "--no-lock"))
-        except Failed as error:
-            if not MISSING.search(str(error)):
-                raise
-            return []
-        return found
-
-
-def is_left_behind(lock: Mapping[str, Any], own: bool) -> bool:
-    """Return whether nobody can be at work with it. restic renews locks every five minutes.
-
-    In its `own` repository an instance makes one backup at a time. But it may have been replaced on
-    another machine, and a scheduler on this one may be removing data.
-    """
-    if time.time() - seconds(lock["time"]) > STALE_SECONDS:
-        return True
-    if not own or lock["hostname"] != socket.gethostname():
-        return False
-    return not lock["exclusive"] or _removed_last(lock["pid"])
-
-
-def _removed_last(pid: int) -> bool:
-    """Return whether that was the process by which the last run here removed data."""
-    try:
-        with open(REMOVING) as file:
-            return file.read() == str(pid)
-    except FileNotFoundError:
-        return False
 
 
 def last_words(errors: bytes, code: int) -> str:
