@@ -25,6 +25,7 @@ from holdfast.core.records.sizes import (
 )
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.core.records.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
+from holdfast.core.records.turns import Turn
 from holdfast.core.records.uninstall import (
     HOLDING,
     UNINSTALLING,
@@ -130,6 +131,8 @@ class Ledger:
         """The tasks an operator has paused, by pod instance."""
         self.starts: dict[str, SchedulerStart] = dict(starts or {})
         self.backups: dict[str, BackupRecord] = dict(backups or {})
+        self.turns: dict[str, dict[str, Turn]] = {}
+        """What the tasks of backups are to do, by instance and plan. It is not stored."""
         self.sizes: dict[str, OrderedSize] = dict(sizes or {})
         """The least sizes that were ordered for volumes, by `size_key`."""
         self._sized: dict[str, tuple[PodSpec, PodSpec]] = {}
@@ -242,6 +245,21 @@ class Ledger:
     def drop_backup(self, plan: str) -> None:
         del self.backups[plan]
         self._write(backup_path(plan), None)
+
+    def set_turn(self, name: str, plan: str, turn: Turn | None) -> None:
+        """Give the instance a turn of that plan, or take it away."""
+        turns = self.turns.pop(name, {})
+        if turns.pop(plan, None) != turn:
+            self.look_again(name)
+        if turn is not None:
+            turns[plan] = turn
+        if turns:
+            self.turns[name] = turns
+
+    def turn_of(self, name: str, task: str) -> Turn | None:
+        """Return what that task of the instance is to do. A check goes first."""
+        turns = (turn for turn in self.turns.get(name, {}).values() if turn.task == task)
+        return min(turns, key=lambda turn: not turn.is_check, default=None)
 
     def put_file(self, name: str, content: str) -> None:
         self.files[name] = content
@@ -472,6 +490,7 @@ class Ledger:
     def begin_anew(self) -> None:
         """Another core goes on with this ledger: nobody follows it any more."""
         self._followers = []
+        self.turns = {}
 
     def follow(self) -> dict[str, None]:
         """Return the pod instances with a change of their record, or of what they left, from now

@@ -14,6 +14,7 @@ from holdfast.core.tasks.cause import (
     ended_with_agent,
     failure_after,
     message_of,
+    with_trouble,
 )
 from holdfast.mesos.messages import OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
@@ -153,8 +154,9 @@ def pod_after(
         if task.dead and _is_drained(status):
             task = replace(task, message=DRAINED)
         elif task.dead and (_is_failure(spec, task, status) or _is_refused(before, status)):
-            task = _failed(task, now, backoff)
-            task = replace(task, failed=failure_after(before, status, message.text, now))
+            failed = failure_after(before, status, message.text, now)
+            failed = with_trouble(failed, status) if spec.backup else failed
+            task = replace(_failed(task, now, backoff), failed=failed)
         elif _is_lost(before, task, status):
             task = replace(task, failed=failure_after(before, status, message.text, now))
     pod = pod.with_task(task)

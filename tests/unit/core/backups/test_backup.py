@@ -1,11 +1,11 @@
 """A backup runs beside the server; a restored instance has its data before anything serves."""
 
 import json
-import shlex
 
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.launch.backup import work_of
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
@@ -135,7 +135,7 @@ def test_another_command_restarts_nothing_and_counts_from_the_next_backup(world:
     world.order(ev.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: "db-0-backup-nightly" in world.running())
     command = world.launch_of("db-0-backup-nightly").command
-    assert json.loads(shlex.split(command)[-1])["command"] == "dump --all ${SQL_PORT:?}"
+    assert work_of(command).commands.command == "dump --all ${SQL_PORT:?}"
 
 
 def test_its_commands_know_the_ports_of_the_server(world: World) -> None:

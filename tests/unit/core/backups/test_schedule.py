@@ -1,11 +1,9 @@
 """When backups are made, of which instance, and what is said of those that are late."""
 
-import json
-import shlex
-
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.launch.backup import work_of
 from holdfast.core.records.plan import Status
 from holdfast.core.settings import CoreSettings
 from holdfast.mesos.messages import TaskState
@@ -112,8 +110,7 @@ def test_if_no_member_is_chosen_the_first_one_that_serves_makes_it() -> None:
     world.forget()
     world.now += DAY
     world.until(lambda: [n for n in world.names_launched() if n in ALL] == [*ALL[1:], ALL[1]])
-    work = json.loads(shlex.split(world.launch_of(ALL[1]).command)[-1])
-    assert work["member"] == ""
+    assert work_of(world.launch_of(ALL[1]).command).commands.member == ""
     world.settle(20)
     assert world.status(PLAN) is Status.COMPLETE
     assert late(world) == []
@@ -240,8 +237,7 @@ def test_a_backup_that_is_named_is_restored_on_trial_by_its_instance() -> None:
     world.settle()
     assert world.names_launched() == ALL[1:2]
     assert world.order(ev.Verb.BACKUP_VERIFY, "db-1", **named) == 409
-    work = json.loads(shlex.split(world.launch_of(ALL[1]).command)[-1])
-    assert work["trial"] == "1a2b3c4d"
+    assert work_of(world.launch_of(ALL[1]).command).backup_id == "1a2b3c4d"
     world.end(ALL[1], TaskState.FINISHED)
     world.settle()
     assert world.status("verify-nightly") is Status.COMPLETE
