@@ -26,10 +26,11 @@ from benchmarks.core import PODS_PER_AGENT, offers, scheduler_of
 from benchmarks.cpu import Usage, usage
 from benchmarks.report import HEADINGS, Row, machine, table
 from holdfast.api.app import create_app
-from holdfast.api.server import ApiServer
-from holdfast.api.source import ServiceOf
+from holdfast.api.context import Context
+from holdfast.api.server.server import ApiServer
 from holdfast.core import events as ev
 from holdfast.core.effects import AskQuotas, Question
+from holdfast.core.framework.config import framework_of
 from holdfast.core.records.plan import Status
 from holdfast.daemon import gc_tuning
 from holdfast.engine.loop import Engine
@@ -114,7 +115,7 @@ def serve() -> None:
         engine.post(ev.QuotasTold({}))
 
     engine = Engine(scheduler_of(spec), MemoryStore(), master, lambda: f"call-{next(ids)}", answer)
-    server = ApiServer(create_app(ServiceOf(engine, lambda: spec.name), {}), "127.0.0.1", 0)
+    server = ApiServer(create_app(Context(engine, framework_of(spec))), "127.0.0.1", 0)
     server.start()
     threading.Thread(target=engine.run, daemon=True).start()
     engine.post(

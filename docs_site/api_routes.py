@@ -6,12 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, cast
 from urllib.parse import quote, urlencode
 
-from holdfast.api.answers import ANSWER_SECONDS
 from holdfast.api.app import create_app
-from holdfast.api.multi import framework_app
-from holdfast.api.openapi import NOBODY, ROLE
-from holdfast.api.process_status import Vitals
-from holdfast.api.source import FrameworkSource, ServiceSource
+from holdfast.api.context import Context, FrameworkSource
+from holdfast.api.server.openapi import NOBODY, ROLE
 from holdfast.core.framework.config import Framework
 
 MANY_HEADING = "## Every route of a framework of many services\n"
@@ -31,24 +28,17 @@ does not have the role, and 500 after an internal error. All errors have the for
 """
 
 
-def document() -> Document:
-    """Return the OpenAPI document of a scheduler with one service."""
-    return create_app(cast(ServiceSource, None), {}).openapi()
-
-
-def framework_document() -> Document:
-    """Return the OpenAPI document of a framework with many services, without the paths of each
-    service.
+def document(many: bool = False) -> Document:
+    """Return the OpenAPI document of a scheduler with one service, or with `many`: that one lacks
+    the paths of each service.
     """
     framework = Framework("many", "root", "many-principal", "zk:2181")
-    return framework_app(
-        cast(FrameworkSource, None), {}, framework, ANSWER_SECONDS, Vitals
-    ).openapi()
+    return create_app(Context(cast(FrameworkSource, None), framework, many=many)).openapi()
 
 
 def routes() -> str:
     """Return the Markdown that the website adds at the end of docs/api.md."""
-    one, many = document(), framework_document()
+    one, many = document(), document(many=True)
     same = {path for path in one["paths"] if path in many["paths"]}
     parts = [INTRODUCTION, *_part(one)]
     parts.append(f"\n{MANY_HEADING}\nThose above are under `/v1/service/{{name}}`.\n")

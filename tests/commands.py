@@ -1,6 +1,6 @@
 """Commands by their verb, and replies by the HTTP status that an operator sees."""
 
-from holdfast.api.source import STATUS
+from holdfast.api.context import STATUS
 from holdfast.core import events as ev
 from holdfast.core.effects import Reply
 

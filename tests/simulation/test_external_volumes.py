@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.api.health import health
-from holdfast.api.pods import explained, loss_body
+from holdfast.api.routes.health import health
+from holdfast.api.routes.pod_bodies import explained, loss_body
 from holdfast.core.events import Verb
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records import writers

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.api.pods import explained
+from holdfast.api.routes.pod_bodies import explained
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.records import encode

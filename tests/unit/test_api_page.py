@@ -8,7 +8,7 @@ PAGE = hooks.on_page_markdown("", SimpleNamespace(file=SimpleNamespace(src_uri="
 
 
 def test_every_route_is_on_it() -> None:
-    for document in (api_routes.document(), api_routes.framework_document()):
+    for document in (api_routes.document(), api_routes.document(many=True)):
         for path, methods in document["paths"].items():
             for method in methods:
                 assert f"\n### {method.upper()} {path}\n" in PAGE

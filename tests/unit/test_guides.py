@@ -9,8 +9,8 @@ from xml.etree import ElementTree
 import click
 import pytest
 
-from holdfast.api.pods import PodState
-from holdfast.api.volumes import VolumeState
+from holdfast.api.routes.pod_bodies import PodState
+from holdfast.api.routes.volumes import VolumeState
 from holdfast.daemon.main import main as scheduler
 from holdfast_cli.main import main
 from tests import collecting

@@ -13,8 +13,8 @@ import pytest
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
-from holdfast.api.metrics import Metrics
-from holdfast.api.process_status import Vitals
+from holdfast.api.context import Vitals
+from holdfast.api.routes.metrics import Metrics
 from holdfast.core.outbox import tally
 from holdfast.core.plans.derive import BUILT_IN
 from holdfast.core.recovery.decision import Choice

@@ -7,9 +7,9 @@ import pytest
 from cryptography import x509
 
 from holdfast import releases
-from holdfast.api.maintenance import maintenance_body
-from holdfast.api.pods import failures_body, instance_body, instance_names
-from holdfast.api.volumes import volumes_body
+from holdfast.api.routes.maintenance import maintenance_body
+from holdfast.api.routes.pod_bodies import failures_body, instance_body, instance_names
+from holdfast.api.routes.volumes import volumes_body
 from holdfast.backup.records import records_of_copy
 from holdfast.core import effects as ef
 from holdfast.core.events import Verb

@@ -3,26 +3,21 @@
 import hashlib
 import re
 from collections.abc import Collection
-from typing import Any
+from dataclasses import dataclass
+from difflib import get_close_matches
+from typing import Annotated, Any, get_args, get_origin, get_type_hints
 
 import orjson
-from fastapi import Request, Response
-
-from holdfast.api import examples
-from holdfast.api.names import Unknown
+from fastapi import APIRouter, Request, Response
+from starlette.exceptions import HTTPException
+from typing_extensions import TypedDict  # pydantic needs this one before Python 3.12
 
 MESSAGE_SCHEMA = "#/components/schemas/MessageBody"
-
-ANSWER_SECONDS = 10.0
-"""Seconds to wait until a command is stored. After that the caller is told that it is not stored
-yet.
-"""
 
 INDENTED = orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE
 """Answers are indented, because people read them with curl, too."""
 
 Responses = dict[int | str, dict[str, Any]]
-
 
 _CONTROLS = re.compile(rb"\x7f|\xc2[\x80-\x9f]")
 """Control characters in UTF-8 that JSON does not escape. Terminals can obey them."""
@@ -48,15 +43,67 @@ def as_text(text: str) -> Response:
     return Response(text, media_type="text/plain; charset=utf-8")
 
 
+class Unknown(HTTPException):
+    """A 404 for an unknown name, with the closest known name, or all if there are few.
+
+    `kind` is singular, such as `pod instance`.
+    """
+
+    def __init__(self, kind: str, name: str, known: Collection[str]) -> None:
+        super().__init__(404, f"There is no {kind} {name!r}. {_instead(name, known)}")
+
+
+def _instead(name: str, known: Collection[str]) -> str:
+    lower = {other.lower(): other for other in known}
+    begun = [other for other in lower if name and other.startswith(name.lower())]
+    close = begun if len(begun) == 1 else get_close_matches(name.lower(), lower, n=1)
+    if close:
+        return f"Did you mean {lower[close[0]]!r}?"
+    if not known:
+        return "There are none."
+    listed = ", ".join(sorted(known)[:10])
+    return f"There are: {listed}{', ...' if len(known) > 10 else ''}."
+
+
 def need(kind: str, name: str, known: Collection[str]) -> None:
     """Raise Unknown if `name` is not in `known`."""
     if name not in known:
         raise Unknown(kind, name, known)
 
 
+@dataclass(frozen=True, eq=False)
+class Example:
+    """Annotates a key of a shape with its example. Never null, because FastAPI omits that."""
+
+    value: Any
+
+
+class MessageBody(TypedDict):
+    """An error, or an answer that is only a message."""
+
+    message: Annotated[str, Example("deploy was resumed")]
+
+
+def example_of(hint: Any) -> Any:
+    """Return the example of a shape, of a list of it, or of the first one of a union.
+
+    A key without an `Example` has that of its own shape, or is left out if it is not required.
+    """
+    origin, inner = get_origin(hint), get_args(hint)
+    if origin is Annotated:
+        return inner[1].value
+    if inner:
+        return [example_of(inner[0])] if origin is list else example_of(inner[0])
+    return {
+        key: example_of(each)
+        for key, each in get_type_hints(hint, include_extras=True).items()
+        if key in hint.__required_keys__ or get_origin(get_args(each)[0]) is Annotated
+    }
+
+
 def ok(model: Any, description: str = "OK", example: Any = None) -> dict[str, Any]:
     """Describe a JSON answer; the default example is that of its shape."""
-    shown = examples.of(model) if example is None else example
+    shown = example_of(model) if example is None else example
     return {
         "model": model,
         "description": description,
@@ -112,3 +159,33 @@ FAULT = said(
     "Internal error of the scheduler",
     "The scheduler could not answer because of an internal error (KeyError).",
 )
+
+
+ANYTHING_ELSE: Responses = {
+    401: UNKNOWN_CALLER,
+    403: NOT_ALLOWED,
+    500: FAULT,
+    "default": said(
+        "Any other error", "There is nothing at /v1/plan/deploy; /openapi.json lists all paths."
+    ),
+}
+
+
+_ERRORS = {400: BAD_REQUEST, 404: NOT_FOUND, 409: REFUSED, 413: TOO_LARGE, 503: UNANSWERED}
+
+
+def documented(success: dict[str, Any], *errors: int) -> Responses:
+    """Describe the answers of a route: 200, and the usual errors with these statuses."""
+    return {200: success, **{status: _ERRORS[status] for status in errors}}
+
+
+def commanded(description: str, message: str, *errors: int) -> Responses:
+    """Describe the answers to a command. Besides `errors`, each can be refused or unanswered."""
+    return documented(said(description, message), *sorted({*errors, 409, 503}))
+
+
+def new_router(*tags: str, prefix: str = "/v1") -> APIRouter:
+    """Return a router whose routes also document the answers that every route can give."""
+    return APIRouter(
+        prefix=prefix, tags=[*tags], responses=ANYTHING_ELSE, default_response_class=Response
+    )

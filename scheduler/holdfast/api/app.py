@@ -1,169 +1,209 @@
-"""Creates the HTTP API as an ASGI application."""
+"""Creates the HTTP API as an ASGI application. A single service is a framework of one."""
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 from typing import Any
+from urllib.parse import quote
 
 import structlog
-from fastapi import FastAPI, Request, Response
+from fastapi import APIRouter, FastAPI, Request, Response
+from fastapi.exceptions import RequestValidationError
 from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect
+from starlette.responses import RedirectResponse
+from starlette.routing import BaseRoute, Match
+from starlette.types import Receive, Scope, Send
 
 from holdfast import __version__
-from holdfast.api.access import Access
-from holdfast.api.answers import ANSWER_SECONDS, as_json
-from holdfast.api.bodies import BodyLimit
-from holdfast.api.credentials import CredentialsFile
-from holdfast.api.definition_bodies import Definitions, Read
-from holdfast.api.openapi import DocumentedApi
-from holdfast.api.orphan_routes import AskMaster, no_master
-from holdfast.api.page import SERVICE, add_page
-from holdfast.api.process_status import Vitals
-from holdfast.api.routes import api_router
-from holdfast.api.sessions import NO_EXECUTORS, Executors
-from holdfast.api.source import ServiceSource, Unanswered, Views
-from holdfast.backup.choice import FindBackups
-from holdfast.backup.restic import no_backups
-from holdfast.core.framework.config import framework_of
-from holdfast.discovery.leader_watch import NO_LEADERS, Leaders, Undecided
-from holdfast.mesos.agents import NO_AGENTS, Agents
+from holdfast.api import page
+from holdfast.api.answers import Unknown, as_json
+from holdfast.api.auth.access import Access
+from holdfast.api.auth.credentials import CredentialsFile
+from holdfast.api.context import Context, Unanswered, context_of
+from holdfast.api.routes import (
+    artifacts,
+    backups,
+    certificates,
+    configurations,
+    debug,
+    definitions,
+    endpoints,
+    events,
+    exec,
+    explain,
+    health,
+    logs,
+    maintenance,
+    metrics,
+    orphans,
+    plans,
+    pods,
+    recover,
+    services,
+    state,
+    uninstall,
+    usage,
+    version,
+    volumes,
+)
+from holdfast.api.routes.earlier_releases import detailed_statuses
+from holdfast.api.routes.pod_statuses import full_statuses, launched_statuses
+from holdfast.api.routes.services import SERVICE_PREFIX
+from holdfast.api.server.bodies import BodyLimit
+from holdfast.api.server.openapi import DocumentedApi
+from holdfast.api.server.parameters import Invalid
+from holdfast.discovery.leader_watch import Undecided
 from holdfast.printable import printable
-from holdfast.service.hosted import Hosted
 
 MESSAGE_LENGTH = 10_000
 """An answer to a definition lists all that is wrong with it."""
+
+OF_BOTH = (
+    maintenance.router,
+    orphans.router,
+    endpoints.shared,
+    definitions.shared,
+    events.router,
+    metrics.router,
+    version.router,
+    artifacts.shared,
+    exec.shared,
+)
+"""The routes that a service has, and that a framework of many has for all services together."""
+
+OF_SERVICE = (
+    page.router,
+    plans.router,
+    pods.router,
+    explain.router,
+    logs.router,
+    usage.router,
+    exec.router,
+    recover.router,
+    certificates.router,
+    volumes.router,
+    backups.router,
+    uninstall.router,
+    endpoints.router,
+    state.router,
+    *OF_BOTH,
+    definitions.router,
+    configurations.router,
+    debug.router,
+    debug.v2,
+    health.router,
+    artifacts.router,
+    endpoints.own,  # last, because it takes any name
+)
+OF_FRAMEWORK = (page.router, services.router, *OF_BOTH)
 
 log = structlog.get_logger("holdfast.api")
 
 
 def create_app(
-    source: ServiceSource,
-    artifacts: Mapping[str, bytes],
-    answer_seconds: float = ANSWER_SECONDS,
-    credentials: CredentialsFile | None = None,
-    *,
-    ask_master: AskMaster = no_master,
-    agents: Agents = NO_AGENTS,
-    executors: Executors = NO_EXECUTORS,
-    vitals: Callable[[], Vitals] = Vitals,
-    read: Read = Hosted.read,
-    names: Collection[str] = (),
-    find_backups: FindBackups = no_backups,
-    leaders: Leaders = NO_LEADERS,
-    settings: Mapping[str, str] | None = None,
+    context: Context, credentials: CredentialsFile | None = None, names: Collection[str] = ()
 ) -> FastAPI:
-    """Return the API over a running service. `artifacts` are the files agents fetch, by name.
+    """Return the API. Every error is JSON, `{"message": ...}`.
 
-    Every error is JSON, `{"message": ...}`. `answer_seconds` is how long a command waits for the
-    engine; `ask_master` asks the leading master what it has, `agents` what tasks wrote and use.
-    `vitals` tells how the process is, `read` reads definitions that operators give, `find_backups`
-    asks the repositories, `leaders` tells which instances lead. Without `credentials` everybody may
-    do everything who asks for this machine or one of `names`. For `settings` see `definitions_of`.
+    Without `credentials` everybody may do everything who asks for this machine or one of `names`.
+    Roles hold for all services.
     """
-    definitions = definitions_of(source, read, settings)
-    app = open_app(
-        *(source, artifacts, answer_seconds, ask_master, agents, executors, vitals, definitions),
-        find_backups=find_backups,
-        leaders=leaders,
-    )
-    app.add_middleware(Access, source=source, credentials=credentials, names=names)
-    return app
-
-
-def definitions_of(
-    source: ServiceSource, read: Read = Hosted.read, settings: Mapping[str, str] | None = None
-) -> Definitions:
-    """Return how the definitions of a single service are read that operators give.
-
-    `settings` are those that the scheduler's ready-made definition was read with. They count while
-    that definition waits: the update that the scheduler advises must not reset them.
-    """
-
-    def waiting(_name: str) -> Mapping[str, str]:
-        return settings if settings and source.view.held else {}
-
-    return Definitions(
-        lambda: framework_of(source.view.service), read, many=False, settings=waiting
-    )
-
-
-def open_app(
-    source: ServiceSource,
-    artifacts: Mapping[str, bytes],
-    answer_seconds: float,
-    ask_master: AskMaster,
-    agents: Agents,
-    executors: Executors,
-    vitals: Callable[[], Vitals],
-    definitions: Definitions,
-    below: str = "",
-    services: Views = dict,
-    find_backups: FindBackups = no_backups,
-    leaders: Leaders = NO_LEADERS,
-) -> FastAPI:
-    """Return the same for whoever has found out who asks, and has set `caller`.
-
-    `below` is the path under which it is served, `services` are all that share its framework.
-    """
-    app = new_app("The API of a Holdfast scheduler: one service on Apache Mesos.", below)
-    add_page(app, SERVICE)
-    app.include_router(
-        api_router(
-            source,
-            artifacts,
-            answer_seconds,
-            ask_master=ask_master,
-            agents=agents,
-            executors=executors,
-            vitals=vitals,
-            services=services,
-            definitions=definitions,
-            find_backups=find_backups,
-            leaders=leaders,
-        )
-    )
-    return app
-
-
-def new_app(
-    description: str, below: str = "", hosted: Callable[[str], Sequence[str]] | None = None
-) -> FastAPI:
-    """An application without routes, with what each of ours has around them.
-
-    `hosted` returns the names in paths of the services of a framework of many, first the one that a
-    path is about: the framework has no more paths of a single service than those that concern all.
-    """
-    app = DocumentedApi(
-        below,
-        title="Holdfast",
-        version=__version__,
-        description=description,
-        docs_url=None,  # these pages load their scripts from elsewhere
-        redoc_url=None,
-    )
-
-    async def http_error(request: Request, error: Exception) -> Response:
-        assert isinstance(error, HTTPException)
-        text, more = error.detail, {}
-        if error.status_code == 404 and text == "Not Found":
-            document = f"{request.scope.get('root_path', '')}/openapi.json"
-            text = f"There is nothing at {request.url.path}; {document} lists all paths."
-            if hosted is not None:
-                text = (
-                    f"{text} This scheduler runs many services, each with its own address:"
-                    " /v1/service/NAME."
-                )
-                more = {"services": hosted(request.url.path)}
-        elif error.status_code == 405:
-            text = f"{request.url.path} does not support {request.method}."
-        return _message(text, error.status_code, error.headers, more)
-
+    if context.many:
+        app = _with_routes("many services", OF_FRAMEWORK)
+        service = _with_routes("one service", OF_SERVICE, below=SERVICE_PREFIX)
+        app.routes.insert(0, _ServicePaths(service.router, context))
+    else:
+        app = _with_routes("one service", OF_SERVICE)
+        context = replace(context, service=context.framework.name)
+    app.state.context = context
+    app.state.launched_statuses = launched_statuses()
+    app.state.detailed_statuses = detailed_statuses()
+    app.state.full_statuses = full_statuses()
     app.add_middleware(BodyLimit)
-    app.add_exception_handler(HTTPException, http_error)
+    app.add_middleware(Access, source=context, credentials=credentials, names=names)
+    app.add_exception_handler(HTTPException, _http_error)
+    app.add_exception_handler(RequestValidationError, _invalid_parameter)
     app.add_exception_handler(Unanswered, _unavailable)
     app.add_exception_handler(Undecided, _unavailable)
     app.add_exception_handler(ClientDisconnect, _gone)
     app.add_exception_handler(Exception, _unexpected)
     return app
+
+
+def _with_routes(subject: str, routers: Iterable[APIRouter], below: str = "") -> FastAPI:
+    """Return the routes with their OpenAPI document; they are served `below` a path."""
+    app = DocumentedApi(
+        below,
+        title="Holdfast",
+        version=__version__,
+        description=f"The API of a Holdfast scheduler: {subject} on Apache Mesos.",
+        docs_url=None,  # these pages load their scripts from elsewhere
+        redoc_url=None,
+    )
+    app.mount("/v1/page", page.FILES)
+    # `include_router` would build each route again, during the first request after a takeover.
+    app.routes.extend(route for router in routers for route in router.routes)
+    return app
+
+
+class _ServicePaths(BaseRoute):
+    """Serves `/v1/service/NAME/...` with the routes `/v1/...` of a service."""
+
+    def __init__(self, routes: APIRouter, context: Context) -> None:
+        self._routes = routes
+        self._context = replace(context, artifacts={}, streams=set())
+
+    def matches(self, scope: Scope) -> tuple[Match, Scope]:
+        return Match.FULL if f"{scope['path']}/".startswith(SERVICE_PREFIX) else Match.NONE, {}
+
+    async def handle(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if not scope["path"].startswith(SERVICE_PREFIX):
+            raise HTTPException(404)  # the router would redirect to the path with a slash
+        given, slash, rest = scope["path"].removeprefix(SERVICE_PREFIX).partition("/")
+        try:
+            name = services.known_name(self._context.source.view, given)
+        except Unknown as unknown:
+            await as_json({"message": unknown.detail}, unknown.status_code)(scope, receive, send)
+            return
+        if not slash:  # links of the page are relative to it
+            await RedirectResponse(f"{scope['path']}/")(scope, receive, send)
+            return
+        whole = rest == "openapi.json" or rest.startswith(("v1/", "v2/"))
+        root = f"{SERVICE_PREFIX}{given}"
+        path = f"{root}/{rest}" if whole or not rest else f"{root}/v1/{rest}"
+        scope.update(root_path=root, path=path, raw_path=quote(path).encode())
+        scope["context"] = replace(self._context, service=name)
+        await self._routes(scope, receive, send)
+
+
+async def _http_error(request: Request, error: Exception) -> Response:
+    assert isinstance(error, HTTPException)
+    text, more = error.detail, {}
+    if error.status_code == 404 and text == "Not Found":
+        document = f"{request.scope.get('root_path', '')}/openapi.json"
+        text = f"There is nothing at {request.url.path}; {document} lists all paths."
+        context = await context_of(request)
+        if context.service is None:
+            text += (
+                " This scheduler runs many services, each with its own address: /v1/service/NAME."
+            )
+            more = {"services": services.suggested(context.source.view, request.url.path)}
+    elif error.status_code == 405:
+        text = f"{request.url.path} does not support {request.method}."
+    return _message(text, error.status_code, error.headers, more)
+
+
+async def _invalid_parameter(_request: Request, error: Exception) -> Response:
+    """Answer 400 with the message of the first parameter's validator."""
+    assert isinstance(error, RequestValidationError)
+    first = error.errors()[0]
+    cause = first.get("ctx", {}).get("error")
+    text = (
+        cause.about(first["loc"][1])
+        if isinstance(cause, Invalid)
+        else f"{first['loc'][1]}: {first['msg']}."
+    )
+    return _message(text, 400)
 
 
 def _message(

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 import yaml
 
-from holdfast.api.credentials import digest_of
+from holdfast.api.auth.credentials import digest_of
 
 ZOOKEEPER_AUTH = "zookeeper-auth"
 API_CREDENTIALS = "api-credentials"

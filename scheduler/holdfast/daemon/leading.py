@@ -11,10 +11,9 @@ from typing import Any
 
 import structlog
 
-from holdfast.api.codahale import metrics_body
-from holdfast.api.server import AddressError, ApiServer
-from holdfast.api.shapes import MetricsBody
-from holdfast.api.version_routes import version_body
+from holdfast.api.dcos.codahale import MetricsBody, metrics_body
+from holdfast.api.routes.version import version_body
+from holdfast.api.server.server import AddressError, ApiServer
 from holdfast.backup.choice import CannotRestore, first_sources
 from holdfast.backup.program import program_text
 from holdfast.backup.records import RecordsArchive, keep_copies, replacing

@@ -12,10 +12,10 @@ import click
 import structlog
 
 from holdfast import __version__, local_clusters
-from holdfast.api.credentials import BadCredentials
-from holdfast.api.process_status import Vitals
-from holdfast.api.server import ApiServer
-from holdfast.api.settings import ApiSettings
+from holdfast.api.auth.credentials import BadCredentials
+from holdfast.api.auth.settings import ApiSettings
+from holdfast.api.context import Vitals
+from holdfast.api.server.server import ApiServer
 from holdfast.backup.repositories import BadRepositories, read_repositories
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.records.starts import SchedulerStart

@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 import click
 
-from holdfast.api.settings import ApiSettings
+from holdfast.api.auth.settings import ApiSettings
 from holdfast.mesos.settings import MesosSettings
 from holdfast.secrets.settings import SecretSettings
 from holdfast.service.admission.commands import DIGEST, OPTION, digest

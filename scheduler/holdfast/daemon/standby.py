@@ -10,15 +10,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
-from starlette.types import ASGIApp
-
 from holdfast.api.app import create_app
-from holdfast.api.credentials import CredentialsFile
-from holdfast.api.definition_bodies import Read
-from holdfast.api.multi import create_multi_app
-from holdfast.api.process_status import Vitals
-from holdfast.api.sessions import Executors
-from holdfast.api.source import ServiceOf
+from holdfast.api.auth.credentials import CredentialsFile
+from holdfast.api.context import Context, Read, Vitals
+from holdfast.api.server.sessions import Executors
 from holdfast.backup.repositories import NONE, Repositories
 from holdfast.backup.restic import find_backups
 from holdfast.core.framework.config import Framework
@@ -81,7 +76,7 @@ class Prepared:
         settings: Mapping[str, str] | None = None,
     ) -> None:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
-        the API, and whether it uses TLS. The other arguments are those of `create_app`.
+        the API, and whether it uses TLS. The other arguments are those of the API.
         """
         self.executor_sha256, content = _executor()
         # Agents cache the archive by name, so the name contains a hash.
@@ -99,22 +94,21 @@ class Prepared:
         self.leaders = LeaderWatch(lambda: source.view.services)
         self.announcer = Announcer(lambda: source.view.services, self.leaders)
         self.agents = Agents(access, agent_access, lambda: self.awaited.master_url)
-        common: dict[str, Any] = {
-            "credentials": credentials,
-            "ask_master": ask,
-            "agents": self.agents,
-            "executors": Executors(self.awaited.call_master, *where),
-            "vitals": vitals,
-            "names": names,
-            "find_backups": partial(find_backups, repositories or NONE, many=many),
-            "leaders": self.leaders,
-        }
-        self.app: ASGIApp
-        if many:
-            self.app = create_multi_app(source, artifacts, framework, **common)
-        else:
-            service = ServiceOf(source, lambda: framework.name)
-            self.app = create_app(service, artifacts, read=read, settings=settings, **common)
+        context = Context(
+            source,
+            framework,
+            many=many,
+            read=read,
+            settings=settings,
+            artifacts=artifacts,
+            ask_master=ask,
+            agents=self.agents,
+            executors=Executors(self.awaited.call_master, *where),
+            vitals=vitals,
+            find_backups=partial(find_backups, repositories or NONE, many=many),
+            leaders=self.leaders,
+        )
+        self.app = create_app(context, credentials, names)
 
 
 def _executor() -> tuple[str, bytes]:

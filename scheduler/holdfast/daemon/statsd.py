@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 import structlog
 
-from holdfast.api.shapes import MetricsBody
+from holdfast.api.dcos.codahale import MetricsBody
 from holdfast.daemon.settings import StatsdTarget
 from holdfast.netloc import netloc
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import click
 import yaml
 
-from holdfast.api.credentials import digest_of
+from holdfast.api.auth.credentials import digest_of
 from holdfast.daemon import main
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory

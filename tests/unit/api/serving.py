@@ -1,89 +1,68 @@
 """The API under test: over real connections, or called within the process."""
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar
-from functools import cache
 from pathlib import Path
-from typing import Any, cast
 
-from fastapi import FastAPI
 from fastapi.testclient import TestClient
-from starlette.types import ASGIApp, Receive, Scope, Send
+from starlette.types import ASGIApp
 
-from holdfast.api.access import Access
-from holdfast.api.app import definitions_of, open_app
-from holdfast.api.credentials import CredentialsFile
-from holdfast.api.orphan_routes import AskMaster, no_master
-from holdfast.api.process_status import Vitals
-from holdfast.api.server import ApiServer
-from holdfast.api.sessions import NO_EXECUTORS
-from holdfast.api.source import ServiceSource
-from holdfast.discovery.leader_watch import NO_LEADERS, Leaders
-from holdfast.mesos.agents import NO_AGENTS
-
-_asked: ContextVar[ServiceSource] = ContextVar("asked")
-_master: ContextVar[AskMaster] = ContextVar("master")
-_leaders: ContextVar[Leaders] = ContextVar("leaders")
-"""Those of the client whose request is under way."""
+from holdfast.api.app import create_app
+from holdfast.api.context import Context, no_master
+from holdfast.api.server.server import ApiServer
+from holdfast.core.framework.view import FrameworkView
+from holdfast.discovery.leader_watch import NO_LEADERS
+from tests.unit.api.many import FRAMEWORK
 
 
-class _Led:
-    """The leaders of whichever client asks."""
+class FrameworkOfOne:
+    """A framework whose only service is that of `source`."""
 
-    def leader(self, service: str, endpoint: str) -> str | None:
-        return _leaders.get().leader(service, endpoint)
+    def __init__(self, source):
+        self._source = source
+
+    @property
+    def view(self):
+        view = self._source.view
+        return FrameworkView(
+            view.framework_id, view.connected, {FRAMEWORK.name: view}, {}, frozenset()
+        )
+
+    def events_of(self, service):
+        return self._source.events
+
+    def __getattr__(self, name):
+        return getattr(self._source, name)
 
 
-class _Asked:
-    """The source of whichever client asks."""
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(_asked.get(), name)
+def single_app(source, credentials=None, names=(), **context):
+    """Return the API of a scheduler whose only service is that of `source`."""
+    return create_app(Context(FrameworkOfOne(source), FRAMEWORK, **context), credentials, names)
 
 
-@cache
-def _shared_app() -> FastAPI:
-    """One application for all tests of a process: making one takes 0.2 s."""
-    source = cast(ServiceSource, _Asked())
-    return open_app(
-        source,
-        {"executor.pyz": b"zip\x00app"},
-        answer_seconds=0.2,
-        ask_master=lambda roles: _master.get()(roles),
-        agents=NO_AGENTS,
-        executors=NO_EXECUTORS,
-        vitals=Vitals,
-        definitions=definitions_of(source),
-        leaders=_Led(),
-    )
+def multi_app(source, credentials=None, names=(), **context):
+    """Return the API of a scheduler with `--multi`."""
+    return create_app(Context(source, FRAMEWORK, many=True, **context), credentials, names)
 
 
 def app_of(
-    source: ServiceSource,
-    credentials: CredentialsFile | None = None,
-    ask_master: AskMaster = no_master,
-    names: Collection[str] = ("testserver",),
-    leaders: Leaders = NO_LEADERS,
-) -> ASGIApp:
-    """Return the API over `source`."""
-
-    async def asked(scope: Scope, receive: Receive, send: Send) -> None:
-        _asked.set(source)
-        _master.set(ask_master)
-        _leaders.set(leaders)
-        await _shared_app()(scope, receive, send)
-
-    return Access(asked, source, credentials, names)
+    source, credentials=None, ask_master=no_master, names=("testserver",), leaders=NO_LEADERS
+):
+    """Return the API over `source`, with an artifact and a short wait for commands."""
+    return single_app(
+        source,
+        credentials,
+        names,
+        artifacts={"executor.pyz": b"zip\x00app"},
+        answer_seconds=0.2,
+        ask_master=ask_master,
+        leaders=leaders,
+    )
 
 
 def client_of(
-    source: ServiceSource,
-    credentials: CredentialsFile | None = None,
-    ask_master: AskMaster = no_master,
-    raise_server_exceptions: bool = True,
-    leaders: Leaders = NO_LEADERS,
-) -> TestClient:
+    source, credentials=None, ask_master=no_master, raise_server_exceptions=True, leaders=NO_LEADERS
+):
     """Return a client of the API over `source`, which calls it within this process."""
     app = app_of(source, credentials, ask_master, leaders=leaders)
     return TestClient(app, raise_server_exceptions=raise_server_exceptions)

@@ -28,8 +28,9 @@ from starlette.testclient import WebSocketDenialResponse
 from starlette.types import Receive, Scope, Send
 from starlette.websockets import WebSocketDisconnect
 
-from holdfast.api import passwords, shapes
-from holdfast.api.credentials import (
+from holdfast.api.answers import MessageBody
+from holdfast.api.auth import passwords
+from holdfast.api.auth.credentials import (
     BadCredentials,
     Credentials,
     CredentialsFile,
@@ -37,8 +38,9 @@ from holdfast.api.credentials import (
     User,
     digest_of,
 )
-from holdfast.api.passwords import PasswordChecks
-from holdfast.api.server import AddressError, ApiServer
+from holdfast.api.auth.passwords import PasswordChecks
+from holdfast.api.page import CallerBody
+from holdfast.api.server.server import AddressError, ApiServer
 from holdfast.engine.event_log import Kind
 from holdfast_cli.connection import authorization
 from holdfast_cli.main import main
@@ -129,7 +131,7 @@ def test_operators_give_orders_under_their_name(
         assert client.post(RESTART, headers=headers).status_code == 200
     assert source.by == [name, name]
     told = client.get("/v1/caller", headers=headers).json()
-    assert checked(shapes.CallerBody, told) == {"name": name, "role": "operator"}
+    assert checked(CallerBody, told) == {"name": name, "role": "operator"}
 
 
 @pytest.mark.parametrize(
@@ -210,7 +212,7 @@ def test_who_is_not_known_is_told_what_is_missing(
 ) -> None:
     response = client.get("/v1/plans", headers=headers)
     assert response.status_code == 401
-    assert words in checked(shapes.MessageBody, response.json())["message"]
+    assert words in checked(MessageBody, response.json())["message"]
     assert 'Bearer realm="holdfast"' in response.headers["www-authenticate"]
     assert 'Basic realm="holdfast"' in response.headers["www-authenticate"]
 

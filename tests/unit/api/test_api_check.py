@@ -7,13 +7,12 @@ import pytest
 from fastapi.testclient import TestClient
 from starlette.types import ASGIApp
 
-from holdfast.api.app import create_app
-from holdfast.api.multi import create_multi_app
 from holdfast.core.events import DefineService
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
-from tests.unit.api.many import FRAMEWORK, PATH, YAML, ManySource
+from tests.unit.api.many import PATH, YAML, ManySource
 from tests.unit.api.pictures import SERVICE, Source, pod, well
+from tests.unit.api.serving import multi_app, single_app
 
 TASK = "{goal: RUNNING, cmd: run, cpus: 1, memory: 32, env: {DB_PASSWORD: '%s'}}"
 ONE = "name: web\nscheduler: {zookeeper: '{{{FRAMEWORK_ZOOKEEPER}}}', user: '{{FRAMEWORK_USER}}'}\n"
@@ -38,9 +37,9 @@ def source() -> Source:
 
 def check(source: Source | ManySource, yaml: str) -> Any:
     app: ASGIApp = (
-        create_app(source, {}, names=["testserver"])
+        single_app(source, names=["testserver"])
         if isinstance(source, Source)
-        else create_multi_app(source, {}, FRAMEWORK, names=["testserver"])
+        else multi_app(source, names=["testserver"])
     )
     with TestClient(app) as client:
         answer = client.post("/v1/configurations/check", content=yaml)
@@ -92,7 +91,7 @@ def test_a_new_service_is_judged_as_if_it_were_added() -> None:
 
 
 def test_what_the_scheduler_knows_is_told(source: Source) -> None:
-    with TestClient(create_multi_app(ManySource(), {}, FRAMEWORK, names=["testserver"])) as client:
+    with TestClient(multi_app(ManySource(), names=["testserver"])) as client:
         of_many = client.get("/v1/configurations/variables").json()
         assert of_many == {
             "FRAMEWORK_ZOOKEEPER": "zk:2181",
@@ -100,14 +99,14 @@ def test_what_the_scheduler_knows_is_told(source: Source) -> None:
             "FRAMEWORK_USER": "root",
         }
         assert client.post("/v1/multi/web", content=YAML).status_code == 200
-    with TestClient(create_app(source, {}, names=["testserver"])) as client:
+    with TestClient(single_app(source, names=["testserver"])) as client:
         assert client.get("/v1/configurations/variables").json()["FRAMEWORK_NAME"] == "web"
 
 
 def test_settings_that_are_not_given_stay_as_they_are() -> None:
     source = ManySource()
     body = {"yaml": YAML.replace("web", SERVICE.name), "environment": {"NODE_COUNT": "5"}}
-    with TestClient(create_multi_app(source, {}, FRAMEWORK, names=["testserver"])) as client:
+    with TestClient(multi_app(source, names=["testserver"])) as client:
         assert client.get(f"{PATH}/configurations/variables").json()["DB_PASSWORD"] is None
         for merge in (False, True):
             answer = client.put(f"{PATH}/configurations/target", json={**body, "merge": merge})

@@ -15,8 +15,9 @@ import structlog
 from fastapi.testclient import TestClient
 
 from holdfast.api.app import create_app
-from holdfast.api.source import ServiceOf
+from holdfast.api.context import Context
 from holdfast.core import events as ev
+from holdfast.core.framework.config import Framework
 from holdfast.engine.loop import Engine
 from holdfast.logs import log_to_stderr
 from holdfast.mesos.channel import CallResult, Outcome
@@ -99,7 +100,11 @@ def paths(client: TestClient) -> Iterator[str]:
 def test_a_secret_given_to_a_plan_is_told_by_nobody(
     world: World, engine: Engine, link: Link, log: io.StringIO
 ) -> None:
-    client = TestClient(create_app(ServiceOf(engine, lambda: "db"), {}, names=["testserver"]))
+    client = TestClient(
+        create_app(
+            Context(engine, Framework("db", "root", "ours", "zk:2181")), names=["testserver"]
+        )
+    )
     for wrong in (
         json.dumps({"DB_PASSWORD": [SECRET]}),
         json.dumps({"DB_PASSWORD": SECRET + "\0"}),

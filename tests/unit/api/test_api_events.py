@@ -10,8 +10,8 @@ import pytest
 import requests
 from fastapi.testclient import TestClient
 
-from holdfast.api import shapes
-from holdfast.api.event_routes import STREAMS
+from holdfast.api.answers import MessageBody
+from holdfast.api.routes.events import STREAMS, DecisionBody, EventsBody
 from holdfast.core import events as ev
 from holdfast.engine.event_log import KEPT, EventLog, Kind
 from holdfast.engine.loop import Engine
@@ -54,7 +54,7 @@ def client(source: Source) -> TestClient:
 
 
 def test_the_newest_event_comes_first(client: TestClient) -> None:
-    body = checked(shapes.EventsBody, client.get("/v1/events").json())
+    body = checked(EventsBody, client.get("/v1/events").json())
     assert [(e["kind"], e["by"], e["what"]) for e in body["events"]] == [
         ("decision", None, None),
         ("command", "ann", "plan x"),
@@ -82,7 +82,7 @@ def test_events_are_chosen_by_kind(client: TestClient) -> None:
 
 
 def test_decisions_are_listed(client: TestClient) -> None:
-    body = checked(list[shapes.DecisionBody], client.get("/v1/decisions").json())
+    body = checked(list[DecisionBody], client.get("/v1/decisions").json())
     assert body == [{"at": NOW - 10, "text": "declined 2 offers"}]
 
 
@@ -92,7 +92,7 @@ def test_decisions_are_listed(client: TestClient) -> None:
 def test_a_wrong_choice_is_refused(client: TestClient, query: str) -> None:
     response = client.get(f"/v1/events?{query}")
     assert response.status_code == 400
-    assert checked(shapes.MessageBody, response.json())
+    assert checked(MessageBody, response.json())
 
 
 def test_ids_grow_also_when_the_clock_stands_still() -> None:

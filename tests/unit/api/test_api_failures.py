@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.api.health import health
+from holdfast.api.routes.health import health
 from holdfast.core import events as ev
 from holdfast.core.records.causes import reported
 from holdfast.core.records.overrides import PlanOverrides

@@ -20,14 +20,13 @@ from schemathesis.specs.openapi.checks import (
     status_code_conformance,
 )
 
-from holdfast.api.app import create_app
-from holdfast.api.multi import create_multi_app
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.mesos.inventory import Inventory
 from tests.unit.api.agents import ToldAgents
-from tests.unit.api.many import FRAMEWORK, PATH, ManySource
+from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import Source, answered
+from tests.unit.api.serving import multi_app, single_app
 
 EXAMPLES = 12
 """Requests for each of the operations, of which there are more than 30."""
@@ -81,18 +80,17 @@ def _schema(path: str, app: Any) -> BaseSchema:
 
 ONE = _schema(
     "/openapi.json",
-    create_app(
+    single_app(
         Source(reply=_each_code_in_turn),
-        {"executor.pyz": b"zip"},
+        artifacts={"executor.pyz": b"zip"},
         ask_master=_nothing,
         agents=ToldAgents(),
         names=["testserver"],
     ),
 )
-_many = create_multi_app(
+_many = multi_app(
     ManySource(reply=_each_code_in_turn),
-    {"executor.pyz": b"zip"},
-    FRAMEWORK,
+    artifacts={"executor.pyz": b"zip"},
     ask_master=_nothing,
     agents=ToldAgents(),
     names=["testserver"],

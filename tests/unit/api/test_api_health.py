@@ -6,12 +6,11 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.api.credentials import CredentialsFile, digest_of
-from holdfast.api.multi import create_multi_app
+from holdfast.api.auth.credentials import CredentialsFile, digest_of
 from holdfast.core.records.plan import Status
-from tests.unit.api.many import FRAMEWORK, ManySource
+from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import Source, framework, plan, well
-from tests.unit.api.serving import client_of
+from tests.unit.api.serving import client_of, multi_app
 
 PRIVATE = "a line of a task"
 VIEWS = {
@@ -32,7 +31,7 @@ def client(view, many, known):
     if not many:
         return client_of(Source(view), known)
     source = ManySource(view=framework(view))
-    return TestClient(create_multi_app(source, {}, FRAMEWORK, 1, known, names=["testserver"]))
+    return TestClient(multi_app(source, known, names=["testserver"]))
 
 
 def without_words(body):

@@ -4,21 +4,19 @@ import inspect
 from concurrent.futures import Future
 
 import pytest
-from fastapi import APIRouter
 
-from holdfast.api import backup_upkeep
-from holdfast.api.app import create_app
-from holdfast.api.multi import create_multi_app
+from holdfast.api.app import OF_FRAMEWORK, OF_SERVICE
+from holdfast.api.auth.access import READS
+from holdfast.api.routes import backups
 from holdfast.backup.restic import Found, Unavailable
 from holdfast.core.events import Verb
-from tests.unit.api.many import FRAMEWORK, ManySource
 from tests.unit.api.pictures import Source, answered
 from tests.unit.api.test_backup_routes import NIGHTLY, client_of
 
 DELETE = f"/v1/backups/{NIGHTLY.id}?last=etcd-0"
 CHANGE_NOTHING = {"check_definition"}
-SENDS = {"command", "order", "give"}
-"""The methods of sources that pass a command to the engine."""
+SENDS = {"execute", "ask", "send", "order"}
+"""The methods of the context and its source that pass a command to the engine."""
 
 
 def names_used_by(function, seen):
@@ -32,22 +30,12 @@ def names_used_by(function, seen):
         names.update(code.co_names)
         codes += [each for each in code.co_consts if inspect.iscode(each)]
     used = [function.__globals__.get(name) for name in names]
-    used += [cell.cell_contents for cell in function.__closure__ or ()]
     return names.union(*(names_used_by(each, seen) for each in used if inspect.isfunction(each)))
 
 
-def test_every_changing_route_sends_a_command(monkeypatch):
-    changing = []
-    add = APIRouter.add_api_route
-
-    def note(router, path, endpoint, **options):
-        if set(options.get("methods") or ()) - {"GET", "HEAD"}:
-            changing.append(endpoint)
-        add(router, path, endpoint, **options)
-
-    monkeypatch.setattr(APIRouter, "add_api_route", note)
-    create_app(Source(), {})
-    create_multi_app(ManySource(), {}, FRAMEWORK)
+def test_every_changing_route_sends_a_command():
+    routes = [route for router in (*OF_SERVICE, *OF_FRAMEWORK) for route in router.routes]
+    changing = [each.endpoint for each in routes if getattr(each, "methods", set()) - READS]
     assert {"delete_backup", "remove_service"} <= {each.__name__ for each in changing}
     silent = {each.__name__ for each in changing if not SENDS & names_used_by(each, set())}
     assert silent == CHANGE_NOTHING
@@ -56,7 +44,7 @@ def test_every_changing_route_sends_a_command(monkeypatch):
 @pytest.fixture
 def removed(monkeypatch):
     found = []
-    monkeypatch.setattr(backup_upkeep, "remove", lambda *given: found.append(given[-1]))
+    monkeypatch.setattr(backups, "remove", lambda *given: found.append(given[-1]))
     return found
 
 
@@ -82,7 +70,7 @@ def test_a_deletion_that_fails_is_in_the_journal_too(monkeypatch):
     def refuse(*_):
         raise Unavailable("it is locked")
 
-    monkeypatch.setattr(backup_upkeep, "remove", refuse)
+    monkeypatch.setattr(backups, "remove", refuse)
     source = Source()
     assert client_of(source, Found((NIGHTLY,))).delete(DELETE).status_code == 409
     assert "was not deleted: it is locked" in source.commands[1].failure

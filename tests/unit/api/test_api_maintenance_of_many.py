@@ -4,23 +4,18 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import replace
 
-from fastapi import APIRouter, FastAPI
 from fastapi.testclient import TestClient
 
-from holdfast.api.maintenance import add_maintenance
-from holdfast.api.multi import framework_app
-from holdfast.api.process_status import Vitals
-from holdfast.api.source import Services
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.maintenance import Answered, Cordon, Window
 from holdfast.core.view import Upkeep, View
-from holdfast.engine.timer import Timer
 from tests.commands import reply_with
-from tests.unit.api.many import FRAMEWORK, ManySource
+from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import NOW, well
+from tests.unit.api.serving import multi_app
 
 Given = tuple[Verb, str, str]
 
@@ -36,17 +31,16 @@ def client(
     """And the orders that were given."""
     given: list[Given] = []
 
-    def order(command: ev.Command, name: str) -> "Future[ef.Reply]":
-        verb, host = command.verb, command.target
+    def order(command: ev.Command) -> "Future[ef.Reply]":
+        verb, host, name = command.verb, command.target, command.service
         given.append((verb, host, name))
         future: Future[ef.Reply] = Future()
         future.set_result(reply_with(status(name), {"message": f"{verb} {host}"}))
         return future
 
-    app, router = FastAPI(), APIRouter(prefix="/v1")
-    add_maintenance(router, Services(lambda: views, order, lambda: True, Timer), 5.0)
-    app.include_router(router)
-    return TestClient(app), given
+    source = ManySource(view=FrameworkView("f", True, views, {}, frozenset()))
+    source.command = order
+    return TestClient(multi_app(source, names=["testserver"])), given
 
 
 def test_hosts_are_safe_when_they_are_for_every_service() -> None:
@@ -123,7 +117,7 @@ def test_orders_go_to_every_service_and_are_told_for_all() -> None:
 def test_failures_are_those_of_each_service() -> None:
     lost = replace(named("two"), disaster="3 of 3 are lost")
     both = FrameworkView("f", True, {"one": named("one"), "two": lost}, {}, frozenset())
-    app = framework_app(ManySource(view=both), {}, FRAMEWORK, 5.0, Vitals)
+    app = multi_app(ManySource(view=both), names=["testserver"])
     body = TestClient(app).get("/v1/failures").json()
     assert [(each["service"], "disaster" in each) for each in body] == [
         ("one", False),

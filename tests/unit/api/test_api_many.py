@@ -6,9 +6,9 @@ import pytest
 from fastapi.testclient import TestClient
 from starlette.testclient import WebSocketDenialResponse
 
-from holdfast.api.bodies import BODY_BYTES
-from holdfast.api.multi import create_multi_app
-from tests.unit.api.many import FRAMEWORK, PATH, ManySource
+from holdfast.api.server.bodies import BODY_BYTES
+from tests.unit.api.many import PATH, ManySource
+from tests.unit.api.serving import multi_app
 
 JSON = {"content-type": "application/json"}
 
@@ -20,7 +20,7 @@ def source() -> ManySource:
 
 @pytest.fixture(scope="module")
 def client(source: ManySource) -> TestClient:
-    return TestClient(create_multi_app(source, {}, FRAMEWORK, names=["testserver"]))
+    return TestClient(multi_app(source, names=["testserver"]))
 
 
 @pytest.mark.parametrize(

@@ -6,14 +6,14 @@ from dataclasses import replace
 from fastapi.testclient import TestClient
 from prometheus_client.parser import text_string_to_metric_families
 
-from holdfast.api.app import create_app
-from holdfast.api.codahale import metrics_body
-from holdfast.api.metrics import Metrics
-from holdfast.api.process_status import Vitals
+from holdfast.api.context import Vitals
+from holdfast.api.dcos.codahale import metrics_body
+from holdfast.api.routes.metrics import Metrics
 from holdfast.core.view import Upkeep, View
 from holdfast.engine.timer import Timer
 from holdfast.service.model import EncryptionType, TransportEncryptionSpec
 from tests.unit.api.pictures import MEMBER, NOW, SERVICE, Source, task, well
+from tests.unit.api.serving import single_app
 
 
 def named(name: str, view: View | None = None) -> View:
@@ -104,6 +104,6 @@ def test_counters_of_many_services_are_added_up() -> None:
 
 def test_an_application_shows_the_vitals_it_is_given() -> None:
     client = TestClient(
-        create_app(Source(), {}, vitals=lambda: Vitals(store_connected=False), names=["testserver"])
+        single_app(Source(), vitals=lambda: Vitals(store_connected=False), names=["testserver"])
     )
     assert "holdfast_store_connected 0.0" in client.get("/v1/metrics/prometheus").text

@@ -6,13 +6,12 @@ import jsonschema_rs
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.api.app import create_app
-from holdfast.api.multi import create_multi_app
-from tests.unit.api.many import FRAMEWORK, PATH, ManySource
+from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import Source
+from tests.unit.api.serving import multi_app, single_app
 
-DOCUMENT: dict[str, Any] = create_app(Source(), {}).openapi()
-MANY = TestClient(create_multi_app(ManySource(), {}, FRAMEWORK, names=["testserver"]))
+DOCUMENT: dict[str, Any] = single_app(Source()).openapi()
+MANY = TestClient(multi_app(ManySource(), names=["testserver"]))
 FRAMEWORK_DOCUMENT: dict[str, Any] = MANY.get("/openapi.json").json()
 
 

@@ -7,13 +7,12 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.api.multi import create_multi_app
 from holdfast.core.events import Verb
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.inventory import Inventory, NoInventory, parse_state
-from tests.unit.api.many import FRAMEWORK, PATH, ManySource
+from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import SERVICE, Source, well
-from tests.unit.api.serving import client_of
+from tests.unit.api.serving import client_of, multi_app
 
 VIEW = well()
 ROLE = SERVICE.role
@@ -151,9 +150,7 @@ def test_what_other_services_of_the_framework_have_is_no_orphan() -> None:
     def ask(roles: Collection[str]) -> Inventory:
         return parse_state(state(resources, tasks), frozenset(roles))
 
-    client = TestClient(
-        create_multi_app(source, {}, FRAMEWORK, ask_master=ask, names=["testserver"])
-    )
+    client = TestClient(multi_app(source, ask_master=ask, names=["testserver"]))
     items = {item["name"]: item for item in client.get(f"{PATH}/orphans").json()["items"]}
     theirs = [f"{min(held.resource_ids)}/cpus@agent-7", HELD.tasks[0].id]
     assert {name for name in items if items[name]["applicable"]} == {"lost"}
@@ -180,9 +177,7 @@ def test_all_services_of_a_framework_are_asked_about_at_once() -> None:
         asked.append(roles)
         return parse_state(STATE, frozenset(roles))
 
-    client = TestClient(
-        create_multi_app(source, {}, FRAMEWORK, ask_master=ask, names=["testserver"])
-    )
+    client = TestClient(multi_app(source, ask_master=ask, names=["testserver"]))
     body = client.get("/v1/orphans").json()
     assert set(asked[0]) == {ROLE, "idle-role"}
     assert "host-8" in body["silent"]

@@ -6,8 +6,9 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.api import shapes
-from holdfast.api.plan_routes import PARAMETERS_BYTES
+from holdfast.api.answers import MessageBody
+from holdfast.api.dcos.plans import PlanBody
+from holdfast.api.routes.plans import PARAMETERS_BYTES
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.records.plan import Status
@@ -44,7 +45,7 @@ def refused(client: TestClient, source: Source, code: int, path: str, **more: An
     response = client.post(path, **more)
     assert response.status_code == code, response.text
     assert source.commands == []
-    message: str = checked(shapes.MessageBody, response.json())["message"]
+    message: str = checked(MessageBody, response.json())["message"]
     return message
 
 
@@ -54,7 +55,7 @@ def test_an_order_for_a_plan_reaches_the_engine(
 ) -> None:
     response = client.post(f"/v1/plans/backup/{action}")
     assert response.status_code == 200
-    assert checked(shapes.MessageBody, response.json()) == {"message": f"{verb} backup"}
+    assert checked(MessageBody, response.json()) == {"message": f"{verb} backup"}
     assert source.commands == [command_for(verb, "backup")]
 
 
@@ -229,7 +230,7 @@ def statuses(body: dict[str, Any]) -> tuple[str, str, list[str]]:
 
 def test_canaries_wait_and_say_so() -> None:
     response = with_view(well(), plans=(canary(),)).get("/v1/plans/deploy")
-    body = checked(shapes.PlanBody, response.json())
+    body = checked(PlanBody, response.json())
     assert response.status_code == 202
     assert statuses(body) == ("WAITING", "WAITING", ["WAITING", "WAITING", "PENDING"])
     assert (

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from holdfast.api import pod_statuses, shapes
 from holdfast.api.answers import as_json
-from holdfast.api.pod_statuses import full_statuses, launched_statuses
-from holdfast.api.pods import instance_body
+from holdfast.api.routes import pod_statuses
+from holdfast.api.routes.pod_bodies import PodsBody, PodStatusesBody, instance_body
+from holdfast.api.routes.pod_statuses import full_statuses, launched_statuses
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.causes import reported
 from holdfast.core.view import View
@@ -34,7 +34,7 @@ def looked_at(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 def test_it_is_written_as_all_answers_are() -> None:
     view = replace(well(), pods={**well().pods, "old-7": replace(pod(0), type="old", index=7)})
     content = full_statuses().content(view)
-    body = checked(shapes.PodsBody, json.loads(content))
+    body = checked(PodsBody, json.loads(content))
     assert as_json(body).body == content
     assert body == {
         "service": view.service.name,
@@ -90,7 +90,7 @@ def test_what_is_gone_is_forgotten(looked_at: list[str]) -> None:
 
 def test_what_dcos_commons_tells_is_kept_alike() -> None:
     statuses, view = launched_statuses(), well()
-    body = checked(shapes.PodStatusesBody, json.loads(statuses.content(view)))
+    body = checked(PodStatusesBody, json.loads(statuses.content(view)))
     assert [one["name"] for one in body["pods"][0]["instances"]] == ["etcd-0", "etcd-1"]
     failed = replace(view, pods={**view.pods, "etcd-0": pod(0, task(TaskState.FAILED))})
     (group,) = json.loads(statuses.content(failed))["pods"]

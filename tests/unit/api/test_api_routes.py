@@ -11,9 +11,15 @@ from fastapi.testclient import TestClient
 from prometheus_client.parser import text_string_to_metric_families
 from pydantic import TypeAdapter
 
-from holdfast.api import shapes
-from holdfast.api.pods import PodState, pod_state
-from holdfast.api.service_spec import service_spec
+from holdfast.api.answers import MessageBody
+from holdfast.api.dcos.plans import PlanBody
+from holdfast.api.dcos.service_spec import service_spec
+from holdfast.api.routes.endpoints import EndpointBody
+from holdfast.api.routes.explain import ExplanationBody, ExplanationsBody
+from holdfast.api.routes.health import HealthBody
+from holdfast.api.routes.pod_bodies import PodsBody, PodState, TaskInfoBody, pod_state
+from holdfast.api.routes.pods import CommandBody
+from holdfast.api.routes.volumes import QuarantinedBody, VolumeBody
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
@@ -75,7 +81,7 @@ def test_plans_are_listed_by_name(client: TestClient) -> None:
 
 def test_a_plan_has_the_shape_of_dcos_commons(client: TestClient) -> None:
     response = client.get("/v1/plans/deploy")
-    body = checked(shapes.PlanBody, response.json())
+    body = checked(PlanBody, response.json())
     assert response.status_code == 202
     assert (body["status"], body["strategy"], body["errors"]) == ("IN_PROGRESS", "serial", [])
     (phase,) = body["phases"]
@@ -125,7 +131,7 @@ def test_pods_are_listed_wanted_first_then_those_left_over() -> None:
 
 
 def test_instances_are_told_in_full(client: TestClient) -> None:
-    body = checked(shapes.PodsBody, client.get("/v1/instances").json())
+    body = checked(PodsBody, client.get("/v1/instances").json())
     assert body["service"] == "/team/etcd.prod"
     (group,) = body["pods"]
     assert group["name"] == "etcd"
@@ -196,7 +202,7 @@ def test_a_pod_left_over_after_its_type_went_is_still_shown() -> None:
 
 
 def test_pod_info_shows_launch_and_status(client: TestClient) -> None:
-    (body,) = checked(list[shapes.TaskInfoBody], client.get("/v1/pod/etcd-0/info").json())
+    (body,) = checked(list[TaskInfoBody], client.get("/v1/pod/etcd-0/info").json())
     assert body["info"]["name"] == "etcd-0-member"
     assert body["info"]["slaveId"] == {"value": "agent-1"}
     assert {"key": "target_configuration", "value": "config-1"} in body["info"]["labels"]["labels"]
@@ -281,7 +287,7 @@ def test_an_order_goes_to_the_engine_and_its_words_come_back(
 ) -> None:
     response = client.post(f"/v1/pod/etcd-0/{action}?message=true")
     assert response.status_code == 200
-    assert checked(shapes.CommandBody, response.json()) == {
+    assert checked(CommandBody, response.json()) == {
         "pod": "etcd-0",
         "tasks": ["etcd-0-member"],
         "message": f"{verb} etcd-0",
@@ -336,7 +342,7 @@ def test_an_engine_that_stops_is_a_503(client: TestClient, source: Source) -> No
 
 
 def test_explanations_name_the_first_failing_rule_of_each_agent(client: TestClient) -> None:
-    body = checked(shapes.ExplanationsBody, client.get("/v1/explain").json())
+    body = checked(ExplanationsBody, client.get("/v1/explain").json())
     assert body["pods"] == [
         {
             "name": "etcd-2",
@@ -352,7 +358,7 @@ def test_explanations_name_the_first_failing_rule_of_each_agent(client: TestClie
 
 
 def test_a_pod_that_runs_needs_no_explanation(client: TestClient) -> None:
-    body = checked(shapes.ExplanationBody, client.get("/v1/explain/etcd-0").json())
+    body = checked(ExplanationBody, client.get("/v1/explain/etcd-0").json())
     assert body == {"name": "etcd-0", "reason": None, "cause": None, "agents": {}}
 
 
@@ -360,7 +366,7 @@ def test_a_pod_that_runs_needs_no_explanation(client: TestClient) -> None:
 
 
 def test_every_volume_is_listed_with_its_state(client: TestClient) -> None:
-    body = checked(list[shapes.VolumeBody], client.get("/v1/volumes").json())
+    body = checked(list[VolumeBody], client.get("/v1/volumes").json())
     assert {volume["id"]: volume["state"] for volume in body} == {
         "volume-0": "in-use",
         "volume-1": "in-use",
@@ -384,7 +390,7 @@ def test_a_volume_ordered_destroyed_says_so(volume_id: str) -> None:
 
 
 def test_one_volume_is_the_one_of_the_list(client: TestClient) -> None:
-    body = checked(shapes.VolumeBody, client.get("/v1/volumes/volume-old").json())
+    body = checked(VolumeBody, client.get("/v1/volumes/volume-old").json())
     (listed,) = [v for v in client.get("/v1/volumes").json() if v["id"] == "volume-old"]
     assert body | {"age": 0} == listed | {"age": 0}
     message = client.get("/v1/volumes/volume-olt").json()["message"]
@@ -392,7 +398,7 @@ def test_one_volume_is_the_one_of_the_list(client: TestClient) -> None:
 
 
 def test_quarantine_lists_what_is_no_volume_too(client: TestClient) -> None:
-    body = checked(list[shapes.QuarantinedBody], client.get("/v1/quarantine").json())
+    body = checked(list[QuarantinedBody], client.get("/v1/quarantine").json())
     assert [(item["id"], item["kind"]) for item in body] == [
         ("volume-lost", "volume"),
         ("r/cpus@agent-9", "cpus"),
@@ -429,7 +435,7 @@ def test_endpoints_are_the_advertised_ports(client: TestClient) -> None:
 
 
 def test_an_endpoint_has_the_shape_of_dcos_commons(client: TestClient) -> None:
-    assert checked(shapes.EndpointBody, client.get("/v1/endpoints/client").json()) == {
+    assert checked(EndpointBody, client.get("/v1/endpoints/client").json()) == {
         "address": ["10.0.0.1:2379", "10.0.0.2:2379"],
         "dns": [
             "etcd-0-member.teametcd-prod.autoip.dcos.thisdcos.directory:2379",
@@ -480,7 +486,7 @@ def test_a_service_may_have_endpoints_of_its_own() -> None:
     client = with_view(well(), service=OWN)
     assert client.get("/v1/endpoints").json() == ["all", "client", "peer", "seeds", "site.conf"]
     domain = "teametcd-prod.autoip.dcos.thisdcos.directory"
-    assert checked(shapes.EndpointBody, client.get("/v1/endpoints/seeds").json()) == {
+    assert checked(EndpointBody, client.get("/v1/endpoints/seeds").json()) == {
         "address": ["10.0.0.1", "10.0.0.2"],
         "dns": [f"etcd-{n}-member.{domain}" for n in (0, 1)],
     }
@@ -591,7 +597,7 @@ def test_an_artifact_is_served_for_ever(client: TestClient) -> None:
 )
 def test_health_is_told_by_the_code(changes: dict[str, Any], code: int, status: str) -> None:
     response = with_view(well(), **changes).get("/v1/health")
-    body = checked(shapes.HealthBody, response.json())
+    body = checked(HealthBody, response.json())
     assert (response.status_code, body["status"]) == (code, status)
     assert body["plans"]["deploy"]
 
@@ -659,7 +665,7 @@ def test_every_error_is_json_with_a_message(
 ) -> None:
     response = client.request(method, path)
     assert response.status_code == code
-    assert path in checked(shapes.MessageBody, response.json())["message"]
+    assert path in checked(MessageBody, response.json())["message"]
 
 
 def test_a_fault_of_our_own_is_json_with_a_message_too(client: TestClient, source: Source) -> None:
@@ -669,7 +675,7 @@ def test_a_fault_of_our_own_is_json_with_a_message_too(client: TestClient, sourc
     source.reply = broken
     response = client.post("/v1/pod/etcd-0/restart")
     assert response.status_code == 500
-    message = checked(shapes.MessageBody, response.json())["message"]
+    message = checked(MessageBody, response.json())["message"]
     assert "RuntimeError" in message
     assert "the queue is gone" not in message  # who knows what else it says
 

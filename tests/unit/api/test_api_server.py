@@ -13,14 +13,14 @@ import pytest
 import requests
 from structlog.testing import capture_logs
 
-from holdfast.api import connections
-from holdfast.api.app import create_app
-from holdfast.api.server import STOP_SECONDS, AddressError, ApiServer, PortTaken
+from holdfast.api.auth.origins import network_of
+from holdfast.api.server import connections
+from holdfast.api.server.server import STOP_SECONDS, AddressError, ApiServer, PortTaken
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 from holdfast.service.problems import ServiceError
 from tests.unit.api.pictures import Source
-from tests.unit.api.serving import app_of, serving
+from tests.unit.api.serving import app_of, serving, single_app
 
 
 @pytest.fixture
@@ -198,9 +198,9 @@ def test_the_limit_of_open_files_is_raised_and_half_of_it_left_to_others() -> No
 
 
 def test_an_ipv6_client_has_a_whole_network() -> None:
-    assert connections.network_of("fd00::1") == connections.network_of("fd00::ffff:1%eth0")
-    assert connections.network_of("fd00:0:0:1::1") != connections.network_of("fd00::1")
-    assert connections.network_of("10.0.0.5") == "10.0.0.5"
+    assert network_of("fd00::1") == network_of("fd00::ffff:1%eth0")
+    assert network_of("fd00:0:0:1::1") != network_of("fd00::1")
+    assert network_of("10.0.0.5") == "10.0.0.5"
 
 
 def test_an_answer_that_nobody_reads_ends(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -232,7 +232,7 @@ def test_others_are_answered_while_a_definition_is_read() -> None:
         assert go_on.wait(20)
         raise ServiceError("svc.yml", [])
 
-    app = create_app(Source(), {}, read=read)
+    app = single_app(Source(), read=read)
     with serving(app) as base, ThreadPoolExecutor(1) as pool:
         path = f"{base}/v1/configurations/target"
         update = pool.submit(requests.put, path, data=b"name: etcd", timeout=30)

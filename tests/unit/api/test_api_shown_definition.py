@@ -6,13 +6,13 @@ from dataclasses import replace
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.api.credentials import CredentialsFile, digest_of
-from holdfast.api.multi import create_multi_app
+from holdfast.api.auth.credentials import CredentialsFile, digest_of
 from holdfast.service.hosted import Hosted
 from holdfast.service.redact import NOT_SHOWN
 from holdfast.service.shown_definition import shown_definition
-from tests.unit.api.many import FRAMEWORK, PATH, ManySource
+from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import SERVICE
+from tests.unit.api.serving import multi_app
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ def test_readers_get_no_secret_and_operators_their_text(tmp_path):
     tokens = {role: {"sha256": digest_of(role), "role": role} for role in ("operator", "read-only")}
     (tmp_path / "credentials").write_text(json.dumps({"tokens": tokens}))
     credentials = CredentialsFile(tmp_path / "credentials")
-    client = TestClient(create_multi_app(source, {}, FRAMEWORK, credentials=credentials))
+    client = TestClient(multi_app(source, credentials=credentials))
 
     def get(path, role):
         return client.get(path, headers={"authorization": f"Bearer {role}"})

@@ -6,8 +6,10 @@ from typing import Any
 import pytest
 from fastapi.testclient import TestClient
 
-from holdfast.api import shapes
-from holdfast.api.bodies import BODY_BYTES
+from holdfast.api.answers import MessageBody
+from holdfast.api.dcos.codahale import MetricsBody
+from holdfast.api.dcos.debugging import DebugOffersBody, DebugPlansBody
+from holdfast.api.server.bodies import BODY_BYTES
 from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
 from holdfast.service.model import ConfigSpec, ServiceSpec, VipSpec
@@ -123,7 +125,7 @@ def test_what_is_no_small_text_is_refused(
 ) -> None:
     response = client.put(f"/v1/state/files/{name}", **request_)
     assert response.status_code == code, response.text
-    message = checked(shapes.MessageBody, response.json())["message"]
+    message = checked(MessageBody, response.json())["message"]
     assert words in message
     assert message.endswith("Nothing was changed.")
     assert source.commands == []
@@ -156,7 +158,7 @@ def test_what_has_no_zone_is_not_found(client: TestClient, path: str) -> None:
 
 
 def test_debug_plans_have_the_shape_of_dcos_commons(client: TestClient) -> None:
-    body = checked(shapes.DebugPlansBody, client.get("/v1/debug/plans").json())
+    body = checked(DebugPlansBody, client.get("/v1/debug/plans").json())
     assert (body["schedulerState"], body["activePlans"]) == ("DEPLOYING", ["deploy"])
     deploy = body["plans"][0]
     assert (deploy["totalSteps"], deploy["completedSteps"]) == (3, 2)
@@ -213,7 +215,7 @@ def test_reservations_are_listed_by_host(client: TestClient) -> None:
 
 
 def test_offers_tell_the_failing_rules(client: TestClient) -> None:
-    body = checked(shapes.DebugOffersBody, client.get("/v2/debug/offers").json())
+    body = checked(DebugOffersBody, client.get("/v2/debug/offers").json())
     assert (body["acceptedCount"], body["rejectedCount"]) == (2, 0)
     assert body["failureReasons"] == {"hostname": 1, "cpus": 1}
     assert [(o["pod-instance-name"], o["offer"]) for o in body["offers"]] == [
@@ -233,7 +235,7 @@ def test_threads_are_told_without_values(client: TestClient) -> None:
 
 def test_metrics_have_codahales_shape(client: TestClient, source: Source) -> None:
     source.offers_timer.note(0.25, NOW)
-    body = checked(shapes.MetricsBody, client.get("/v1/metrics").json())
+    body = checked(MetricsBody, client.get("/v1/metrics").json())
     assert body["counters"]["offers.received"] == {"count": 7}
     assert body["counters"]["declines.long"] == {"count": 0}
     assert body["gauges"]["plan_status.deploy"] == {"value": 2}

@@ -5,7 +5,7 @@ from concurrent.futures import Future
 
 import pytest
 
-from holdfast.api.source import Unanswered, answered
+from holdfast.api.context import Unanswered, answered
 from holdfast.core import effects as ef
 
 

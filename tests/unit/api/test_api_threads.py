@@ -9,12 +9,12 @@ import threading
 import pytest
 
 from holdfast import collector
-from holdfast.api.debugging import threads_text
+from holdfast.api.dcos.debugging import threads_text
 from holdfast.daemon import gc_tuning
 
 BESIDE_THREADS_THAT_END = """
 import faulthandler, gc, threading, time
-from holdfast.api.debugging import threads_text
+from holdfast.api.dcos.debugging import threads_text
 
 class Garbage:
     def __init__(self):

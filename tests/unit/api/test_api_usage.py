@@ -6,12 +6,11 @@ from dataclasses import replace
 
 from click.testing import CliRunner
 
-from holdfast.api.app import create_app
 from holdfast.mesos.agents import Usage
 from holdfast_cli.main import main
 from tests.unit.api.agents import ToldAgents, Used
 from tests.unit.api.pictures import Source, pod, task, well
-from tests.unit.api.serving import serving
+from tests.unit.api.serving import serving, single_app
 
 
 def usage(agents: Collection[str], framework_id: str) -> Used:
@@ -24,7 +23,7 @@ def usage(agents: Collection[str], framework_id: str) -> Used:
 def test_each_instance_is_told_against_what_it_reserves() -> None:
     launched = {"executor_id": {"value": "executor-0"}}
     instances = {"etcd-0": replace(pod(0, task()), executor=launched), "etcd-1": pod(1)}
-    app = create_app(Source(replace(well(), pods=instances)), {}, agents=ToldAgents(usage=usage))
+    app = single_app(Source(replace(well(), pods=instances)), agents=ToldAgents(usage=usage))
     with serving(app) as url:
         shown = CliRunner().invoke(main, ["--url", url, "top"])
     assert shown.exit_code == 0, shown.output
@@ -37,7 +36,7 @@ def test_each_instance_is_told_against_what_it_reserves() -> None:
 
 
 def test_where_agents_do_not_measure_volumes_their_executor_does() -> None:
-    app = create_app(Source(well()), {}, agents=ToldAgents())
+    app = single_app(Source(well()), agents=ToldAgents())
     with serving(app) as url:
         shown = CliRunner().invoke(main, ["--url", url, "top"])
     assert "data 200 of 512 MB" in shown.output

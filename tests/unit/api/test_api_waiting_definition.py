@@ -6,9 +6,9 @@ import pytest
 from fastapi.testclient import TestClient
 
 from holdfast import ready_made
-from holdfast.api.app import create_app
 from holdfast.service.used_variables import settings_of
 from tests.unit.api.pictures import Source, well
+from tests.unit.api.serving import single_app
 
 YAML = """
 name: /team/etcd.prod
@@ -31,7 +31,7 @@ pods:
 )
 def test_settings_are_filled_in_only_while_the_definition_waits(held, body, count):
     source = Source(replace(well(), held=held))
-    app = create_app(source, {}, names=["testserver"], settings={"COUNT": "5"})
+    app = single_app(source, names=["testserver"], settings={"COUNT": "5"})
     with TestClient(app) as client:
         answer = client.put("/v1/configurations/target", json={"yaml": YAML, **body})
     assert answer.is_success, answer.text

@@ -7,14 +7,14 @@ import pytest
 from fastapi.testclient import TestClient
 from pydantic import TypeAdapter
 
-from holdfast.api import shapes
-from holdfast.api.app import create_app
-from holdfast.api.orphan_routes import AskMaster, no_master
+from holdfast.api.context import AskMaster, no_master
+from holdfast.api.routes.backups import BackupsBody
 from holdfast.backup.restic import Backup, Found
 from holdfast.core import events as ev
 from holdfast.mesos.inventory import Inventory
 from holdfast.service.model import BackupSpec, Constraint, Goal, Operator, TaskSpec
 from tests.unit.api.pictures import SERVICE, Source, well
+from tests.unit.api.serving import single_app
 
 NIGHTLY = Backup("1a2b3c4d", "nightly", "etcd-0", 1700000000.0, "archive")
 TASK = TaskSpec(
@@ -29,15 +29,15 @@ def client_of(
     changed = {"tasks": (*SERVICE.pods[0].tasks, TASK), "min_serving_copies": None, **pod}
     service = replace(SERVICE, pods=(replace(SERVICE.pods[0], **changed),))  # type: ignore[arg-type]
     source.view = replace(well(), service=service)
-    app = create_app(
-        source, {}, names=["testserver"], find_backups=lambda *_: found, ask_master=ask_master
+    app = single_app(
+        source, names=["testserver"], find_backups=lambda *_: found, ask_master=ask_master
     )
     return TestClient(app)
 
 
 def test_what_is_in_the_repositories_is_listed() -> None:
     client = client_of(Source(), Found((NIGHTLY,), {"second": "wrong password"}))
-    body = TypeAdapter(shapes.BackupsBody).validate_python(client.get("/v1/backups").json())
+    body = TypeAdapter(BackupsBody).validate_python(client.get("/v1/backups").json())
     assert [each["id"] for each in body["backups"]] == ["1a2b3c4d"]
     assert body["unreadable"] == {"second": "wrong password"}
 

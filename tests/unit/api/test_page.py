@@ -12,9 +12,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from holdfast import __version__
-from holdfast.api.app import create_app
-from holdfast.api.credentials import CredentialsFile
-from holdfast.api.multi import create_multi_app
+from holdfast.api.auth.credentials import CredentialsFile
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.plans.explain import Explanation
@@ -23,10 +21,10 @@ from holdfast.engine.event_log import Kind
 from tests.chromium import Page, driving
 from tests.older_executors import as_of
 from tests.unit.api.agents import ToldAgents
-from tests.unit.api.many import FRAMEWORK, ManySource
+from tests.unit.api.many import ManySource
 from tests.unit.api.page_views import PANIC, large, output, troubled, usage
 from tests.unit.api.pictures import Source, all_well, answered, canary, task, well
-from tests.unit.api.serving import serving
+from tests.unit.api.serving import multi_app, serving, single_app
 from tests.unit.api.test_api_access import KEY, document, pem, write
 
 PLACES = ("", "instance/etcd-4", "plans", "volumes", "endpoints", "events")
@@ -45,7 +43,7 @@ def source() -> Source:
 
 @pytest.fixture
 def page(browser: Chrome, source: Source) -> Iterator[Page]:
-    with serving(create_app(source, {}, agents=ToldAgents(output, usage))) as url:
+    with serving(single_app(source, agents=ToldAgents(output, usage))) as url:
         yield Page(browser, url)
 
 
@@ -163,7 +161,7 @@ def test_a_deployment_is_watched_until_its_cause_is_told(page: Page, source: Sou
 
 @pytest.mark.slow
 def test_a_scheduler_that_is_away_leaves_its_last_picture(browser: Chrome, source: Source) -> None:
-    with serving(create_app(source, {})) as url:
+    with serving(single_app(source)) as url:
         page = Page(browser, url)
         page.open()
         page.see("Not running 3")
@@ -176,7 +174,7 @@ def test_a_reader_sees_no_buttons_and_no_output(
     write(tmp_path / "credentials.yml", document(anonymous="read-only"))
     (tmp_path / "key.pem").write_bytes(pem(KEY))
     credentials = CredentialsFile(tmp_path / "credentials.yml")
-    app = create_app(source, {}, credentials=credentials, agents=ToldAgents(output))
+    app = single_app(source, credentials=credentials, agents=ToldAgents(output))
     with serving(app) as url:
         page = Page(browser, url)
         for place in PLACES:
@@ -196,7 +194,7 @@ def test_a_reader_sees_no_buttons_and_no_output(
 @pytest.mark.slow
 def test_each_of_many_services_has_its_page(browser: Chrome) -> None:
     source = ManySource()
-    with serving(create_multi_app(source, {}, FRAMEWORK)) as url:
+    with serving(multi_app(source)) as url:
         page = Page(browser, url)
         page.open()
         page.see("/team/etcd.prod", "deploying")
@@ -227,7 +225,7 @@ def test_a_thousand_instances_are_shown_at_once(browser: Chrome) -> None:
     """Half a second of the processor is enough on a quiet machine, but not beside other tests."""
     browser.execute_cdp_cmd("Performance.enable", {"timeDomain": "threadTicks"})
     source = Source(large())
-    with serving(create_app(source, {})) as url:
+    with serving(single_app(source)) as url:
         page = Page(browser, url)
         before = time.process_time()
         page.open()

@@ -8,7 +8,6 @@ import pytest
 import requests
 from click.testing import Result
 
-from holdfast.api.multi import create_multi_app
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.records.causes import reported
@@ -20,7 +19,7 @@ from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast_cli import backup
-from tests.unit.api.many import FRAMEWORK, ManySource
+from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import (
     Source,
     all_well,
@@ -31,7 +30,7 @@ from tests.unit.api.pictures import (
     task,
     well,
 )
-from tests.unit.api.serving import serving
+from tests.unit.api.serving import multi_app, serving
 
 Run = Callable[..., Result]
 
@@ -231,7 +230,7 @@ def test_health_of_a_framework_is_that_of_each_service(
     other = replace(one, service=replace(one.service, name="other"), plans=plans)
     services = {view.service.name: view for view in (one, other)}
     picture = replace(ManySource().view, connected=connected, services=services)
-    with serving(create_multi_app(ManySource(view=picture), {}, FRAMEWORK)) as at:
+    with serving(multi_app(ManySource(view=picture))) as at:
         result = run("health", at=at)
         assert (result.exit_code, result.stderr) == (code, "")
         for word in words:
@@ -241,7 +240,7 @@ def test_health_of_a_framework_is_that_of_each_service(
 
 def test_health_of_a_framework_without_services_says_how_to_add_one(run: Run) -> None:
     picture = replace(ManySource().view, services={}, hosted={})
-    with serving(create_multi_app(ManySource(view=picture), {}, FRAMEWORK)) as at:
+    with serving(multi_app(ManySource(view=picture))) as at:
         result = run("health", at=at)
     assert result.exit_code == 0
     assert "holdfast service add" in result.stdout

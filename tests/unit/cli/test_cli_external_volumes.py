@@ -2,15 +2,15 @@
 
 import pytest
 
-from holdfast.api import pods
+from holdfast.api.routes import pod_bodies
 from holdfast.core.records.writers import Writer
 
 
 @pytest.fixture(autouse=True)
 def writer(monkeypatch):
     found = Writer("etcd-0", "10.0.0.7", ("d/v_0",), ("task",), unreachable=True, since=0.0)
-    monkeypatch.setattr(pods, "unreachable_writers", lambda *_: [found])
-    monkeypatch.setattr(pods, "loss_of", lambda *_: None)
+    monkeypatch.setattr(pod_bodies, "unreachable_writers", lambda *_: [found])
+    monkeypatch.setattr(pod_bodies, "loss_of", lambda *_: None)
 
 
 def test_replace_asks_for_the_name(run, source):

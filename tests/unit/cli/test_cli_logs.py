@@ -2,13 +2,12 @@
 
 from click.testing import CliRunner, Result
 
-from holdfast.api.app import create_app
 from holdfast.mesos.agent_api import NoAnswer
 from holdfast.mesos.sandbox import Output, OutputWanted
 from holdfast_cli.main import main
 from tests.unit.api.agents import ToldAgents
 from tests.unit.api.pictures import Source
-from tests.unit.api.serving import serving
+from tests.unit.api.serving import serving, single_app
 
 
 def holdfast_logs(*options: str, silent: str = "") -> tuple[Result, list[OutputWanted]]:
@@ -22,7 +21,7 @@ def holdfast_logs(*options: str, silent: str = "") -> tuple[Result, list[OutputW
         text = f"first of {wanted.agent_id}\nsecond" if wanted.stream == "stdout" else ""
         return Output("launch", text, 7)
 
-    with serving(create_app(Source(), {}, agents=ToldAgents(output))) as url:
+    with serving(single_app(Source(), agents=ToldAgents(output))) as url:
         return CliRunner().invoke(main, ["--url", url, "logs", *options]), asked
 
 

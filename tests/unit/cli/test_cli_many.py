@@ -10,8 +10,7 @@ from click.testing import CliRunner, Result
 from fastapi.testclient import TestClient
 from structlog.testing import capture_logs
 
-from holdfast.api.credentials import CredentialsFile, digest_of
-from holdfast.api.multi import create_multi_app
+from holdfast.api.auth.credentials import CredentialsFile, digest_of
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.config import Framework
@@ -22,7 +21,7 @@ from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT, CallResult
 from holdfast.state.memory import MemoryStore
 from holdfast_cli.main import main
-from tests.unit.api.serving import serving
+from tests.unit.api.serving import multi_app, serving
 
 SVC_YML = """
 name: /team/web
@@ -73,7 +72,7 @@ def engine() -> Iterator[Engine]:
 
 @pytest.fixture
 def url(engine: Engine) -> Iterator[str]:
-    app = create_multi_app(engine, {"e.pyz": b"x"}, FRAMEWORK)
+    app = multi_app(engine, artifacts={"e.pyz": b"x"})
     with serving(app) as at:
         yield at
 
@@ -99,7 +98,7 @@ def test_who_gave_an_order_is_known_of_each_service(
     tokens = {"ann": {"sha256": digest_of("token-of-ann"), "role": "operator"}}
     file = tmp_path / "credentials.json"
     file.write_text(json.dumps({"tokens": tokens}))
-    app = create_multi_app(engine, {}, FRAMEWORK, credentials=CredentialsFile(file))
+    app = multi_app(engine, credentials=CredentialsFile(file))
     with TestClient(app) as client:
         path = "/v1/service/team.web/plans/deploy/interrupt"
         assert client.post(path).status_code == 401

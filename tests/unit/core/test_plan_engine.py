@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from holdfast.api.health import health
+from holdfast.api.routes.health import health
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.records.plan import Status

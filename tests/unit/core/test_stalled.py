@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.api.health import health
+from holdfast.api.routes.health import health
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.view import STALLED_SECONDS
 from holdfast.notify.alerts import Level, alerts, reason

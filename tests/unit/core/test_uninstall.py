@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.api.pods import instance_names
+from holdfast.api.routes.pod_bodies import instance_names
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb

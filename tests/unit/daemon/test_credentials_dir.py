@@ -7,7 +7,7 @@ import click
 import pytest
 from click.testing import CliRunner, Result
 
-from holdfast.api.credentials import Role, digest_of, read
+from holdfast.api.auth.credentials import Role, digest_of, read
 from holdfast.daemon.main import main
 from holdfast.zookeeper.settings import ZkSettings
 

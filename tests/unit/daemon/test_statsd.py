@@ -2,7 +2,7 @@
 
 import socket
 
-from holdfast.api.shapes import MetricsBody
+from holdfast.api.dcos.codahale import MetricsBody
 from holdfast.daemon.settings import StatsdTarget
 from holdfast.daemon.statsd import Reporter, lines
 

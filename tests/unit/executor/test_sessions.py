@@ -17,14 +17,13 @@ from typing import Any
 
 import pytest
 
-from holdfast.api import connections
-from holdfast.api.app import create_app
-from holdfast.api.sessions import Executors
+from holdfast.api.server import connections
+from holdfast.api.server.sessions import Executors
 from holdfast.mesos.channel import SENT, CallResult
 from holdfast_executor.contract.launch import TaskLaunch
 from tests import collecting
 from tests.unit.api.pictures import Source, pod, task, well
-from tests.unit.api.serving import serving
+from tests.unit.api.serving import serving, single_app
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 
 Holdfast = Callable[..., "subprocess.Popen[bytes]"]
@@ -46,7 +45,7 @@ def holdfast(agent: FakeAgent, executor: RunningExecutor) -> Iterator[Holdfast]:
     launched = {"executor_id": {"value": "executor-1"}}
     instance = replace(pod(0, task(id="t1")), executor=launched)
     source = Source(replace(well(), pods={"etcd-0": instance}))
-    app = create_app(source, {}, executors=Executors(call, "localhost", port, False))
+    app = single_app(source, executors=Executors(call, "localhost", port, False))
     started: list[subprocess.Popen[bytes]] = []
 
     def start(*arguments: str, **files: Any) -> "subprocess.Popen[bytes]":

@@ -10,7 +10,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import rsa
 from jwt.algorithms import RSAAlgorithm
 
-from holdfast.api.credentials import Role, read
+from holdfast.api.auth.credentials import Role, read
 from holdfast_package import credentials, server
 from holdfast_package.artifacts import BuildError
 

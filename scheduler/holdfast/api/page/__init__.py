@@ -4,21 +4,16 @@
 """
 
 from pathlib import Path
-from typing import Any
+from typing import Annotated, Any
 
-from fastapi import FastAPI, Request, Response
+from fastapi import Request, Response
 from fastapi.responses import RedirectResponse
 from starlette.staticfiles import StaticFiles
+from typing_extensions import TypedDict
 
-from holdfast.api import shapes
-from holdfast.api.access import caller_role
-from holdfast.api.answers import Responses, as_json, ok
-from holdfast.api.routes import ANYTHING_ELSE
-from holdfast.api.source import caller
-
-SERVICE = "index.html"
-SERVICES = "services.html"
-"""The page of one service, and that of a framework of many."""
+from holdfast.api.answers import Example, as_json, new_router, ok
+from holdfast.api.auth.access import caller, caller_role
+from holdfast.api.context import Current
 
 HEADERS = {
     "content-security-policy": "default-src 'none'; script-src 'self'; style-src 'self';"
@@ -37,24 +32,31 @@ class _Files(StaticFiles):
         return response
 
 
-def add_page(app: FastAPI, name: str) -> None:
-    """Serve the page of that name at `/`, before any route that takes all names."""
-    files = _Files(directory=Path(__file__).parent / "files")
-    app.mount("/v1/page", files)
+FILES = _Files(directory=Path(__file__).parent / "files")
+router = new_router("access", prefix="")
 
-    @app.get("/", include_in_schema=False)
-    async def show_page(request: Request) -> Response:
-        return await files.get_response(name, request.scope)
 
-    answers: Responses = {200: ok(shapes.CallerBody), **ANYTHING_ELSE}
+class CallerBody(TypedDict):
+    """`name` is `anonymous` of who sent no credentials; `role` is `read-only` or `operator`."""
 
-    @app.get("/v1/caller", tags=["access"], responses=answers, response_class=Response)
-    async def show_caller() -> Response:
-        """Who sent the request, and the role that is."""
-        return as_json({"name": caller.get(), "role": caller_role.get()})
+    name: Annotated[str, Example("ann")]
+    role: Annotated[str, Example("operator")]
 
-    @app.get("/v1/login", include_in_schema=False)
-    async def log_in() -> Response:
-        """Lead an operator back to the page. Browsers ask anybody else for a password, and send it
-        with all that follows."""
-        return RedirectResponse("../", 303)
+
+@router.get("/", include_in_schema=False)
+async def show_page(context: Current, request: Request) -> Response:
+    name = "services.html" if context.service is None else "index.html"
+    return await FILES.get_response(name, request.scope)
+
+
+@router.get("/v1/caller", responses={200: ok(CallerBody)})
+async def show_caller() -> Response:
+    """Who sent the request, and the role that is."""
+    return as_json({"name": caller.get(), "role": caller_role.get()})
+
+
+@router.get("/v1/login", include_in_schema=False)
+async def log_in() -> Response:
+    """Lead an operator back to the page. Browsers ask anybody else for a password, and send it with
+    all that follows."""
+    return RedirectResponse("../", 303)

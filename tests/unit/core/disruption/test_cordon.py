@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.api.drain_order import check, order
+from holdfast.api.routes.drain_order import check, order
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.records.causes import DRAINED

@@ -39,7 +39,7 @@ RECOVER            replace       queued  RECOVERY SECRETS
 
 # What a rule is made of, and the modules outside disruption/ that use it for something else.
 RULE_PARTS = {
-    r"\btoo_many\b": {"api/drain_order.py"},  # a forecast, which stops nothing
+    r"\btoo_many\b": {"api/routes/drain_order.py"},  # a forecast, which stops nothing
     r"\bexceeds\(|import .*\bexceeds\b": {"core/recovery/decision.py"},  # sets a deadline
     r"(checks|disruptions)\.refusal\b": set(),
     r"\bDisruptionChecks\b": {"core/core.py"},  # builds the gate
@@ -47,8 +47,8 @@ RULE_PARTS = {
     r"\brecovery_pause\b": {"core/core.py", "core/plans/claims.py"},
     r"shortage\.of\(": {"core/plans/coordinator.py"},  # before a start
     r"\.max_unavailable\b": {
-        "api/earlier_releases.py",
-        "api/metrics.py",
+        "api/routes/earlier_releases.py",
+        "api/routes/metrics.py",
         "core/recovery/decision.py",
         "service/advice.py",
     },

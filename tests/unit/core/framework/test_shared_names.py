@@ -3,17 +3,17 @@
 from unittest.mock import patch
 
 import pytest
-from fastapi import FastAPI
 from fastapi.testclient import TestClient
 
-from holdfast.api.endpoint_routes import add_endpoints_of_all
-from holdfast.api.health import health
+from holdfast.api.routes.health import health
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework import guard
 from holdfast.discovery.leader_watch import NO_LEADERS
 from holdfast.discovery.names import names_of
 from holdfast.service.admission.admit import Former, Source, admit
+from tests.unit.api.many import ManySource
+from tests.unit.api.serving import multi_app
 from tests.unit.core.framework.test_guard import refusal
 from tests.unit.core.framework.test_scheduler import MultiWorld
 from tests.unit.service.test_expansion import hosted, spec, text
@@ -43,9 +43,8 @@ def views(world):
 
 
 def backends(world):
-    app = FastAPI()
-    add_endpoints_of_all(app.router, lambda: views(world), NO_LEADERS)
-    told = TestClient(app).get("/endpoints?format=traefik").json()["tcp"]["services"]
+    app = multi_app(ManySource(view=world.multi.view(world.now)), names=["testserver"])
+    told = TestClient(app).get("/v1/endpoints?format=traefik").json()["tcp"]["services"]
     return {name: len(each["loadBalancer"]["servers"]) for name, each in told.items()}
 
 

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from holdfast.api.multi import _compared
+from holdfast.api.routes.definitions import _compared
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb

@@ -6,9 +6,9 @@ import json
 import pytest
 
 from holdfast import __version__
-from holdfast.api.health import health
-from holdfast.api.metrics import Metrics
-from holdfast.api.version_routes import version_body
+from holdfast.api.routes.health import health
+from holdfast.api.routes.metrics import Metrics
+from holdfast.api.routes.version import version_body
 from holdfast.core.events import Verb
 from holdfast.core.launch.executor_release import release_of, required_by
 from holdfast.core.records.plan import Status

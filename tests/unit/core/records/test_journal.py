@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.api.source import STATUS
+from holdfast.api.context import STATUS
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.effects import Reply

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
-from holdfast.api.recover_routes import recover_body
+from holdfast.api.routes.recover import recover_body
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb

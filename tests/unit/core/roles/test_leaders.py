@@ -3,8 +3,8 @@
 import pytest
 from click.testing import CliRunner
 
-from holdfast.api.health import health
-from holdfast.api.metrics import Metrics
+from holdfast.api.routes.health import health
+from holdfast.api.routes.metrics import Metrics
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.roles.election import Answer

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.api.health import health
-from holdfast.api.plans import plan_body
+from holdfast.api.dcos.plans import plan_body
+from holdfast.api.routes.health import health
 from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from holdfast.api.health import health
+from holdfast.api.routes.health import health
 from holdfast.core import events as ev
 from holdfast.core.framework.config import framework_of
 from holdfast.core.framework.scheduler import FrameworkScheduler

@@ -11,14 +11,14 @@ from click.testing import CliRunner
 from fastapi.testclient import TestClient
 
 import holdfast
-from holdfast.api.multi import create_multi_app
 from holdfast.daemon.options import multi_options
 from holdfast.service.admission.admit import Former, Source, admit
 from holdfast.service.admission.commands import Key, SchedulerCommand, digest, scheduler_commands
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.problems import ServiceError
-from tests.unit.api.many import FRAMEWORK, ManySource
+from tests.unit.api.many import ManySource
+from tests.unit.api.serving import multi_app
 from tests.unit.service.admission.allowing import allowing
 
 YAML = """\
@@ -83,7 +83,7 @@ def test_an_unchanged_command_is_accepted_under_its_own_key_alone():
 @pytest.mark.parametrize("key", Key)
 def test_the_api_of_many_services_asks_for_admission(key):
     source = ManySource()
-    client = TestClient(create_multi_app(source, {}, FRAMEWORK, names=["testserver"]))
+    client = TestClient(multi_app(source, names=["testserver"]))
     answer = client.post("/v1/multi/web", content=with_command(key))
     assert (answer.status_code, source.given) == (400, [])
     assert "--allow-command tell" in answer.json()["message"]

@@ -1,0 +1,181 @@
+"""Routes that update the service, or show what an update would do."""
+
+from collections.abc import Iterable
+from typing import Annotated
+
+from fastapi import Query, Request, Response
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
+from holdfast.api.auth.access import caller
+from holdfast.api.context import Current, answered
+from holdfast.api.routes.definition_bodies import (
+    SERVICE_BODY,
+    Unusable,
+    definition_in,
+    known_settings,
+    variables,
+)
+from holdfast.core import events as ev
+from holdfast.core.framework.external_volumes import still_written
+from holdfast.core.framework.guard import cannot_be_hosted
+from holdfast.core.framework.view import FrameworkView
+from holdfast.core.updates.existing import launched_as
+from holdfast.core.updates.update import as_ordered, order_refused
+from holdfast.core.view import View
+from holdfast.service.instance_names import service_key
+from holdfast.service.model import ServiceSpec
+from holdfast.service.problems import Problem
+from holdfast.service.redact import shown_pairs
+from holdfast.service.update_preview import InstancePreview, preview_update, refused_update
+from holdfast.service.update_warnings import update_warnings
+
+router = new_router("configurations")
+shared = new_router("configurations")
+
+
+class ProblemBody(TypedDict):
+    """An error or warning about a definition; `line` is 0 if unknown."""
+
+    line: int
+    path: str
+    message: str
+
+
+class InstancePreviewBody(TypedDict):
+    """What happens to a pod instance: nothing, restart, resize, start, decommission or refused."""
+
+    name: Annotated[str, Example("hello-0")]
+    action: Annotated[str, Example("restart")]
+    reason: Annotated[str, Example("its tasks restart on its agent with its data: server.cmd")]
+
+
+class CheckBody(TypedDict):
+    """What an update to a definition would do.
+
+    `on_data` has tasks that would run on existing data, and backups that would end. `former` is the
+    id of the configuration to replace, empty for a new service. `at` is the path of the service's
+    API, relative to this one.
+    """
+
+    accepted: Annotated[bool, Example(True)]
+    problems: Annotated[list[ProblemBody], Example([])]
+    on_data: Annotated[list[ProblemBody], Example([])]
+    pods: list[InstancePreviewBody]
+    former: Annotated[str, Example("7c1f5a3e9b2d4c6f8a0b1d2e3f405162")]
+    at: Annotated[str, Example("")]
+
+
+Former = Annotated[
+    str | None,
+    Query(
+        description="The id of the configuration to replace. The update is refused if there is"
+        " a newer one."
+    ),
+]
+
+Compared = tuple[View | None, str, Problem | None]
+"""The service to compare a definition with (None if it is new), the path of its API, and why it
+cannot be added (None if it can).
+"""
+
+
+@shared.post(
+    "/configurations/check",
+    responses=documented(ok(CheckBody), 400, 413),
+    openapi_extra=SERVICE_BODY,
+)
+async def check_definition(context: Current, request: Request) -> Response:
+    """Show what an update to the definition in the body would do. Changes nothing."""
+    try:
+        _, spec = await definition_in(context, request, None)
+    except Unusable as error:
+        return as_json(_check_body(error.problems))
+    view, at, cannot = (
+        _compared(context.source.view, spec)
+        if context.service is None
+        else (context.view, "", None)
+    )
+    if cannot is not None:
+        return as_json(_check_body([cannot]))
+    if view is None:
+        return as_json(_check_body((), pods=preview_update({}, spec)))
+    spec = as_ordered(view, spec)
+    refused = order_refused(view, spec, view.policy)
+    if refused:
+        paths = [problem.path for problem in refused]
+        body = _check_body(refused, pods=refused_update(view.service, paths))
+    else:
+        on_data = update_warnings(view.service, spec, view.deployed is not None)
+        body = _check_body((), on_data, preview_update(launched_as(view), spec))
+    return as_json({**body, "former": view.target_id, "at": at})
+
+
+@shared.get(
+    "/configurations/variables",
+    responses={
+        200: ok(
+            dict[str, str | None],
+            example={"FRAMEWORK_ZOOKEEPER": "zk1.example:2181", "NODE_COUNT": "3", "TOKEN": None},
+        )
+    },
+)
+async def show_variables(context: Current) -> Response:
+    """Show the variables of the scheduler that are filled in when a definition is read.
+
+    For a service of a scheduler with `--multi` also those that it was added or last updated
+    with: null if the value is secret.
+    """
+    settings = known_settings(context)
+    shown = shown_pairs(settings)
+    kept = {name: value if shown[name] == value else None for name, value in settings.items()}
+    return as_json({**kept, **variables(context)})
+
+
+def _check_body(
+    problems: Iterable[Problem],
+    on_data: Iterable[Problem] = (),
+    pods: Iterable[InstancePreview] = (),
+) -> CheckBody:
+    errors = [_problem(problem) for problem in problems]
+    return {
+        "accepted": not errors,
+        "problems": errors,
+        "on_data": [_problem(problem) for problem in on_data],
+        "pods": [{"name": p.name, "action": p.action, "reason": p.reason} for p in pods],
+        "former": "",
+        "at": "",
+    }
+
+
+def _problem(problem: Problem) -> ProblemBody:
+    return {"line": problem.line, "path": problem.path, "message": problem.message}
+
+
+@router.put(
+    "/configurations/target",
+    responses=commanded(
+        "Stored; the deploy plan carries it out", "db is being updated: node.count", 400, 413
+    ),
+    openapi_extra=SERVICE_BODY,
+)
+async def update_service(context: Current, request: Request, former: Former = None) -> Response:
+    """Update the service to the definition in the body.
+
+    The body is JSON with `yaml`, `environment` and `files`; or a form with the field `yaml`; or
+    plain YAML.
+    """
+    name = context.view.service.name
+    hosted, spec = await definition_in(context, request, name)
+    by = caller.get()
+    future = context.source.order(lambda id_: ev.DefineService(id_, hosted, spec, by, former))
+    answer = await answered(future, f"update start {name}", context.answer_seconds)
+    return as_json(answer.body, answer.status)
+
+
+def _compared(view: FrameworkView, spec: ServiceSpec) -> Compared:
+    """Return what a definition that was given to the framework is compared with."""
+    cannot = cannot_be_hosted(spec.name, spec, view.services, view.uninstall is not None)
+    path = "pods" if cannot and cannot == still_written(spec, view.services) else "name"
+    problem = Problem(0, path, cannot) if cannot else None
+    return view.services.get(spec.name), f"service/{service_key(spec.name)}", problem

@@ -1,0 +1,146 @@
+"""Routes for the reasons why pod instances do not run."""
+
+import time
+from typing import Annotated
+
+from fastapi import Response
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, as_json, documented, new_router, ok
+from holdfast.api.context import Current
+from holdfast.api.routes.health import failing
+from holdfast.api.routes.pod_bodies import (
+    CauseBody,
+    FailuresBody,
+    cause_body,
+    explained,
+    failures_body,
+    instance_names,
+    need_instance,
+)
+from holdfast.api.server.parameters import PodName
+from holdfast.core.records.failures import FORGOTTEN_SECONDS
+from holdfast.core.view import View
+
+router = new_router("pods")
+
+
+class RecoveredBody(TypedDict):
+    """A pod instance that serves again, and why it did not within the last day."""
+
+    name: Annotated[str, Example("hello-0")]
+    cause: Annotated[
+        CauseBody,
+        Example(
+            {
+                "task": "server",
+                "kind": "crashed",
+                "text": 'exit code 1: FATAL: password authentication failed for user "app"',
+                "at": 1700000000.0,
+                "times": 3,
+                "first": 1699999000.0,
+                "over": True,
+            }
+        ),
+    ]
+
+
+class ExplanationBody(TypedDict):
+    """`agents` has the first rule that each agent failed, by host name. `cause` is the last
+    failure, null without any.
+    """
+
+    name: Annotated[str, Example("hello-2")]
+    reason: Annotated[str | None, Example("it waits until an offer fits")]
+    cause: Annotated[
+        CauseBody | None,
+        Example(
+            {
+                "task": "server",
+                "kind": "crashed",
+                "text": 'exit code 1: FATAL: password authentication failed for user "app"',
+                "at": 1700000000.0,
+                "times": 3,
+                "first": 1699999000.0,
+                "over": True,
+            }
+        ),
+    ]
+    agents: Annotated[
+        dict[str, str],
+        Example({"10.0.0.7": "hostname: UNIQUE, taken by hello-0", "10.0.0.9": "cpus: needs 0.5"}),
+    ]
+
+
+class ExplanationsBody(TypedDict):
+    """`notes` are about the whole service, such as backups that are overdue."""
+
+    service: Annotated[str, Example("hello-world")]
+    pods: list[ExplanationBody]
+    notes: Annotated[
+        list[str],
+        Example(
+            [
+                "backup-nightly of hello-0 is late: the last good one began 3 d ago. `holdfast "
+                "plan show backup-nightly` tells why"
+            ]
+        ),
+    ]
+
+
+@router.get("/failures", responses={200: ok(FailuresBody)})
+async def show_failures(context: Current) -> Response:
+    """Show the decision about each failed pod instance, and whether automatic replacement is
+    stopped.
+    """
+    return as_json(failures_body(context.view))
+
+
+@router.get("/explain", responses={200: ok(ExplanationsBody)})
+async def explain_all(context: Current) -> Response:
+    """Show why pod instances do not run, or failed within the last day.
+
+    For each: what it waits for, its last failure, and why each agent was refused.
+    """
+    return as_json(explanations_body(context.view, time.time()))
+
+
+@router.get("/explain/{pod}", responses=documented(ok(ExplanationBody), 404))
+async def explain(context: Current, pod: PodName) -> Response:
+    """Show why one pod instance does not run; `reason` is null if it waits for nothing."""
+    need_instance(context.view, pod)
+    return as_json(explanation_body(context.view, pod))
+
+
+def explanation_body(view: View, name: str) -> ExplanationBody:
+    explanation = view.explanations.get(name)
+    return {
+        "name": name,
+        "reason": explained(view, name),
+        "cause": cause_body(view.pods.get(name)),
+        "agents": dict(explanation.agents) if explanation else {},
+    }
+
+
+def explanations_body(view: View, now: float) -> ExplanationsBody:
+    """Return what pod instances wait for, and why others did not serve within the last day."""
+    affected = {*view.explanations, *view.paused, *(growth.pod for growth in view.growth)}
+    affected |= {each["name"] for each in recovered(view, now)}
+    names = [name for name in instance_names(view) if name in affected]
+    return {
+        "service": view.service.name,
+        "pods": [explanation_body(view, name) for name in names],
+        "notes": list(view.notes),
+    }
+
+
+def recovered(view: View, now: float) -> list[RecoveredBody]:
+    """Return the pod instances that serve again, and did not within the last day."""
+    causes = {name: cause_body(pod) for name, pod in view.pods.items()}
+    still = failing(view)
+    return [
+        {"name": name, "cause": cause}
+        for name, cause in sorted(causes.items())
+        if cause is not None and cause["over"] and now - cause["at"] < FORGOTTEN_SECONDS
+        if name not in still
+    ]

@@ -1,0 +1,109 @@
+"""Route for the output of tasks."""
+
+import asyncio
+import time
+from dataclasses import replace
+from typing import Annotated
+
+from fastapi import Depends, HTTPException, Query, Response
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, as_json, documented, need, new_router, ok
+from holdfast.api.context import Current
+from holdfast.api.routes.pod_bodies import need_instance
+from holdfast.api.server.parameters import PodName, between
+from holdfast.mesos.agent_api import NoAnswer
+from holdfast.mesos.sandbox import OutputWanted
+from holdfast.service.instance_names import executor_id
+
+router = new_router("pods")
+
+
+class LogBody(TypedDict):
+    """The output of a task; `launch` is its executor. For newer output, send `next` as `offset`."""
+
+    pod: Annotated[str, Example("hello-0")]
+    task: Annotated[str, Example("server")]
+    stream: Annotated[str, Example("stderr")]
+    launch: Annotated[str, Example("hello-world__hello-0__8e3d")]
+    text: Annotated[str, Example("listening on port 4000\n")]
+    next: Annotated[int, Example(23)]
+
+
+LINES = 50
+
+Task = Annotated[
+    str | None, Query(description="A task, such as `server`; default: the first task of the pod.")
+]
+Stream = Annotated[str | None, Query(description="stdout (default) or stderr.")]
+Previous = Annotated[
+    int,
+    between(0, 1000),
+    Query(description="The number of launches to go back; default: 0, the last launch."),
+]
+Offset = Annotated[
+    int | None,
+    between(0, 10**15),
+    Query(description="The `next` of the previous answer, to read only newer output."),
+]
+Lines = Annotated[
+    int, between(0, 10_000), Query(description=f"The number of last lines; default {LINES}.")
+]
+Since = Annotated[
+    int | None,
+    between(1, 10**9),
+    Query(description="Return all output of the last so many seconds, instead of `lines`."),
+]
+
+
+async def _output(
+    context: Current, name: PodName, task: Task = None, stream: Stream = None
+) -> OutputWanted:
+    """Return where the output is. What does not exist gets its 404 before numbers are checked."""
+    view = context.view
+    need_instance(view, name)
+    pod = view.pods.get(name)
+    if pod is None or pod.reservation is None or not pod.tasks or not view.framework_id:
+        raise HTTPException(404, f"{name} was not launched yet: `holdfast explain {name}`.")
+    tasks = [each.name for each in pod.tasks]
+    chosen = (task or tasks[0]).removeprefix(f"{name}-")
+    need("task", chosen, tasks)
+    if stream not in (None, "stdout", "stderr"):
+        raise HTTPException(400, f"Unknown stream {stream[:40]!r}; expected stdout or stderr.")
+    return OutputWanted(
+        agent_id=pod.reservation.agent_id,
+        framework_id=view.framework_id,
+        executors=executor_id(view.service.name, name, ""),
+        task=chosen,
+        stream=stream or "stderr",
+        own_file=chosen in view.service.backups,
+    )
+
+
+@router.get("/instances/{name}/logs", responses=documented(ok(LogBody), 400, 404, 503))
+async def show_logs(
+    context: Current,
+    name: PodName,
+    where: Annotated[OutputWanted, Depends(_output)],
+    previous: Previous = 0,
+    offset: Offset = None,
+    lines: Lines = LINES,
+    since: Since = None,
+) -> Response:
+    """Show the output of a task, read from its agent."""
+    start = None if since is None else time.time() - since
+    wanted = replace(where, previous=previous, offset=offset, lines=lines, since=start)
+    try:
+        output = await asyncio.to_thread(context.agents.read_output, wanted)
+    except NoAnswer as problem:
+        text = f"Cannot show the output of {name}: {problem}."
+        raise HTTPException(problem.status, text) from problem
+    body: LogBody = {
+        "pod": name,
+        "task": wanted.task,
+        "stream": wanted.stream,
+        "launch": output.executor,
+        "text": output.text,
+        "next": output.next,
+    }
+    return as_json(body)

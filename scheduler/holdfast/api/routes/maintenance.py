@@ -1,0 +1,240 @@
+"""Routes for planned maintenance."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping
+from typing import Annotated
+
+from fastapi import HTTPException, Query, Response
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
+from holdfast.api.context import Context, Current, answered
+from holdfast.api.routes import drain_order
+from holdfast.api.routes.drain_order import told_of
+from holdfast.api.server.parameters import in_path
+from holdfast.core import events as ev
+from holdfast.core.view import View
+from holdfast.service.instance_names import type_of
+
+router = new_router("maintenance")
+
+
+class CordonBody(TypedDict):
+    """A host in maintenance since `since`; `running` are the pod instances that are not stopped
+    yet.
+    """
+
+    host: Annotated[str, Example("10.0.0.7")]
+    since: Annotated[float, Example(1700000000.0)]
+    pods: Annotated[list[str], Example(["hello-0"])]
+    running: Annotated[list[str], Example([])]
+
+
+class WindowBody(TypedDict):
+    """Our answer to a window of Mesos' maintenance schedule (seconds since the epoch)."""
+
+    host: Annotated[str, Example("10.0.0.9")]
+    agent: Annotated[str, Example("5d8b-S3")]
+    start: Annotated[float, Example(1700003600.0)]
+    end: Annotated[float | None, Example(1700007200.0)]
+    accepted: Annotated[bool, Example(True)]
+    reason: Annotated[str, Example("")]
+
+
+class DrainedBody(TypedDict):
+    """A host that Mesos drained, and the pod instances that wait there until the host is back."""
+
+    host: Annotated[str, Example("10.0.0.8")]
+    pods: Annotated[list[str], Example(["hello-1"])]
+
+
+class MaintenanceBody(TypedDict):
+    hosts: list[CordonBody]
+    windows: list[WindowBody]
+    drained: list[DrainedBody]
+
+
+class MaintenanceCheckBody(TypedDict):
+    """`safe` is true if all `hosts` can be taken down together now, with `pods`; if not, `problems`
+    says why.
+
+    `unasked` has those of `pods` whose disruption check was not run.
+    """
+
+    hosts: Annotated[list[str], Example(["10.0.0.9"])]
+    safe: Annotated[bool, Example(False)]
+    pods: Annotated[list[str], Example(["hello-1"])]
+    down: Annotated[list[str], Example(["hello-0"])]
+    problems: Annotated[
+        list[str],
+        Example(
+            [
+                "at most 1 of hello may be down at a time (max-unavailable); hello-0 is already "
+                "down or stopping, and hello-1 would go down"
+            ]
+        ),
+    ]
+    unknown: Annotated[list[str], Example([])]
+    unasked: Annotated[list[str], Example([])]
+
+
+class BatchBody(TypedDict):
+    hosts: list[str]
+    pods: list[str]
+
+
+class MaintenancePlanBody(TypedDict):
+    """Batches of hosts to service one after the other. `never` has hosts that cannot be serviced
+    within the disruption budget, and why.
+    """
+
+    batches: Annotated[
+        list[BatchBody],
+        Example(
+            [
+                {"hosts": ["10.0.0.7"], "pods": ["hello-0"]},
+                {"hosts": ["10.0.0.9"], "pods": ["hello-1"]},
+            ]
+        ),
+    ]
+    waits_for: Annotated[list[str], Example([])]
+    never: Annotated[dict[str, str], Example({})]
+
+
+HostName = Annotated[str, in_path("A host, as in `agent` of pods.", "10.0.0.7")]
+Hosts = Annotated[
+    str | None,
+    Query(
+        description="Hosts, separated by commas, with the names in `agent` of pods.",
+        examples=["10.0.0.9"],
+    ),
+]
+
+
+@router.get("/maintenance", responses={200: ok(MaintenanceBody)})
+async def show_maintenance(context: Current) -> Response:
+    """List the hosts in maintenance, and our answers to the maintenance schedule of Mesos."""
+    return as_json(maintenance_body(context.views))
+
+
+@router.get("/maintenance/check", responses=documented(ok(MaintenanceCheckBody), 400))
+async def check_maintenance(context: Current, hosts: Hosts = None) -> Response:
+    """Check whether these hosts can be taken down together now. Changes nothing."""
+    return as_json(check_body(context.views, host_names(hosts)))
+
+
+@router.get("/maintenance/plan", responses=documented(ok(MaintenancePlanBody), 400))
+async def plan_maintenance(context: Current, hosts: Hosts = None) -> Response:
+    """Propose a safe order to service these hosts. Changes nothing."""
+    return as_json(plan_body(drain_order.order(context.views, host_names(hosts))))
+
+
+_COMMAND = commanded(
+    "Stored; it will be done", "10.0.0.7 is in maintenance: hello-0 will be stopped", 400, 404
+)
+
+
+async def _run_in_all(context: Context, command: ev.Command) -> Response:
+    """Send the command to every service. It succeeds if one of them carries it out."""
+    futures = {name: context.send(command, name) for name in context.views}
+    answers = {
+        name: await answered(future, " ".join(command.subject()), context.answer_seconds)
+        for name, future in futures.items()
+    }
+    if not answers:
+        return as_json({"message": "there is no service here; nothing was changed"}, 404)
+    texts = (told_of(name, answer.body["message"]) for name, answer in answers.items())
+    codes = [answer.status for answer in answers.values()]
+    return as_json({"message": "\n".join(texts)}, 200 if 200 in codes else codes[0])
+
+
+@router.post("/maintenance/{host}/start", responses=_COMMAND)
+async def start_maintenance(context: Current, host: HostName) -> Response:
+    """Stop all pod instances on the host, as `max-unavailable` allows, and start none there."""
+    return await _run_in_all(context, ev.StartMaintenance(host))
+
+
+@router.post("/maintenance/{host}/end", responses=_COMMAND)
+async def end_maintenance(context: Current, host: HostName) -> Response:
+    """Use the host again: its stopped pod instances start there, with their volumes."""
+    return await _run_in_all(context, ev.EndMaintenance(host))
+
+
+def host_names(hosts: str | None) -> list[str]:
+    """Return the hosts of a query, each once. Raises HTTPException if there are none."""
+    names = [name.strip() for name in (hosts or "").split(",") if name.strip()]
+    if not names:
+        raise HTTPException(400, "Name the hosts: ?hosts=10.0.0.7,10.0.0.8. Nothing was changed.")
+    return list(dict.fromkeys(names))
+
+
+def maintenance_body(views: Mapping[str, View]) -> MaintenanceBody:
+    """Return the body; pod instances are told after the name of their service."""
+    hosts: dict[str, CordonBody] = {}
+    drained: dict[str, list[str]] = defaultdict(list)
+    for name, view in views.items():
+        on_host: dict[str, list[str]] = defaultdict(list)
+        running = set()
+        for pod in view.pods.values():
+            if pod.reservation is not None:
+                told = told_of(name, pod.name)
+                on_host[pod.reservation.hostname].append(told)
+                running |= {told} if any(not task.dead for task in pod.tasks) else set()
+                if pod.drained:
+                    drained[pod.reservation.hostname].append(told)
+        for host, cordon in view.upkeep.cordons.items():
+            there = sorted(on_host[host])
+            known = hosts.setdefault(
+                host, {"host": host, "since": cordon.at, "pods": [], "running": []}
+            )
+            known["since"] = min(known["since"], cordon.at)
+            known["pods"] += there
+            known["running"] += [pod for pod in there if pod in running]
+    windows: list[WindowBody] = [
+        {
+            "host": answer.hostname,
+            "agent": agent_id,
+            "start": answer.window.start,
+            "end": answer.window.end,
+            "accepted": not answer.refusal,
+            "reason": told_of(name, answer.refusal),
+        }
+        for name, view in views.items()
+        for agent_id, answer in sorted(view.upkeep.answers.items())
+    ]
+    return {
+        "hosts": [hosts[host] for host in sorted(hosts)],
+        "windows": sorted(windows, key=lambda window: window["start"]),
+        "drained": [{"host": host, "pods": sorted(drained[host])} for host in sorted(drained)],
+    }
+
+
+def check_body(views: Mapping[str, View], hosts: list[str]) -> MaintenanceCheckBody:
+    """Return whether the hosts can be taken down for all of these services together."""
+    found = {name: drain_order.check(view, hosts) for name, view in views.items()}
+
+    def told(texts: Callable[[drain_order.Check], Iterable[str]]) -> list[str]:
+        return [told_of(name, text) for name, check in found.items() for text in texts(check)]
+
+    return {
+        "hosts": hosts,
+        "safe": not any(check.problems for check in found.values()),
+        "pods": told(lambda check: check.pods),
+        "down": told(lambda check: check.down),
+        "problems": told(lambda check: check.problems),
+        "unknown": [h for h in hosts if all(h in check.unknown for check in found.values())],
+        "unasked": [
+            told_of(name, pod)
+            for name, check in found.items()
+            for pod in check.pods
+            if views[name].service.pod(type_of(pod)).disruption_check
+        ],
+    }
+
+
+def plan_body(found: drain_order.Order) -> MaintenancePlanBody:
+    return {
+        "batches": [{"hosts": list(b.hosts), "pods": list(b.pods)} for b in found.batches],
+        "waits_for": list(found.waits_for),
+        "never": dict(found.never),
+    }

@@ -1,0 +1,229 @@
+"""Routes for metrics. Those for Prometheus have the names of dcos-commons and a prefix."""
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from time import time
+
+from fastapi import Response
+from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.registry import Collector
+
+from holdfast import __version__
+from holdfast.api.answers import as_json, new_router, ok, ok_text
+from holdfast.api.context import Current, Vitals
+from holdfast.api.dcos.codahale import MetricsBody, metrics_body, plan_status
+from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state
+from holdfast.api.routes.volumes import VolumeState, volumes_body
+from holdfast.core.disruption.disruption_budget import wanted
+from holdfast.core.launch.executor_release import running_releases
+from holdfast.core.launch.secrets import certificate_expiry
+from holdfast.core.records.failures import FailureKind
+from holdfast.core.recovery.decision import Choice
+from holdfast.core.tasks.cause import instance_cause
+from holdfast.core.view import View
+from holdfast.mesos.usage import MEGABYTE
+
+router = new_router("monitoring")
+
+
+CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+
+CERTIFICATE = "certificate_expiry_timestamp_seconds"
+
+_PREFIX = "holdfast_"
+_FAILURES = "task_failures."
+_NOT_IN_NAME = re.compile(r"[^a-zA-Z0-9_]")
+
+
+class Metrics:
+    """All metrics of one scheduler with one or many services, read for each request."""
+
+    def __init__(
+        self, views: Callable[[], Iterable[View]], vitals: Callable[[], Vitals] = Vitals
+    ) -> None:
+        """`views` returns a view of each service, `vitals` the status of the process."""
+        self._registry = CollectorRegistry()
+        self._registry.register(_Collector(views, vitals))
+        ProcessCollector(registry=self._registry)
+
+    def text(self) -> bytes:
+        return generate_latest(self._registry)
+
+
+class _Collector(Collector):
+    def __init__(self, views: Callable[[], Iterable[View]], vitals: Callable[[], Vitals]) -> None:
+        self._views = views
+        self._vitals = vitals
+
+    def collect(self) -> Iterable[Metric]:
+        families = _Families()
+        _add_process(families, self._vitals())
+        for view in self._views():
+            families.service = view.service.name
+            _add_service(families, view, time())
+        return families.all()
+
+
+class _Families:
+    """Metrics by name, each with one sample for every service that has it."""
+
+    def __init__(self) -> None:
+        self.service: str | None = None
+        """The service of the next samples; None for the process."""
+        self._by_name: dict[str, Metric] = {}
+
+    def gauge(self, name: str, text: str, value: float, **labels: str) -> None:
+        self._add(GaugeMetricFamily, name, text, value, labels)
+
+    def counter(self, name: str, text: str, value: float, **labels: str) -> None:
+        self._add(CounterMetricFamily, name, text, value, labels)
+
+    def by_state(self, name: str, text: str, states: Iterable[str], counts: Counter[str]) -> None:
+        for state in states:
+            self.gauge(name, text, counts[state], state=state)
+
+    def all(self) -> Iterable[Metric]:
+        return self._by_name.values()
+
+    def _add(
+        self,
+        kind: type[GaugeMetricFamily] | type[CounterMetricFamily],
+        name: str,
+        text: str,
+        value: float,
+        labels: Mapping[str, str],
+    ) -> None:
+        if self.service is not None:
+            labels = {"service": self.service, **labels}
+        family = self._by_name.get(name)
+        if family is None:
+            family = self._by_name[name] = kind(_name(name), text, labels=list(labels))
+        assert isinstance(family, kind)
+        family.add_metric(list(labels.values()), value)
+
+
+def _add_process(families: _Families, vitals: Vitals) -> None:
+    families.gauge("build_info", "1, with the version of the scheduler", 1, version=__version__)
+    text = "1 while connected to the ZooKeeper of the records"
+    families.gauge("store_connected", text, vitals.store_connected)
+    if vitals.api_certificate_ends is not None:
+        text = "When the certificate of the API expires, in seconds since the epoch"
+        families.gauge(
+            "api_certificate_expiry_timestamp_seconds", text, vitals.api_certificate_ends
+        )
+    for route, waiting in vitals.notifications.items():
+        text = "Notifications that wait to be sent, by route"
+        families.gauge("notifications_waiting", text, waiting, route=route)
+
+
+def _add_service(families: _Families, view: View, now: float) -> None:
+    gauge, by_state = families.gauge, families.by_state
+    for name, value in sorted(view.counters.items()):
+        if name.startswith(_FAILURES):
+            text = "Failures of tasks by cause since the scheduler started"
+            families.counter("task_failures", text, value, cause=name.removeprefix(_FAILURES))
+        else:
+            families.counter(name, f"{name} since the scheduler started", value)
+    gauge("connected", "1 while subscribed to a master", view.connected)
+    gauge("uninstalling", "1 while it is being uninstalled", view.uninstalling is not None)
+    gauge("is_suppressed", "1 while offers are suppressed", view.suppressed)
+    text = "-1 error, 0 complete, 1 waiting, 2 in progress"
+    for plan in view.plans:
+        gauge(f"plan_status.{plan.name}", text, plan_status(plan))
+        gauge("plan", text, plan_status(plan), plan=plan.name)
+    pods = Counter(pod_state(view, name).value for name in instance_names(view))
+    by_state("pods", "Pod instances by state", list(PodState), pods)
+    versions = Counter(release.version for release in running_releases(view.pods).values())
+    for version in sorted({__version__, *versions}):
+        gauge("executors", "Running executors by version", versions[version], version=version)
+    causes = Counter(
+        cause.failed.kind
+        for instance in view.pods.values()
+        if (cause := instance_cause(instance)) is not None and not cause.over
+    )
+    for kind in FailureKind:
+        gauge("pods_failing", "Pod instances that do not serve, by cause", causes[kind], cause=kind)
+    down = wanted(view.service, view.upkeep.down)
+    for pod in view.service.pods:
+        text = "Pod instances of a type that count as unavailable"
+        gauge("pods_down", text, len(down.get(pod.type, ())), pod=pod.type)
+        text = "Maximum unavailable pod instances of a type (max-unavailable)"
+        gauge("pods_down_most", text, pod.max_unavailable, pod=pod.type)
+    text = "Pod instances without a place, or not ready, for more than two minutes"
+    gauge("pods_stalled", text, len(view.stalled()))
+    volumes = Counter(volume["state"] for volume in volumes_body(view, now))
+    by_state("volumes", "Volumes by state", list(VolumeState), volumes)
+    _add_volumes(gauge, view)
+    verdicts = Counter(each.choice.value for each in view.verdicts.values())
+    by_state("failed", "Failed pod instances by the decision about them", list(Choice), verdicts)
+    text = "1 while automatic replacement is stopped because too much was lost at once"
+    gauge("disaster", text, view.disaster is not None)
+    text = "When the certificate of a task expires, in seconds since the epoch"
+    for name, instance in view.pods.items():
+        for task in instance.tasks:
+            expires = certificate_expiry(view.configs, instance.type, task)
+            if expires is not None and task.live:
+                gauge(CERTIFICATE, text, expires, pod_instance=name, task=task.name)
+    text = "When the last good backup of an instance began, in seconds since the epoch"
+    for backup, record in view.backups.items():
+        for name, made in record.made.items():
+            gauge("backup_timestamp_seconds", text, made, plan=backup, pod_instance=name)
+    late = sum(each.plan in view.service.backups for each in view.backup_faults)
+    gauge("backups_late", "Backups that are overdue", late)
+    text = "Instances whose last restore of a backup on trial failed"
+    gauge("backup_trials_failed", text, len(view.backup_faults) - late)
+    if view.signer is not None:
+        text = "When the authority of task certificates expires, in seconds since the epoch"
+        gauge("certificate_authority_expiry_timestamp_seconds", text, view.signer.ends)
+    for endpoint, role in view.roles.items():
+        text = "Instances that say they lead, but do not get the clients of the endpoint"
+        gauge("leader_claims_withheld", text, len(role.withheld), endpoint=endpoint)
+    text = "Commands that wait for the permission to run on the scheduler's machine"
+    gauge("commands_waiting", text, len(view.waiting_commands()))
+    text = "Resources reserved for the service that no record explains"
+    gauge("quarantined", text, len(view.quarantined))
+
+
+def _add_volumes(gauge: Callable[..., None], view: View) -> None:
+    """Add the use of volumes in use, as last measured."""
+    for name, pod in view.pods.items() if view.used else ():
+        for volume in pod.reservation.volumes if pod.reservation else ():
+            use = view.used.get(volume.id)
+            if use is None:
+                continue
+            assert pod.reservation is not None
+            where = {"pod_instance": name, "path": volume.path, "agent": pod.reservation.hostname}
+            for metric, text, megabytes in (
+                ("volume_size_bytes", "Size of a volume", volume.size_mb),
+                ("volume_used_bytes", "Use of a volume", use.used),
+                ("volume_disk_size_bytes", "Size of the file system of a volume", use.disk),
+                ("volume_disk_free_bytes", "What is free on the file system", use.free),
+            ):
+                gauge(metric, text, megabytes * MEGABYTE, **where)
+
+
+def _name(name: str) -> str:
+    return _PREFIX + _NOT_IN_NAME.sub("_", name)
+
+
+@router.get("/metrics", responses={200: ok(MetricsBody)})
+async def show_metrics(context: Current) -> Response:
+    """Counters, gauges and timers in Codahale's JSON, under the names of dcos-commons."""
+    body = metrics_body(
+        context.views, context.subject.connected, context.source.offers_timer, time()
+    )
+    return as_json(body)
+
+
+@router.get(
+    "/metrics/prometheus",
+    responses={
+        200: ok_text("Prometheus text format", 'holdfast_connected{service="hello-world"} 1.0')
+    },
+)
+async def show_prometheus_metrics(context: Current) -> Response:
+    """Counters and gauges for Prometheus, each of a service with the label `service`."""
+    metrics = Metrics(context.views.values, context.vitals)
+    return Response(metrics.text(), media_type=CONTENT_TYPE)

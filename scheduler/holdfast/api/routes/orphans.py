@@ -1,0 +1,382 @@
+"""Routes that compare what Mesos has reserved and running with the records, and free the rest."""
+
+import asyncio
+import time
+from collections.abc import Iterator, Mapping
+from enum import StrEnum
+from functools import partial
+from typing import Annotated, Any, NotRequired
+
+from fastapi import Request, Response
+from starlette.exceptions import HTTPException
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import (
+    Example,
+    MessageBody,
+    as_json,
+    documented,
+    need,
+    new_router,
+    ok,
+    said,
+)
+from holdfast.api.context import Context, Current
+from holdfast.api.routes.volumes import owned
+from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
+from holdfast.core import events as ev
+from holdfast.core.offers.unexpected_resources import reservation_name
+from holdfast.core.placement.owner import POD, RESOURCE_ID, foreign_owner, roles
+from holdfast.core.records.pods import Reservation
+from holdfast.core.view import View
+from holdfast.mesos.inventory import Inventory, NoInventory, Running
+from holdfast.mesos.messages import Held
+
+router = new_router("volumes")
+
+OrphanBody = TypedDict(
+    "OrphanBody",
+    {
+        "name": str,
+        "kind": str,
+        "resource": str | None,
+        "class": str,
+        "agent": str,
+        "agent_id": str,
+        "size": float | None,
+        "age": float | None,
+        "labels": dict[str, str],
+        "owner": NotRequired[str],
+        "pod": str | None,
+        "applicable": bool,
+        "hint": str,
+    },
+)
+
+
+class OrphansBody(TypedDict):
+    """`silent` has the agents whose resources the master does not know at the moment."""
+
+    items: Annotated[
+        list[OrphanBody],
+        Example(
+            [
+                {
+                    "name": "c0a1/cpus@5d8b-S3",
+                    "kind": "reservation",
+                    "resource": "cpus",
+                    "class": "forgotten",
+                    "agent": "10.0.0.9",
+                    "agent_id": "5d8b-S3",
+                    "size": 0.5,
+                    "age": 60.0,
+                    "labels": {"pod": "hello-0"},
+                    "pod": "hello-0",
+                    "applicable": True,
+                    "hint": "`holdfast orphans --apply` with its name",
+                }
+            ]
+        ),
+    ]
+    silent: Annotated[list[str], Example(["10.0.0.12"])]
+
+
+_NO_INVENTORY = said(
+    "The master did not answer; nothing was changed",
+    "The Mesos master did not list its resources: no answer in time. Nothing was changed.",
+)
+_bad = partial(bad_body, 'a JSON object such as {"names": ["NAME"]}')
+_NAMES = json_body(
+    "`names`: as in GET /v1/orphans. `owner`: required for resources that belong to another "
+    "service.",
+    {
+        "type": "object",
+        "required": ["names"],
+        "properties": {
+            "names": {"type": "array", "minItems": 1, "items": {"type": "string"}},
+            "owner": {"type": "string"},
+        },
+        "additionalProperties": False,
+    },
+    {"names": ["e19fd42d8f5b49b0"]},
+)
+
+
+async def _orphans(context: Context) -> tuple[list[OrphanBody], list[str]]:
+    """Return the inventory of the master, and the agents it does not include."""
+    roles = {role for view in context.views.values() for role in roles_of(view)}
+    try:
+        inventory = await asyncio.to_thread(context.ask_master, roles)
+    except NoInventory as problem:
+        text = f"The Mesos master did not list its resources: {problem}. Nothing was changed."
+        raise HTTPException(503, text) from problem
+    # Records read after the master's answer include everything launched before it.
+    views = context.views
+    others = context.source.view.services if context.many and context.service else {}
+    items = orphans_body(views, others, context.subject.framework_id, inventory, time.time())
+    silent = {host for view in views.values() for host in silent_agents(view, inventory)}
+    return items, sorted(silent | set(inventory.silent))
+
+
+@router.get("/orphans", responses={200: ok(OrphansBody), 503: _NO_INVENTORY})
+async def list_orphans(context: Current) -> Response:
+    """List everything that Mesos has reserved or running for the service.
+
+    `silent` has the agents whose resources the master does not know at the moment.
+    """
+    items, silent = await _orphans(context)
+    return as_json({"items": items, "silent": silent})
+
+
+@router.post(
+    "/orphans/apply",
+    responses=documented(
+        ok(list[MessageBody], "Stored; one message for each name"), 400, 404, 409, 503
+    ),
+    openapi_extra=_NAMES,
+)
+async def apply(context: Current, request: Request) -> Response:
+    """Destroy, release or kill the named items, if no record explains them.
+
+    Items of another service also need its name in `owner`. If one of the names cannot be freed,
+    nothing is changed.
+    """
+    names, owner = _named_in(await json_of(request, _bad))
+    items, _ = await _orphans(context)
+    known = {item["name"]: item for item in items}
+    for name in names:
+        need("orphan", name, known.keys())
+        if not known[name]["applicable"]:
+            text = f"{name} was not freed: {known[name]['hint']}. Nothing was changed."
+            raise HTTPException(409, text)
+        if known[name].get("owner") != owner:
+            whose, meant = (one or "this service" for one in (known[name].get("owner"), owner))
+            text = f"{name} was not freed: it belongs to {whose}, but the command is for {meant}"
+            raise HTTPException(409, f"{text}. {known[name]['hint']}. Nothing was changed.")
+    answers = []
+    for name in names:
+        item = known[name]
+        is_task = item["kind"] == "task"
+        command = (
+            ev.KillOrphan(name, item["agent_id"])
+            if is_task
+            else ev.DestroyVolume(name, owner or None)
+        )
+        answer = await context.ask(command, _whose(context.views, name))
+        if answer.status != 200:
+            return as_json(answer.body, answer.status)
+        answers.append({"message": answer.body["message"]})
+    return as_json(answers)
+
+
+def _whose(views: Mapping[str, View], name: str) -> str:
+    """Return who keeps it in quarantine.
+
+    A task that no records know may be killed by any service.
+    """
+    keeps = (service for service, view in views.items() if name in view.quarantined)
+    service = next(keeps, next(iter(views), None))
+    if service is None:
+        raise HTTPException(409, "There are no services any more. Nothing was changed.")
+    return service
+
+
+def _named_in(given: Any) -> tuple[list[str], str | None]:
+    """Return the names, each once, and the owner if they belong to another service."""
+    if not isinstance(given, dict) or "names" not in given or given.keys() - {"names", "owner"}:
+        raise _bad("expected the key `names` and optionally `owner`")
+    names = texts_in(given["names"], lambda _what: _bad("`names` is not a list of strings"))
+    if not names:
+        raise _bad("`names` is empty")
+    owner = given.get("owner")
+    if owner is not None and not isinstance(owner, str):
+        raise _bad("`owner` is not a string")
+    return list(dict.fromkeys(names)), owner
+
+
+_Users = dict[tuple[str, str], str]
+
+
+class OrphanClass(StrEnum):
+    """EXPLAINED: a record explains it. FORGOTTEN: the service created it, but there is no record.
+    FOREIGN: others created it.
+    """
+
+    EXPLAINED = "explained"
+    FORGOTTEN = "forgotten"
+    FOREIGN = "foreign"
+
+
+def roles_of(view: View) -> tuple[str, ...]:
+    """Return the roles of all configurations that instances can still have."""
+    return tuple({role for service in view.configs.values() for role in roles(service)})
+
+
+def silent_agents(view: View, inventory: Inventory) -> list[str]:
+    """Return agents whose resources the master does not know: not registered again yet, or
+    unknown.
+    """
+    held = [pod.reservation for pod in view.pods.values()]
+    held += [left.reservation for left in view.retired.values()]
+    away = {
+        one.hostname for one in held if one is not None and one.agent_id not in inventory.agents
+    }
+    return sorted(away | set(inventory.silent))
+
+
+def orphans_body(
+    views: Mapping[str, View],
+    others: Mapping[str, View],
+    framework_id: str | None,
+    inventory: Inventory,
+    now: float,
+) -> list[OrphanBody]:
+    """Return reservations and volumes of the services, then tasks and executors of the framework.
+
+    Pod instances have the name of their service in front, unless it is the only one at an address.
+    `others` share the framework: their resources are not orphans. `now` is in seconds since the
+    epoch.
+    """
+    by_role = {role: view for view in views.values() for role in roles_of(view)}
+    owners, users = _known({**others, **views})
+    found = [
+        _held_body(by_role[item.resource.role], owners, item, now)
+        for item in inventory.held
+        if item.resource.role in by_role  # a service may have been removed meanwhile
+    ]
+    return found + [
+        _running_body(framework_id, users, item, now)
+        for item in inventory.running
+        if item.framework_id == framework_id or item.roles & by_role.keys()
+    ]
+
+
+def _known(views: Mapping[str, View]) -> tuple[dict[str, tuple[str, str]], _Users]:
+    """Return what these services explain: owners and users of resources; later services
+    override.
+    """
+    owners: dict[str, tuple[str, str]] = {}
+    users: _Users = {}
+    for name, view in views.items():
+        of = f" of {name}" if name else ""
+        owners |= _owners(view, of)
+        users |= _users(view, of)
+    return owners, users
+
+
+def _owners(view: View, of: str) -> dict[str, tuple[str, str]]:
+    """Return the owner of each resource id, and a hint; `of` is added to names of pod instances."""
+    owners: dict[str, tuple[str, str]] = {}
+    for pod in view.pods.values():
+        name = f"{pod.name}{of}"
+        owners.update((id_, (name, f"in use by {name}")) for id_ in _ids(pod.reservation))
+    for left in view.retired.values():
+        name = f"{left.pod}{of}"
+        hint = f"kept for {name}; see `holdfast volumes destroy` and `forget`"
+        owners.update((id_, (name, hint)) for id_ in _ids(left.reservation))
+    return owners
+
+
+def _ids(held: Reservation | None) -> Iterator[str]:
+    return iter(held.resource_ids if held is not None else ())
+
+
+def _users(view: View, of: str) -> _Users:
+    """Return the pod instance of each task and executor in the records, by kind and id."""
+    users = {}
+    for pod in view.pods.values():
+        users.update({("task", task.id): f"{pod.name}{of}" for task in pod.tasks})
+        if pod.executor_id:
+            users["executor", pod.executor_id] = f"{pod.name}{of}"
+    for left in view.retired.values():
+        users.update({("task", task.id): f"{left.pod}{of}" for task in left.tasks})
+    return users
+
+
+def _held_body(
+    view: View, owners: dict[str, tuple[str, str]], item: Held, now: float
+) -> OrphanBody:
+    resource = item.resource
+    id_ = resource.labels.get(RESOURCE_ID, "")
+    name = resource.persistence_id or reservation_name(id_, resource.name, item.agent_id)
+    pod, hint = owners.get(id_, (resource.labels.get(POD), ""))
+    kept = view.quarantined.get(name)
+    foreign = None
+    if id_ in owners:
+        kind = OrphanClass.EXPLAINED
+    else:
+        ids = {view.framework_id or "", *view.former_ids}
+        foreign = foreign_owner(resource.labels, view.service.name, ids)
+        kind = OrphanClass.FOREIGN if foreign else OrphanClass.FORGOTTEN
+    principal = resource.principal
+    frees = kind is not OrphanClass.EXPLAINED
+    if not frees:
+        pass
+    elif principal not in (None, view.service.principal):
+        frees, hint = False, f"principal {principal!r} reserved it and can free it"
+    elif kept is None:
+        frees, hint = False, "something still uses it; it can be freed when its agent offers it"
+    elif name in view.intents:
+        frees, hint = False, "will be freed when its agent offers it"
+    elif foreign:
+        hint = (
+            f"belongs to {foreign}, which may need it. If not, use `--apply` with its name and "
+            f"`--owner {foreign}`"
+        )
+    elif resource.persistence_id:
+        hint = (
+            "not in the records, but it may have the newest data. `--apply` with its name "
+            "destroys it"
+        )
+    else:
+        hint = "`holdfast orphans --apply` with its name"
+    return {
+        "name": name,
+        "kind": "volume" if resource.persistence_id else "reservation",
+        "resource": resource.name,
+        "class": kind.value,
+        "agent": item.hostname,
+        "agent_id": item.agent_id,
+        "size": resource.amount or sum(end - first + 1 for first, end in resource.ranges),
+        "age": None if kept is None else max(0.0, now - kept.since),
+        "labels": dict(resource.labels),
+        "pod": pod,
+        "applicable": frees,
+        "hint": hint,
+        **owned(foreign),
+    }
+
+
+def _running_body(framework_id: str | None, users: _Users, item: Running, now: float) -> OrphanBody:
+    pod = users.get((item.kind, item.id))
+    ours = item.framework_id == framework_id
+    if ours and pod is not None:
+        kind, hint = OrphanClass.EXPLAINED, f"runs for {pod}"
+    elif ours:
+        kind, hint = (
+            OrphanClass.FORGOTTEN,
+            "not in the records, which are older; it keeps running until `--apply` kills it",
+        )
+    else:
+        kind, hint = (
+            OrphanClass.FOREIGN,
+            (f"belongs to framework {item.framework_id}, which can end it"),
+        )
+    frees = kind is OrphanClass.FORGOTTEN and item.kind == "task"
+    if kind is OrphanClass.FORGOTTEN and item.kind == "executor":
+        hint = "ends with its tasks"
+    return {
+        "name": item.id,
+        "kind": item.kind,
+        "resource": None,
+        "class": kind.value,
+        "agent": item.hostname,
+        "agent_id": item.agent_id,
+        "size": None,
+        "age": None if item.since is None else max(0.0, now - item.since),
+        "labels": {},
+        "pod": pod,
+        "applicable": frees,
+        "hint": hint,
+        **owned(None if ours else item.framework_id),
+    }

@@ -1,0 +1,466 @@
+"""Builds the JSON of pod instances and their tasks."""
+
+from collections.abc import Container, Iterator
+from enum import StrEnum
+from typing import Annotated, Any, NotRequired
+
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, need
+from holdfast.core.commands.pause import shown
+from holdfast.core.instances.data_loss import loss_of
+from holdfast.core.last_launch import shown_message, task_info, task_status
+from holdfast.core.launch.secrets import certificate_expiry
+from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.step_status import any_plan_tasks, serves, vital_tasks
+from holdfast.core.records.writers import unreachable_writers
+from holdfast.core.recovery.decision import RecoveryDecision
+from holdfast.core.tasks.cause import instance_cause
+from holdfast.core.view import View
+from holdfast.service.instance_names import type_of
+from holdfast.service.model import PodSpec
+
+
+class TaskStatusBody(TypedDict):
+    """`status` is the Mesos state without `TASK_`, or PAUSING, PAUSED or RESUMING. Before the first
+    launch `status` is missing and `id` is empty.
+    """
+
+    id: Annotated[str, Example("hello-world__hello-0-server__8e3d")]
+    name: Annotated[str, Example("hello-0-server")]
+    status: NotRequired[Annotated[str, Example("RUNNING")]]
+
+
+class PodStatusBody(TypedDict):
+    name: Annotated[str, Example("hello-0")]
+    tasks: list[TaskStatusBody]
+
+
+class PodTypeStatusBody(TypedDict):
+    name: Annotated[str, Example("hello")]
+    instances: list[PodStatusBody]
+
+
+class PodStatusesBody(TypedDict):
+    """The launched pod instances, by type."""
+
+    service: Annotated[str, Example("hello-world")]
+    pods: list[PodTypeStatusBody]
+
+
+class TaskBody(TypedDict):
+    """`status` is the Mesos state without `TASK_`; missing before the first launch.
+
+    `certificate_expires` is in seconds since the epoch; missing without transport encryption.
+    """
+
+    name: Annotated[str, Example("hello-0-server")]
+    id: Annotated[str, Example("hello-world__hello-0-server__8e3d")]
+    status: NotRequired[Annotated[str, Example("RUNNING")]]
+    ready: NotRequired[Annotated[bool, Example(False)]]
+    message: NotRequired[Annotated[str, Example("")]]
+    certificate_expires: NotRequired[float]
+
+
+class PodVolumeBody(TypedDict):
+    id: Annotated[str, Example("e19fd42d8f5b49b0")]
+    path: Annotated[str, Example("data")]
+    size: Annotated[float, Example(512.0)]
+
+
+class VerdictBody(TypedDict):
+    """The decision about a failed pod instance: `choice` is `wait in place`, `replace` or `ask the
+    operator`. `since` is when it failed, `deadline` (only for `replace`) when it will be replaced,
+    in seconds since the epoch.
+    """
+
+    pod: Annotated[str, Example("hello-1")]
+    choice: Annotated[str, Example("replace")]
+    reason: Annotated[
+        str, Example("agent 10.0.0.8 is unreachable; it will have been down for 1200 s")
+    ]
+    since: Annotated[float, Example(1700000000.0)]
+    deadline: NotRequired[Annotated[float, Example(1700001200.0)]]
+
+
+class FailuresBody(TypedDict):
+    """`disaster` says what was lost at once, while that stops automatic replacement."""
+
+    service: Annotated[str, Example("hello-world")]
+    failures: list[VerdictBody]
+    disaster: NotRequired[str]
+
+
+class LossBody(TypedDict):
+    """What a pod instance loses if it is replaced: the volumes on `agent`; none if it has no data.
+
+    `away` is for how many seconds that agent has been unreachable; null if it is reachable.
+    `only_copy` is true if no other instance is known to have the data. If both apply, the command
+    to replace it needs its name in `empty`. `may_still_write` are the external volumes that an
+    unreachable task may still write to: if there are any, the command needs the name in `stopped`.
+    `message` explains this.
+    """
+
+    pod: Annotated[str, Example("hello-1")]
+    agent: Annotated[str | None, Example("10.0.0.8")]
+    volumes: Annotated[list[str], Example(["c05f6a936fe14d3c"])]
+    away: Annotated[float | None, Example(1200.0)]
+    only_copy: Annotated[bool, Example(True)]
+    may_still_write: Annotated[list[str], Example([])]
+    message: Annotated[
+        str,
+        Example(
+            "hello-1 starts with an EMPTY volume. Its data, c05f6a936fe14d3c, stays on agent "
+            "10.0.0.8, which has been unreachable for 20 min and may come back with it. It "
+            "may be the only copy: svc.yml does not say that other instances of hello have "
+            "copies of this data."
+        ),
+    ]
+
+
+class CauseBody(TypedDict):
+    """Why a pod instance does not serve, or did not: `over` says that it does again.
+
+    `kind` is one of a few words, `text` what the task, its server or Mesos said. It happened at
+    `at`, for the last of `times` since `first`.
+    """
+
+    task: Annotated[str, Example("server")]
+    kind: Annotated[str, Example("crashed")]
+    text: Annotated[
+        str, Example('exit code 1: FATAL: password authentication failed for user "app"')
+    ]
+    at: Annotated[float, Example(1700000000.0)]
+    times: Annotated[int, Example(3)]
+    first: Annotated[float, Example(1699999000.0)]
+    over: Annotated[bool, Example(False)]
+
+
+class InstanceBody(TypedDict):
+    """`reason` says why the instance does not run as it should; null if it does. `cause` is its
+    last failure, null without any. `decision` is present after a failure. `steady_at` is present
+    if a server without a readiness check runs: when it will have run for `min-ready-secs`, in
+    seconds since the epoch. It may still crash before.
+    """
+
+    name: Annotated[str, Example("hello-0")]
+    tasks: list[TaskBody]
+    state: Annotated[str, Example("starting")]
+    agent: Annotated[str | None, Example("10.0.0.7")]
+    zone: Annotated[str | None, Example("us-west-2a")]
+    reason: Annotated[
+        str | None,
+        Example("server runs but is not ready: its readiness check has not succeeded yet"),
+    ]
+    cause: CauseBody | None
+    volumes: list[PodVolumeBody]
+    steady_at: NotRequired[float]
+    decision: NotRequired[VerdictBody]
+
+
+class PodBody(TypedDict):
+    name: Annotated[str, Example("hello")]
+    instances: list[InstanceBody]
+
+
+class PodsBody(TypedDict):
+    """`disaster` says what was lost at once, while that stops automatic replacement. `at` is when
+    all this was so, by the scheduler's clock."""
+
+    service: Annotated[str, Example("hello-world")]
+    at: Annotated[float, Example(1700000020.0)]
+    disaster: NotRequired[str]
+    pods: list[PodBody]
+
+
+class TaskInfoBody(TypedDict):
+    """`info` and `status` are JSON of mesos.TaskInfo and mesos.TaskStatus. Before the first launch
+    `status` is null and the task's id empty.
+    """
+
+    info: Annotated[
+        dict[str, Any],
+        Example(
+            {"name": "hello-0-server", "taskId": {"value": "hello-world__hello-0-server__8e3d"}}
+        ),
+    ]
+    status: Annotated[
+        dict[str, Any] | None,
+        Example(
+            {
+                "taskId": {"value": "hello-world__hello-0-server__8e3d"},
+                "state": "TASK_RUNNING",
+                "message": "",
+            }
+        ),
+    ]
+
+
+class PodState(StrEnum):
+    """The state of a pod instance."""
+
+    RUNNING = "running"
+    STARTING = "starting"
+    STOPPING = "stopping"
+    UNREACHABLE = "unreachable"
+    DOWN = "down"
+    UNPLACED = "unplaced"
+
+
+def pod_state(view: View, name: str) -> PodState:
+    """Return the state of a pod instance.
+
+    `running`: it serves; tasks that end by themselves do not matter. `down`: it has an agent, but
+    none of its tasks runs.
+    """
+    pod = view.pods.get(name)
+    if pod is None or pod.reservation is None:
+        return PodState.UNPLACED
+    if any(task.uncertain for task in pod.tasks):
+        return PodState.UNREACHABLE
+    if pod.stopping:
+        return PodState.STOPPING
+    if pod.tasks and _serves(view, pod):
+        return PodState.RUNNING
+    return PodState.STARTING if pod.has_live_tasks else PodState.DOWN
+
+
+def _serves(view: View, pod: Pod) -> bool:
+    """Return True if all essential tasks run. An instance without long-running tasks serves once it
+    is deployed.
+    """
+    service = view.configs[pod.launched_with]
+    spec = next((each for each in service.pods if each.type == pod.type), None)
+    if spec is None:
+        return all(task.running for task in pod.tasks)
+    wanted = view.service if _spec(view, pod.name) else service
+    if not serves(spec, pod, any_plan_tasks(wanted, pod.type, pod.index)):
+        return False
+    has_server = any(not spec.ends(task.name) and task.live for task in pod.tasks)
+    return has_server or (pod.deployed is not None and pod.replaced is None)
+
+
+def instance_names(view: View) -> list[str]:
+    """Return all pod instances: the wanted ones in the order of svc.yml, then those to be
+    removed.
+    """
+    wanted = [f"{spec.type}-{index}" for spec, index in view.service.instances()]
+    return wanted + sorted(set(view.pods) - set(wanted))
+
+
+def need_instance(view: View, name: str) -> None:
+    """Raise Unknown if the service has no such pod instance."""
+    need("pod instance", name, instance_names(view))
+
+
+def launched_names(view: View) -> list[str]:
+    """Return the launched pod instances in alphabetical order, as dcos-commons does."""
+    return sorted(name for name in view.pods if launched(view, name) is not None)
+
+
+def launched(view: View, name: str) -> Pod | None:
+    """Return the last launch of a pod instance; None if it was never launched.
+
+    For an instance that is being replaced, that is the former one until the new one is launched.
+    """
+    pod = view.pods.get(name)
+    if pod is None or pod.tasks or pod.replaced is None:
+        return pod if pod is not None and pod.tasks else None
+    left = (old for old in view.retired.values() if old.pod == name and old.tasks)
+    last = max(left, key=lambda old: old.at, default=None)
+    return last.former if last is not None else None
+
+
+def status_body(view: View, name: str) -> PodStatusBody:
+    """Return the tasks of a launched pod instance in the format of dcos-commons."""
+    pod = launched(view, name)
+    held = view.paused.get(name, ())
+    return {"name": name, "tasks": [_status(pod, name, short, held) for short in _all(view, name)]}
+
+
+def _status(pod: Pod | None, name: str, short: str, held: Container[str]) -> TaskStatusBody:
+    task = pod.task(short) if pod else None
+    if task is None:
+        return {"id": "", "name": f"{name}-{short}"}
+    return {"id": task.id, "name": f"{name}-{short}", "status": _state(task, short in held)}
+
+
+def _state(task: Task, held: bool) -> str:
+    return shown(task, held) or task.state.removeprefix("TASK_")
+
+
+def task_names(view: View, name: str) -> list[str]:
+    """Return the names of all tasks of a pod instance in Mesos, launched or not."""
+    return [f"{name}-{short}" for short in _all(view, name)]
+
+
+def _all(view: View, name: str) -> list[str]:
+    """Return all tasks of a pod instance in order: those in svc.yml, and those launched before."""
+    spec = _spec(view, name)
+    pod = launched(view, name)
+    known = {task.name for task in spec.tasks} if spec else set()
+    return sorted(known | ({task.name for task in pod.tasks} if pod else set()))
+
+
+def instance_body(view: View, name: str) -> InstanceBody:
+    pod = view.pods.get(name)
+    held = pod.reservation if pod else None
+    body: InstanceBody = {
+        "name": name,
+        "tasks": list(_tasks(view, name, pod)),
+        "state": pod_state(view, name).value,
+        "agent": held.hostname if held else None,
+        "zone": held.zone if held else None,
+        "reason": explained(view, name),
+        "cause": cause_body(pod),
+        "volumes": [
+            {"id": volume.id, "path": volume.path, "size": volume.size_mb}
+            for volume in (held.volumes if held else ())
+        ],
+    }
+    if pod is not None and (steady_at := _steady_at(view, pod)) is not None:
+        body["steady_at"] = steady_at
+    if name in view.verdicts:
+        body["decision"] = verdict_body(view.verdicts[name])
+    return body
+
+
+def _steady_at(view: View, pod: Pod) -> float | None:
+    """Return when servers without a readiness check will have run for long enough."""
+    spec = _spec(view, pod.name)
+    if spec is None:
+        return None
+    checked = {task.name for task in spec.tasks if task.readiness_check is not None}
+    started = [t.since for t in pod.tasks if t.running and t.name in vital_tasks(spec) - checked]
+    return max(started) + spec.min_ready_secs if started else None
+
+
+def cause_body(pod: Pod | None) -> CauseBody | None:
+    """Return why a pod instance does not serve, or did not lately."""
+    cause = instance_cause(pod) if pod else None
+    if cause is None:
+        return None
+    failed = cause.failed
+    return {
+        "task": cause.task,
+        "kind": failed.kind.value,
+        "text": failed.text,
+        "at": failed.at,
+        "times": failed.times,
+        "first": failed.first,
+        "over": cause.over,
+    }
+
+
+def verdict_body(verdict: RecoveryDecision) -> VerdictBody:
+    body: VerdictBody = {
+        "pod": verdict.pod,
+        "choice": verdict.choice.value,
+        "reason": verdict.reason,
+        "since": verdict.since,
+    }
+    if verdict.deadline is not None:
+        body["deadline"] = verdict.deadline
+    return body
+
+
+def failures_body(view: View) -> FailuresBody:
+    body: FailuresBody = {
+        "service": view.service.name,
+        "failures": [verdict_body(each) for each in view.verdicts.values()],
+    }
+    if view.disaster is not None:
+        body["disaster"] = view.disaster
+    return body
+
+
+def loss_body(view: View, name: str, now: float) -> LossBody:
+    """Return what replacing the instance would lose at `now`, in seconds since the epoch."""
+    down = {*view.upkeep.down, *view.upkeep.going}
+    loss = loss_of(view.service, view.pods, down, view.away, name)
+    writers = unreachable_writers(view, name, view.away)
+    at_risk = sorted({volume for writer in writers for volume in writer.volumes})
+    risk = "".join(f" But {writer.words(name)}." for writer in writers)
+    if loss is None:
+        spec = _spec(view, name)
+        has = spec is not None and spec.external_volumes
+        what = "keeps its external volumes" if has else "has no data to lose"
+        return {
+            "pod": name,
+            "agent": None,
+            "volumes": [],
+            "away": None,
+            "only_copy": False,
+            "may_still_write": at_risk,
+            "message": f"{name} {what}. It starts on any agent that fits.{risk}",
+        }
+    return {
+        "pod": name,
+        "agent": loss.hostname,
+        "volumes": list(loss.volumes),
+        "away": None if loss.away_since is None else max(0.0, now - loss.away_since),
+        "only_copy": loss.only_copy is not None,
+        "may_still_write": at_risk,
+        "message": loss.words(now) + risk,
+    }
+
+
+def explained(view: View, name: str) -> str | None:
+    """Return why the instance does not run as it should, and what it waits for an operator for."""
+    explanation = view.explanations.get(name)
+    reasons = [explanation.reason] if explanation else []
+    if view.paused.get(name):
+        reasons.append(f"it is paused; `holdfast pod resume {name}` ends that")
+    reasons += [str(growth) for growth in view.growth if growth.pod == name]
+    return "; ".join(reasons) or None
+
+
+def _tasks(view: View, name: str, pod: Pod | None) -> Iterator[TaskBody]:
+    spec = _spec(view, name)
+    launched = {task.name: task for task in pod.tasks} if pod else {}
+    pod_type = type_of(name)
+    asked = [task.name for task in spec.tasks] if spec else []
+    for short in [*asked, *(other for other in launched if other not in asked)]:
+        body: TaskBody = {"name": f"{name}-{short}", "id": ""}
+        if short in launched:
+            task = launched[short]
+            body["id"] = task.id
+            body["status"] = _state(task, short in view.paused.get(name, ()))
+            body["ready"] = task.ready
+            body["message"] = task.message.text
+            expires = certificate_expiry(view.configs, pod_type, task)
+            if expires is not None and task.live:
+                body["certificate_expires"] = expires
+        yield body
+
+
+def info_body(view: View, name: str) -> list[TaskInfoBody]:
+    """Return the last launch of each task of a pod instance, as a Mesos message."""
+    pod = launched(view, name)
+    assert pod is not None
+    return [_info(view, pod, short) for short in _all(view, name)]
+
+
+def _info(view: View, pod: Pod, short: str) -> TaskInfoBody:
+    task = pod.task(short)
+    info = {
+        "name": f"{pod.name}-{short}",
+        "task_id": {"value": task.id if task else ""},
+        "executor": pod.executor or {},
+    }
+    if task is not None and pod.reservation is not None:
+        info |= task_info(view, pod, pod.reservation, task)
+    return {
+        "info": shown_message(info),
+        "status": None if task is None else status_message(pod, task),
+    }
+
+
+def status_message(pod: Pod, task: Task) -> dict[str, Any]:
+    """Return the last status of a task, as a Mesos message."""
+    return shown_message(task_status(pod, task))
+
+
+def _spec(view: View, name: str) -> PodSpec | None:
+    type_ = type_of(name)
+    return next((spec for spec in view.service.pods if spec.type == type_), None)

@@ -1,0 +1,167 @@
+"""Routes that show problems and run the commands that fix them."""
+
+import time
+from collections.abc import Iterable, Iterator
+from functools import partial
+from typing import Annotated, NotRequired
+
+from fastapi import Request, Response
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, as_json, commanded, example_of, new_router, ok
+from holdfast.api.context import Current
+from holdfast.api.routes import earlier_releases, pod_bodies
+from holdfast.api.routes.explain import RecoveredBody, recovered
+from holdfast.api.routes.health import health, unfinished
+from holdfast.api.routes.pod_bodies import FailuresBody, LossBody
+from holdfast.api.routes.pods import Empty, Stopped, names_in
+from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
+from holdfast.core import events as ev
+from holdfast.core.plans.derive import RECOVERY
+from holdfast.core.records.plan import Plan, Status, Step
+from holdfast.core.recovery.decision import Choice
+from holdfast.core.recovery.failure import FailureCause
+from holdfast.core.recovery.proposal import REPLACE_POD, ProposedCommand, proposal
+from holdfast.core.view import View
+
+router = new_router("pods")
+
+
+class ActionBody(TypedDict):
+    """A command that fixes a problem, such as `pod replace etcd-0`, and what it costs."""
+
+    action: Annotated[str, Example("pod replace hello-1")]
+    why: Annotated[str, Example("agent 10.0.0.8 is unreachable; it will have been down for 1200 s")]
+    loss: NotRequired[Annotated[LossBody, Example(example_of(LossBody))]]
+
+
+class WaitingBody(TypedDict):
+    """A pod instance or a plan that no command of `recover` fixes. `kind` is `pod` or `plan`,
+    `state` its state, `reason` why it waits, if known.
+    """
+
+    kind: Annotated[str, Example("plan")]
+    name: Annotated[str, Example("deploy")]
+    state: Annotated[str, Example("WAITING")]
+    reason: Annotated[
+        str, Example("hello is paused. To resume it, type `holdfast plan continue deploy`")
+    ]
+
+
+class RecoverBody(FailuresBody):
+    """`waiting` lists problems that no command of `recover` fixes, `recovered` instances that
+    failed within the last day and serve again. `status` and `message` are from the service's
+    health. `retired_volumes` is the number of volumes kept after their pod instance left them,
+    `quarantined` the number of resources that are not in the records. `dangers` warns if the
+    actions leave more than `max-unavailable` instances of a type without data.
+    """
+
+    actions: list[ActionBody]
+    dangers: Annotated[list[str], Example([])]
+    waiting: list[WaitingBody]
+    recovered: list[RecoveredBody]
+    status: Annotated[str, Example("waiting")]
+    message: Annotated[str, Example("waits for an operator to resume deploy")]
+    retired_volumes: Annotated[int, Example(1)]
+    quarantined: Annotated[int, Example(0)]
+
+
+_ACTIONS = json_body(
+    "The commands to run: the `action` of entries in GET /v1/recover.",
+    {"type": "array", "items": {"type": "string"}},
+    ["pod replace hello-1"],
+)
+_bad = partial(bad_body, 'a JSON list of actions such as ["pod replace node-0"]')
+
+_UNDER_WAY = (Status.IN_PROGRESS, Status.PREPARED, Status.STARTING, Status.STARTED)
+
+
+def recover_body(view: View, now: float) -> RecoverBody:
+    """Return all problems at `now`, in seconds since the epoch."""
+    orders = view.orders.get(RECOVERY) if view.uninstalling is None else None
+    actions = proposal(view.verdicts.values(), orders, view.growth)
+    _, healthy = health(view)
+    mended = {action.target for action in actions}
+    return {
+        **pod_bodies.failures_body(view),
+        "actions": [_action(view, action, now) for action in actions],
+        "dangers": list(earlier_releases.dangers(view, actions)),
+        "waiting": [each for each in _waiting(view) if each["name"] not in mended],
+        "recovered": recovered(view, now),
+        "status": healthy["status"],
+        "message": healthy["message"],
+        "retired_volumes": sum(len(left.reservation.volumes) for left in view.retired.values()),
+        "quarantined": len(view.quarantined),
+    }
+
+
+def _action(view: View, action: ProposedCommand, now: float) -> ActionBody:
+    body: ActionBody = {"action": action.name, "why": action.why}
+    if action.order == REPLACE_POD:
+        body["loss"] = pod_bodies.loss_body(view, action.target, now)
+    return body
+
+
+def _waiting(view: View) -> Iterator[WaitingBody]:
+    """Yield the instances that do not run completely, and the plans that do not continue."""
+    plans = unfinished(view)
+    steps = [step for plan in plans for step in _steps(plan)]
+    # During an uninstall instances need not run; its plan shows the progress.
+    for name in pod_bodies.instance_names(view) if view.uninstalling is None else ():
+        state = pod_bodies.pod_state(view, name)
+        if state is not pod_bodies.PodState.RUNNING:
+            told = _told(step for step in steps if step.pod == name)
+            why = _decided(view, name) or pod_bodies.explained(view, name) or told
+            yield {"kind": "pod", "name": name, "state": state.value, "reason": why}
+    for plan in plans:
+        if plan.status not in _UNDER_WAY:
+            why = "; ".join(plan.errors) or _told(_steps(plan))
+            yield {"kind": "plan", "name": plan.name, "state": plan.status.value, "reason": why}
+
+
+def _decided(view: View, name: str) -> str:
+    """Return what becomes of a failed instance, and how it failed."""
+    verdict = view.verdicts.get(name)
+    if verdict is None or verdict.cause is not FailureCause.DOWN:
+        return verdict.reason if verdict else ""
+    why = pod_bodies.explained(view, name)
+    if verdict.choice is Choice.WAIT:
+        return why or verdict.reason
+    return f"{why}; {verdict.reason}" if why else verdict.reason
+
+
+def _told(steps: Iterable[Step]) -> str:
+    """Return the first reason why a step waits."""
+    return next((f"{step.name}: {step.message}" for step in steps if step.message), "")
+
+
+def _steps(plan: Plan) -> list[Step]:
+    return [step for step in plan.steps() if step.status is not Status.COMPLETE]
+
+
+@router.get("/recover", responses={200: ok(RecoverBody)})
+async def show_recovery(context: Current) -> Response:
+    """Show all problems, and the commands that fix them."""
+    return as_json(recover_body(context.view, time.time()))
+
+
+@router.post(
+    "/recover",
+    responses=commanded(
+        "Stored; it will be done", "pod replace hello-1: hello-1 is being replaced", 400
+    ),
+    openapi_extra=_ACTIONS,
+)
+async def recover(
+    context: Current, request: Request, empty: Empty = None, stopped: Stopped = None
+) -> Response:
+    """Run these commands; write each `action` exactly as it was shown.
+
+    If one of them no longer applies, none is run. The same if one would abandon data that is
+    unreachable and may be the only copy, unless `empty` names its instance; or if an
+    unreachable task may still write to an external volume, unless `stopped` or `empty` does.
+    """
+    seen = texts_in(await json_of(request, _bad), _bad)
+    actions = tuple("\n".join(seen).splitlines())
+    command = ev.Recover("all", actions, empty=names_in(empty), stopped=names_in(stopped))
+    return await context.execute(command)

@@ -1,0 +1,407 @@
+"""Routes for the volumes of the service, and for other resources that are reserved for it."""
+
+import asyncio
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import Annotated, NotRequired
+
+import structlog
+from fastapi import HTTPException, Query, Response
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, as_json, commanded, documented, need, new_router, ok, said
+from holdfast.api.context import Context, Current
+from holdfast.api.server.parameters import Force, in_path, required_number
+from holdfast.core import events as ev
+from holdfast.core.records.pods import Reservation, Retired
+from holdfast.core.view import View
+from holdfast.mesos.inventory import NoInventory
+
+router = new_router("volumes")
+
+log = structlog.get_logger("holdfast")
+
+
+class OwnerBody(TypedDict, total=False):
+    """The owner of a resource, from its labels."""
+
+    owner: str
+
+
+class DiskBody(TypedDict):
+    """The file system that a volume is on, in MB. `free` is left for all volumes on it."""
+
+    size: Annotated[float, Example(51200.0)]
+    free: Annotated[float, Example(20480.0)]
+
+
+class VolumeBody(TypedDict):
+    """`size` and `used` are in MB. `used` and `disk` are as last measured by the executor, null if
+    that is not known. Only some agents prevent that more than `size` is used. `since` (seconds
+    since the epoch) and `age` (seconds) belong to its state. `owner` is present if another service
+    owns it, according to its labels. `together` has the instances that left their data with this
+    one, and return only together.
+    """
+
+    id: Annotated[str, Example("e19fd42d8f5b49b0")]
+    state: Annotated[str, Example("retired")]
+    pod: Annotated[str | None, Example("hello-0")]
+    agent: Annotated[str, Example("10.0.0.7")]
+    path: Annotated[str | None, Example("data")]
+    size: Annotated[float, Example(512.0)]
+    used: Annotated[float | None, Example(470.0)]
+    disk: DiskBody | None
+    reason: Annotated[str | None, Example("replaced by the operator")]
+    since: Annotated[float | None, Example(1700000000.0)]
+    age: Annotated[float | None, Example(3600.0)]
+    owner: NotRequired[str]
+    together: NotRequired[list[str]]
+
+
+class QuarantinedBody(TypedDict):
+    """`size` is in MB for disk and memory, a number for CPUs and ports. `owner` is present if
+    another service owns it, according to its labels.
+    """
+
+    id: Annotated[str, Example("c0a1/cpus@5d8b-S3")]
+    kind: Annotated[str, Example("cpus")]
+    size: Annotated[float, Example(0.5)]
+    agent: Annotated[str, Example("10.0.0.9")]
+    labels: Annotated[dict[str, str], Example({})]
+    owner: NotRequired[str]
+    since: Annotated[float, Example(1700000000.0)]
+    age: Annotated[float, Example(60.0)]
+
+
+class RetiredBody(TypedDict):
+    """A reservation that its pod instance has left; `since` is in seconds since the epoch."""
+
+    reservation: Annotated[str, Example("3f0c5a0e7d1b4c6f")]
+    pod: Annotated[str, Example("hello-1")]
+    agent: Annotated[str, Example("10.0.0.9")]
+    volumes: Annotated[list[str], Example(["7d1b4c6f3f0c5a0e"])]
+    reason: Annotated[str, Example("replaced by the operator")]
+    since: Annotated[float, Example(1700000000.0)]
+
+
+MAX_MB = 10**9
+
+VolumeId = Annotated[str, in_path("A volume from `/v1/volumes`.", "e19fd42d8f5b49b0")]
+ResizedName = Annotated[
+    str, in_path("A volume in use, a pod instance, or a pod type for all its instances.", "hello-0")
+]
+RetiredName = Annotated[
+    str,
+    in_path("A reservation, a volume on it, or the pod instance that used it.", "7d1b4c6f3f0c5a0e"),
+]
+ForeignOwner = Annotated[
+    str | None,
+    Query(
+        description="The owner, as in `owner` of the item. Required to destroy what belongs to"
+        " another service."
+    ),
+]
+Megabytes = Annotated[
+    str | None, Query(description="The new size in MB. Required.", examples=["2000"])
+]
+VolumePath = Annotated[
+    str | None, Query(description="The `path` of the volume, if an instance has several.")
+]
+
+
+def _by_id(context: Context) -> dict[str, VolumeBody]:
+    return {volume["id"]: volume for volume in volumes_body(context.view, time.time())}
+
+
+@router.get("/volumes", responses={200: ok(list[VolumeBody])})
+async def list_volumes(context: Current) -> Response:
+    """List all volumes: in use, kept after their pod instance left them, or quarantined."""
+    return as_json(volumes_body(context.view, time.time()))
+
+
+@router.get("/volumes/{id:path}", responses=documented(ok(VolumeBody), 404))
+async def show_volume(context: Current, id: VolumeId) -> Response:
+    """Show one volume, as in `/v1/volumes`."""
+    found = _by_id(context)
+    need("volume", id, found.keys())
+    return as_json(found[id])
+
+
+@router.delete(
+    "/volumes/{id:path}",
+    responses=commanded(
+        "Stored; the volume is destroyed when its agent offers it",
+        "volume e19fd42d8f5b49b0 will be destroyed when its agent offers it",
+        404,
+    ),
+)
+async def destroy_volume(context: Current, id: VolumeId, owner: ForeignOwner = None) -> Response:
+    """Destroy a volume that no pod instance uses, with its data.
+
+    A volume that belongs to another service also needs its name in `owner`.
+    """
+    need("volume", id, _by_id(context).keys())
+    await refuse_held(context, id)
+    return await context.execute(ev.DestroyVolume(id, owner or None))
+
+
+@router.post(
+    "/volumes/{id:path}/restore",
+    responses=commanded(
+        "Stored; the instance starts with it",
+        "hello-0 starts on volume e19fd42d8f5b49b0 as soon as agent 10.0.0.7 offers it",
+        400,
+        404,
+    ),
+)
+async def restore_volume(context: Current, id: VolumeId, force: Force = False) -> Response:
+    """Give a kept volume back to its pod instance, in place of the current one.
+
+    The current volume is kept, too. A running instance is stopped only when the agent has
+    offered the volume. Refused if more than `max-unavailable` instances would be down, or if
+    the disruption check of the pod does not allow it, unless `force` is true.
+    """
+    command = ev.RestoreVolume(id, force=force)
+    need("volume", id, _by_id(context).keys())
+    return await context.execute(command)
+
+
+_GROWN = commanded(
+    "Stored; each instance restarts when its agent has the room",
+    "volume data of hello-0 grows to 2000 MB with its data",
+    400,
+    404,
+)
+
+
+@router.post("/volumes/{id:path}/grow", responses=_GROWN)
+async def grow_volume(
+    context: Current, id: ResizedName, size: Megabytes = None, path: VolumePath = None
+) -> Response:
+    """Make volumes larger, where they are and with their data.
+
+    The instances restart one after the other, as `max-unavailable` allows. Instances that are
+    replaced or added later get at least this size, too.
+    """
+    return await context.execute(
+        ev.GrowVolume(id, required_number("size", size, MAX_MB), path or "")
+    )
+
+
+@router.post(
+    "/volumes/{id:path}/shrink",
+    responses={
+        **_GROWN,
+        200: said(
+            "Stored; each instance restarts",
+            "volume data of hello-0 shrinks to 500 MB when the instance restarts",
+        ),
+    },
+)
+async def shrink_volume(
+    context: Current, id: ResizedName, size: Megabytes = None, path: VolumePath = None
+) -> Response:
+    """Make volumes smaller, where they are and with their data.
+
+    Refused if more than 80 % of the new size are in use, if that is not known, or if `svc.yml`
+    asks for more.
+    """
+    return await context.execute(
+        ev.ShrinkVolume(id, required_number("size", size, MAX_MB), path or "")
+    )
+
+
+@router.get("/quarantine", responses={200: ok(list[QuarantinedBody])})
+async def list_quarantine(context: Current) -> Response:
+    """List the resources reserved for the service that no record explains, volumes or
+    others.
+    """
+    return as_json(quarantine_body(context.view, time.time()))
+
+
+@router.get("/retired", responses={200: ok(list[RetiredBody])})
+async def list_retired(context: Current) -> Response:
+    """List the reservations that pod instances have left, with or without volumes."""
+    return as_json([*map(_retired_body, context.view.retired.values())])
+
+
+@router.post(
+    "/retired/{name}/forget",
+    responses=commanded(
+        "Stored; nothing is destroyed", "what hello-1 left on 10.0.0.9 is forgotten", 404
+    ),
+)
+async def forget_retired(context: Current, name: RetiredName) -> Response:
+    """Forget what was left on a machine that never comes back. Destroys nothing.
+
+    For a quarantined volume: its pod instance starts without it. 409 if a pod instance left
+    several reservations, or one of its tasks still runs.
+    """
+    left = [_retired_body(one) for one in context.view.retired.values()]
+    known = {n for one in left for n in (one["reservation"], one["pod"], *one["volumes"])}
+    known |= {item.id for item in context.view.quarantined.values() if item.owner is None}
+    need("retired reservation, volume or pod instance", name, known)
+    answer = await context.ask(ev.ForgetVolume(name))
+    return as_json({"message": answer.body["message"]}, answer.status)
+
+
+def _retired_body(left: Retired) -> RetiredBody:
+    return {
+        "reservation": left.reservation.resource_id,
+        "pod": left.pod,
+        "agent": left.reservation.hostname,
+        "volumes": [volume.id for volume in left.reservation.volumes],
+        "reason": left.reason.text,
+        "since": left.at,
+    }
+
+
+async def refuse_held(context: Context, volume_id: str) -> None:
+    """Raise HTTPException if a task or an executor holds a volume that the records call unused.
+
+    The executor of an instance that has left the volume does not count: it is being stopped. While
+    the master does not answer, the core decides alone, by the executors in the records.
+    These may be wrong: older than what runs, or made by `--rebuild` of release 0.2.0.
+    """
+    pods = context.view.pods.values()
+    if any(v.id == volume_id for pod in pods if pod.reservation for v in pod.reservation.volumes):
+        return  # the core refuses, and names the instance
+    try:
+        inventory = await asyncio.to_thread(context.ask_master, ())
+    except NoInventory as problem:
+        log.warning(f"Mesos does not tell whether volume {volume_id} is in use: {problem}")
+        return
+    leaving = {
+        left.former.executor_id
+        for left in context.view.retired.values()
+        if any(volume.id == volume_id for volume in left.reservation.volumes)
+    }
+    for holder in inventory.running:
+        if volume_id in holder.volumes and holder.id not in leaving:
+            raise HTTPException(
+                409,
+                f"Mesos says that the {holder.kind} {holder.id} on {holder.hostname} uses volume"
+                f" {volume_id}. Nothing was changed. `holdfast orphans` shows whose it is; repeat"
+                " the command when it has ended",
+            )
+
+
+class VolumeState(StrEnum):
+    """The state of a volume; the last is set only by an operator's command.
+
+    QUARANTINED: created by this service, but not in the records. FOREIGN: created by others.
+    """
+
+    IN_USE = "in-use"
+    RETIRED = "retired"
+    QUARANTINED = "quarantined"
+    FOREIGN = "foreign"
+    TO_BE_DESTROYED = "to-be-destroyed"
+
+
+def volumes_body(view: View, now: float) -> list[VolumeBody]:
+    """Return volumes in use first, then kept ones. `now` is in seconds since the epoch."""
+    return list(_volumes(view, now))
+
+
+def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
+    for pod in view.pods.values():
+        yield from _held(view, pod.reservation, VolumeState.IN_USE, pod.name, None, None, now)
+    groups = defaultdict(list)
+    for left in view.retired.values():
+        groups[left.group].append(left.pod)
+    for left in view.retired.values():
+        together = groups[left.group] if left.group is not None else []
+        for held in _held(
+            view, left.reservation, VolumeState.RETIRED, left.pod, left.reason.text, left.at, now
+        ):
+            if len(together) > 1:
+                held["together"] = together
+            yield held
+    for item in view.quarantined.values():
+        if item.kind == "volume":
+            state = VolumeState.FOREIGN if item.owner else VolumeState.QUARANTINED
+            body: VolumeBody = {
+                "id": item.id,
+                "state": state.value,
+                "pod": item.labels.get("pod"),
+                "agent": item.hostname,
+                "path": None,
+                "size": item.size,
+                "used": None,
+                "disk": None,
+                "reason": f"it belongs to {item.owner}"
+                if item.owner
+                else "it is not in the records",
+                "since": item.since,
+                "age": now - item.since,
+            }
+            if item.owner:
+                body["owner"] = item.owner
+            yield _ordered(view, body, now)
+
+
+def _held(
+    view: View,
+    held: Reservation | None,
+    state: VolumeState,
+    pod: str,
+    reason: str | None,
+    since: float | None,
+    now: float,
+) -> Iterator[VolumeBody]:
+    if held is None:
+        return
+    for volume in held.volumes:
+        use = view.used.get(volume.id)
+        body: VolumeBody = {
+            "id": volume.id,
+            "state": state.value,
+            "pod": pod,
+            "agent": held.hostname,
+            "path": volume.path,
+            "size": volume.size_mb,
+            "used": use.used if use else None,
+            "disk": {"size": use.disk, "free": use.free} if use else None,
+            "reason": reason,
+            "since": since,
+            "age": None if since is None else now - since,
+        }
+        yield _ordered(view, body, now)
+
+
+def _ordered(view: View, body: VolumeBody, now: float) -> VolumeBody:
+    """Return the volume, with a mark if an operator ordered its destruction."""
+    intent = view.intents.get(body["id"])
+    if intent is None:
+        return body
+    return {
+        **body,
+        "state": VolumeState.TO_BE_DESTROYED.value,
+        "since": intent.at,
+        "age": now - intent.at,
+    }
+
+
+def owned(owner: str | None) -> OwnerBody:
+    """Return the part of a body that names the owner, if another service owns the resource."""
+    return {"owner": owner} if owner else {}
+
+
+def quarantine_body(view: View, now: float) -> list[QuarantinedBody]:
+    """Return all resources reserved for the service that no record explains."""
+    return [
+        {
+            "id": item.id,
+            "kind": item.kind,
+            "size": item.size,
+            "agent": item.hostname,
+            "labels": dict(item.labels),
+            "since": item.since,
+            "age": max(0.0, now - item.since),
+            **owned(item.owner),
+        }
+        for item in view.quarantined.values()
+    ]

@@ -1,0 +1,1 @@
+"""HTTP itself: the server, its connections, bodies, parameters and the OpenAPI document."""
