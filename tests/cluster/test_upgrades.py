@@ -207,16 +207,22 @@ class Upgrade:
         assert_untouched(self.service, self.state)
         stored = nodes(self.cluster, self.framework)
         self.scheduler.stop()
-        assert_refused(self.standby, self.framework, stored)
+        if self.release.is_converted:
+            assert_refused(self.standby, self.framework, stored)
+            self.start_the_old_release_in_vain()
+        else:
+            assert_untouched(self.standby.service(self.name if self.many else None), self.state)
+            self.standby.stop()
 
     def start_the_old_release_in_vain(self):
         stored = nodes(self.cluster, self.framework)
         assert_refused(self.scheduler.start(self.old), self.framework, stored)
         assert nodes(self.cluster, self.framework) == stored
 
-    def roll_back(self):
-        self.scheduler.start(PRESENT, "--roll-back")
-        assert self.scheduler.exit_code() == 0, self.scheduler.log
+    def go_back(self):
+        if self.release.is_converted:
+            self.scheduler.start(PRESENT, "--roll-back")
+            assert self.scheduler.exit_code() == 0, self.scheduler.log
         self.take_over(self.old)
         self.scheduler.stop()
 
@@ -251,16 +257,16 @@ def test_a_service_is_taken_over_given_back_and_restored(release, old, cluster, 
         upgrade.take_over(PRESENT)
         upgrade.use_the_old_command_line_and_executors()
         upgrade.let_an_old_standby_be_elected()
-        upgrade.start_the_old_release_in_vain()
         upgrade.take_over(PRESENT)
         upgrade.restart_an_instance()
         upgrade.scheduler.stop()
-        upgrade.roll_back()
+        upgrade.go_back()
         upgrade.take_over(PRESENT)
         if upgrade.backups:
             upgrade.restore_the_old_backup()
         upgrade.restore_the_retired_volume()
-        upgrade.roll_back_in_vain()
+        if release.is_converted:
+            upgrade.roll_back_in_vain()
 
 
 @pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed")

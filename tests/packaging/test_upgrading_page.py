@@ -1,6 +1,7 @@
 """docs/upgrading.md as pasted: etcd from each release's package goes to this code, back, and on.
 
-Mesos, ZooKeeper, etcd and the packages are real. Only addresses and paths are substituted.
+Mesos, ZooKeeper, etcd and the packages are real. Only addresses and paths are substituted. The
+page's commands for going back convert the records, so only releases that need that take part.
 """
 
 import json
@@ -25,7 +26,7 @@ pytestmark = [
     pytest.mark.long,
     pytest.mark.timeout(1200),
     pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed"),
-    pytest.mark.parametrize("release", RELEASES, ids=str),
+    pytest.mark.parametrize("release", [each for each in RELEASES if each.is_converted], ids=str),
 ]
 
 SECONDS = 180

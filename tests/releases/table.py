@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+from holdfast.releases import BASE_FORMAT
+
 
 @dataclass(frozen=True)
 class Release:
@@ -11,6 +13,11 @@ class Release:
     commit: str
     format: int
 
+    @property
+    def is_converted(self):
+        """Whether this code converts its records, so that going back needs `--roll-back`."""
+        return self.format < BASE_FORMAT
+
     def __str__(self):
         return self.version
 
@@ -18,6 +25,7 @@ class Release:
 RELEASES = (
     Release("0.1.0", "b43c6fb73e87cd909897208a71f9f56473a4ed5c", 1),
     Release("0.2.0", "c58f4316d64666266b73de75d603451df224791c", 2),
+    Release("0.3.0", "ff40fc4e95c6933137079ada7783057386e4d209", 3),
 )
 """Oldest first."""
 
