@@ -1,6 +1,6 @@
 """A store in memory for the simulation and tests. It can fail on demand."""
 
-from holdfast.state.store import Record, Writes, decode, latest
+from holdfast.state.store import Record, Writes, decode, latest, with_shared_parts
 
 
 class MemoryStore:
@@ -19,7 +19,8 @@ class MemoryStore:
         self._failure = (error, applied)
 
     def load(self) -> dict[str, Record]:
-        return {path: decode(path, raw) for path, raw in sorted(self.records.items())}
+        nodes = sorted(self.records.items())
+        return with_shared_parts((path, decode(path, raw)) for path, raw in nodes)
 
     def commit(self, writes: Writes) -> None:
         changes = latest(writes)

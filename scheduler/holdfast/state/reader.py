@@ -6,7 +6,7 @@ from typing import Any
 
 from kazoo.exceptions import KazooException, NodeExistsError, NoNodeError
 
-from holdfast.state.store import RESERVED_PATHS, CorruptRecord, Record, decode
+from holdfast.state.store import RESERVED_PATHS, CorruptRecord, Record, decode, with_shared_parts
 from holdfast.zookeeper.client import DISCONNECTED, FailFastClient
 
 FOLDER = b"-"
@@ -37,10 +37,8 @@ class NodeReader:
         paths = list(top)
         for folder, below in self._many(self._client.get_children_async, top):
             paths += [f"{folder}/{name}" for name in sorted(below)]
-        return {
-            path: self._decoded(path, bytes(node[0]))
-            for path, node in self._many(self._client.get_async, paths)
-        }
+        nodes = self._many(self._client.get_async, paths)
+        return with_shared_parts((path, self._decoded(path, bytes(n[0]))) for path, n in nodes)
 
     def kept(self) -> dict[str, bytes] | None:
         """Return the nodes in `backup/` by path; None without that folder."""

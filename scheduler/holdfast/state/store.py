@@ -4,8 +4,8 @@ A path has one or two parts, as `framework` or `pods/hello-0`.
 """
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import Any, Protocol
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Protocol, TypeVar
 
 import orjson
 
@@ -13,6 +13,7 @@ Record = dict[str, Any]
 Writes = Sequence[tuple[str, Mapping[str, Any] | None]]
 Nodes = Mapping[str, bytes | None]
 """The content of nodes by path, also of reserved ones; None deletes a node."""
+R = TypeVar("R", Record, Record | None)
 
 LAST_RECORD = "uninstalling"
 """The record that is deleted last, because it says that the others are being deleted."""
@@ -111,6 +112,30 @@ def decode(path: str, raw: bytes) -> Record:
     if not isinstance(record, dict):
         raise CorruptRecord(path, raw, "it is not a JSON object")
     return record
+
+
+def with_shared_parts(records: Iterable[tuple[str, R]]) -> dict[str, R]:
+    """Return the records by path. Each shares its equal parts with the one before it, so none may
+    be changed in place.
+
+    Thousands of pod instances have the same long command and labels of their executor.
+    """
+    found: dict[str, R] = {}
+    previous = None
+    for path, record in records:
+        if record is not None and previous is not None:
+            _share(record, previous)
+        found[path] = previous = record
+    return found
+
+
+def _share(record: Record, previous: Record) -> None:
+    for key, value in record.items():
+        if isinstance(value, dict) and isinstance(other := previous.get(key), dict):
+            if value == other and encode(value) == encode(other):  # for Python, 1 equals True
+                record[key] = other
+            else:
+                _share(value, other)
 
 
 def latest(writes: Writes) -> dict[str, bytes | None]:

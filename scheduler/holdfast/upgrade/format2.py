@@ -9,9 +9,9 @@ from collections.abc import Callable, Mapping, Sequence
 from copy import deepcopy
 from typing import Any
 
+from holdfast.state.store import Record
 from holdfast.upgrade.errors import CannotUpgrade
 
-Record = dict[str, Any]
 Sentences = Sequence[tuple[str, str]]
 """Codes, each with a pattern for the whole sentence. Its first group, if any, is the subject."""
 
@@ -81,7 +81,7 @@ def to_format_3(records: Mapping[str, Record]) -> dict[str, Record]:
     Unknown records and keys are kept, and so is what has the form of format 3 already. Raises
     CannotUpgrade.
     """
-    converted = deepcopy(dict(records))
+    converted = {path: deepcopy(record) for path, record in records.items()}  # they may share parts
     for path, record in converted.items():
         convert = _CONVERSIONS.get(_folder(path))
         if convert is None:

@@ -52,3 +52,12 @@ def test_anything_but_an_object_is_corrupt(raw: bytes) -> None:
         decode("pods/a-0", raw)
     assert failure.value.path == "pods/a-0"
     assert failure.value.raw == raw
+
+
+def test_loaded_records_share_equal_parts_and_keep_their_bytes():
+    store = MemoryStore()
+    parts = [{"command": {"value": "run"}, "flag": {"on": on}} for on in (1, True, 1.0)]
+    store.commit([(f"pods/db-{n}", {"executor": each}) for n, each in enumerate(parts)])
+    loaded = store.load()
+    assert {path: encode(record) for path, record in loaded.items()} == store.records
+    assert len({id(record["executor"]["command"]) for record in loaded.values()}) == 1

@@ -157,6 +157,14 @@ def test_lists_get_keys():
     assert json.loads(json.dumps(pod_to_json(found))) == converted(data), "as it would be written"
 
 
+def test_records_that_share_parts_are_converted_each_by_itself():
+    first = record()
+    second = record(index=1, reservation=first["reservation"])
+    found = to_format_3({"db:pods/db-0": first, "db:pods/db-1": second})
+    assert list(found.values()) == [converted(first), converted(second)]
+    assert first == record()
+
+
 def test_other_forms_of_those_lists():
     assert pod(replaced=["ip", "host"]).replaced == Predecessor("ip", "host")
     source = ["b", "s", "", "db-1", "other"]
