@@ -321,7 +321,6 @@ class TestElection:
         until(lambda: [text for text in schedulers.told if "standby" in text])
         assert "leads: one.example:8080" in schedulers.told[-1]
         assert service in schedulers.told[-1]
-        assert second.leader_hint() == "one.example:8080"
         assert not elected.is_set()
         first.commit([("framework", {"id": "f"})])
         first.close()
@@ -332,7 +331,10 @@ class TestElection:
     def test_a_leader_of_release_0_1_0_has_a_plain_address(self, schedulers, operator, service):
         queue = f"{service_root(service)}/election"
         operator.create(f"{queue}/a-", b"old:8080", ephemeral=True, sequence=True, makepath=True)
-        assert schedulers.open(service).leader_hint() == "old:8080"
+        stop, lines = threading.Event(), []
+        standby = schedulers.open(service)
+        assert not standby.elect(stop, lambda line: (lines.append(line), stop.set()))
+        assert "leads: old:8080" in lines[0]
 
     def test_standby_stops_when_told(self, schedulers: Schedulers, service: str) -> None:
         schedulers.leader(service)
@@ -401,9 +403,6 @@ class TestElection:
             following.join()
         assert [start for _, start in heard] == [{"number": 1}, {"number": 2}]
         assert leader.since < heard[0][0] < heard[1][0]
-
-    def test_nobody_leads(self, schedulers: Schedulers, service: str) -> None:
-        assert schedulers.open(service).leader_hint() is None
 
     def test_services_do_not_disturb_each_other(self, schedulers: Schedulers, service: str) -> None:
         one = schedulers.leader(service)
@@ -592,7 +591,7 @@ class TestInterruptions:
         monkeypatch: pytest.MonkeyPatch,
     ) -> None:
         """A server that drops the connection over little has a slow disk, or much to do."""
-        monkeypatch.setattr("holdfast.state.zookeeper._MOST_DROPS", 1)
+        monkeypatch.setattr("holdfast.state.writer._MAX_DROPS", 1)
         leader = schedulers.leader(service, hosts=relay.hosts)
         relay.lose_answer()
         leader.commit([("a", {"n": 1})])
@@ -623,10 +622,10 @@ class TestInterruptions:
         with pytest.raises(StoreUnavailable, match="Nothing was written"):
             leader.commit([("a", {"n": 1})])
         with pytest.raises(StoreUnavailable):
-            leader.leader_hint()
+            leader.peek("a")
         assert time.monotonic() - began < 0.5
         relay.mend()
-        assert leader.wait_connected(DEADLINE)
+        until(lambda: leader.connected)
         assert leader.load() == {}
         leader.commit([("a", {"n": 1})])
         assert leader.load() == {"a": {"n": 1}}
@@ -636,7 +635,7 @@ class TestInterruptions:
     ) -> None:
         leader = schedulers.leader(service, hosts=relay.hosts, session_timeout=8.0)
         turn_deaf(relay, leader)
-        assert leader.wait_connected(DEADLINE)
+        until(lambda: leader.connected)
         leader.commit([("a", {"n": 1})])
         assert leader.load() == {"a": {"n": 1}}
 
@@ -694,7 +693,7 @@ class TestServerOutage:
                     try:
                         leader.commit([("counter", {"n": n}), (f"log/{n:06}", {"n": n})])
                     except StoreUnavailable:
-                        leader.wait_connected(1.0)
+                        time.sleep(0.05)
                         continue
                     written = n
 

@@ -107,14 +107,6 @@ class Election:
                     self._client.delete(f"{self._folder}/{name}")
             self._client.delete(self._folder)
 
-    def leader(self) -> str | None:
-        """Return the address of the first in the queue. Raises kazoo's exceptions."""
-        try:
-            queue = self._queue()
-        except NoNodeError:
-            return None
-        return self._read_address(queue[0]) if queue else None
-
     def others(self) -> list[str]:
         """Return the addresses of all other candidates. Raises kazoo's exceptions."""
         names = (name for name in self._queue() if not name.startswith(self._name))

@@ -14,7 +14,7 @@ from holdfast.service.load import read_definition
 from holdfast.service.model import Constraint, Operator
 from holdfast.service.problems import Problem, ServiceError
 from holdfast.service.size import MOST_STORED
-from holdfast.state.zookeeper import TRANSACTION_BYTES
+from holdfast.state.writer import TRANSACTION_BYTES
 from holdfast_cli.main import main
 from tests.unit.core.placement.test_constraints import at
 
