@@ -24,6 +24,7 @@ from holdfast.service.load import load
 from holdfast.service.problems import ServiceError
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
+from tests.collecting import files
 
 SERVICES = Path(__file__).parents[2] / "services"
 DEPLOY_SECONDS = 240.0
@@ -52,13 +53,6 @@ def paste(service: Scheduler, folder: Path) -> str:
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     variables = {**os.environ, "HOLDFAST_URL": service.url, "PATH": path}
     return subprocess.check_output(["sh", "-ec", script], cwd=folder, env=variables, text=True)
-
-
-def files(folder: Path, pattern: str) -> list[Path]:
-    """Return the files that match, in order. Fails if there is none."""
-    found = sorted(folder.glob(pattern))
-    assert found, f"nothing in {folder} matches {pattern}"
-    return found
 
 
 def longest_name(kind: str, settings: Mapping[str, str]) -> str:
@@ -210,7 +204,7 @@ def said(service: Scheduler, pod: str) -> str:
     """Return what all instances of the pod type have written to stderr. Fails without a file."""
     (framework,) = service.get("state/frameworkId")
     executors = f"agent-*/agents/0/work/slaves/*/frameworks/{framework}/executors/*__{pod}-*"
-    found = files(service.cluster.directory, f"{executors}/runs/latest/*stderr")
+    found = files(f"{executors}/runs/latest/*stderr", service.cluster.directory)
     return "".join(path.read_text(errors="replace") for path in found)
 
 

@@ -17,6 +17,7 @@ from kazoo.client import KazooClient
 
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
+from tests.collecting import files
 from tests.services import harness, kafka_software
 from tests.services.harness import DEPLOY_SECONDS, Service, Write, Writes, said, wait_complete
 
@@ -187,12 +188,12 @@ def chroot_of(zookeeper: KazooClient, root: str) -> str:
 def logs(service: Service, instance: str) -> Path:
     (volume,) = service.instances()[instance]["volumes"]
     pattern = f"agent-*/agents/0/work/volumes/roles/*/{volume['id']}/logs"
-    (folder,) = harness.files(service.cluster.directory, pattern)
+    (folder,) = files(pattern, service.cluster.directory)
     return folder
 
 
 def segments(service: Service, instance: str, topic: str) -> list[Path]:
-    return harness.files(logs(service, instance), f"{topic}-0/*.log")
+    return files(f"{topic}-0/*.log", logs(service, instance))
 
 
 def has_topic(service: Service, instance: str, topic: str) -> bool:
@@ -426,8 +427,8 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
 @pytest.mark.timeout(900)
 def test_no_acknowledged_message_is_lost(service: Service) -> None:
     cluster, brokers = service.cluster, access(service)
-    for volume in harness.files(
-        cluster.directory, f"agent-*/agents/0/work/volumes/roles/{service.name}-role/*"
+    for volume in files(
+        f"agent-*/agents/0/work/volumes/roles/{service.name}-role/*", cluster.directory
     ):
         (volume / "lost+found").mkdir()  # as on a disk of its own: Kafka refuses it in its logs
     with Writes(lambda: sending(brokers), (KafkaError,)) as writes:

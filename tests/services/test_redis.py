@@ -12,6 +12,7 @@ from redis.exceptions import AuthenticationError
 
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
+from tests.collecting import files
 from tests.services import harness
 
 SERVICE = Path(__file__).parents[2] / "services/redis/svc.yml"
@@ -103,8 +104,8 @@ def test_a_restart_ends_it_cleanly_and_keeps_everything(service: Scheduler) -> N
     assert client(service).get("restart") == "kept"
     said = "".join(
         path.read_text(errors="replace")
-        for path in harness.files(
-            service.cluster.agents[0].work_dir, "slaves/*/frameworks/*/executors/*/runs/*/*stdout"
+        for path in files(
+            "slaves/*/frameworks/*/executors/*/runs/*/*stdout", service.cluster.agents[0].work_dir
         )
     )
     assert "Redis is now ready to exit, bye bye..." in said
@@ -130,7 +131,7 @@ def test_lost_files_are_told_and_not_taken_for_none(service: Scheduler) -> None:
         "it says so",
         lambda: any(
             told in path.read_text(errors="replace")
-            for path in harness.files(box, "slaves/*/frameworks/*/executors/*/runs/*/*stderr")
+            for path in files("slaves/*/frameworks/*/executors/*/runs/*/*stderr", box)
         ),
     )
     assert not (folder / "appendonlydir").exists()

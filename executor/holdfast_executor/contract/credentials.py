@@ -15,7 +15,7 @@ SECRET_NAME = re.compile(
     r"passw|passphrase|secret|token|credential|(private|api|access|encryption)_?key", re.IGNORECASE
 )
 
-_LOGIN = re.compile(r"(?<=://)[^\s/\"']+(?=@)")
+LOGIN = re.compile(r"(?<=://)[^\s/\"']+(?=@)")
 _NAME = re.compile(
     r"(?<![\w.-])(?P<name>[\w.-]+)"
     r"(?:(?P<equals> = |=(?!=)|%3[Dd])|(?P<json>\\?[\"']: ?(?=\\?[\"']))|[ \t]+(?![\s-]))"
@@ -55,7 +55,7 @@ def replaced(text: str, found: Iterable[tuple[int, int]]) -> str:
 
 def spans(text: str) -> Iterator[tuple[int, int]]:
     """Yield the start and end of each credential."""
-    yield from (login.span() for login in _LOGIN.finditer(text))
+    yield from (login.span() for login in LOGIN.finditer(text))
     position = 0
     for named in _NAME.finditer(text):
         if named.start() < position or not _names_secret(named):

@@ -22,9 +22,9 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import DestroyIntent, Mount, Pod, Retired
+from holdfast.core.records.stored_service import Records
 from holdfast.core.records.uninstall import Forgotten, HeldReservation, Left, Uninstalling
 from holdfast.core.records.writers import (
-    Records,
     Writer,
     awaits_unmount,
     may_write,

@@ -160,7 +160,6 @@ class Offer:
     region: str | None
     zone: str | None
     attributes: Mapping[str, tuple[str, ...]]
-    executor_ids: frozenset[str]
     resources: tuple[Resource, ...]
     agent_url: str = ""
     unavailability: Unavailability | None = None

@@ -166,7 +166,6 @@ def _offer(message: Json) -> Offer:
     region, zone = parse_domain(message.get("domain"))
     hostname: str = message["hostname"]
     url = message.get("url")
-    executors = message.get("executor_ids")
     return Offer(
         id=message["id"]["value"],
         agent_id=message["agent_id"]["value"],
@@ -176,7 +175,6 @@ def _offer(message: Json) -> Offer:
         region=region,
         zone=zone,
         attributes=parse_attributes(message.get("attributes", ())),
-        executor_ids=frozenset([e["value"] for e in executors]) if executors else frozenset(),
         resources=tuple([_resource(r) for r in message.get("resources", ())]),
         agent_url=_agent_url(url) if url else "",
         unavailability=_unavailability(message.get("unavailability")),

@@ -53,11 +53,6 @@ class RecordDecoder:
                 records.append(bytes(taken))
         return records
 
-    @property
-    def between_records(self) -> bool:
-        """Return False if the stream is in the middle of a record."""
-        return self._missing is None and not self._line
-
     def _read_length(self, data: bytes, position: int) -> int:
         end = data.find(b"\n", position, position + _LONGEST_LENGTH_LINE + 1)
         if end < 0:

@@ -10,7 +10,6 @@ from holdfast_executor.contract import credentials, masking
 
 NOT_SHOWN = credentials.NOT_SHOWN
 
-_LOGIN = re.compile(r"(?<=://)[^\s/@\"']+@")
 _AFTER_HOST = re.compile(r"://[^\s/?]*([/?]\S*)")
 _KEPT_BY_CLIENTS = "!#$%&'()*+,/:;=?@[]~"
 """The characters that HTTP clients do not encode in a URL."""
@@ -55,12 +54,12 @@ rendered = SecretVariables()
 
 def has_login(text: str) -> bool:
     """Return True if the text has a URL with `user:password@`."""
-    return _LOGIN.search(text) is not None
+    return credentials.LOGIN.search(text) is not None
 
 
 def without_url_logins(text: str) -> str:
     """Return the text without `user:password@` in URLs, but with other credentials."""
-    return _LOGIN.sub(f"{NOT_SHOWN}@", text)
+    return credentials.LOGIN.sub(NOT_SHOWN, text)
 
 
 def without_logins(text: str, *, anywhere: bool = False) -> str:

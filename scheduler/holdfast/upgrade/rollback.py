@@ -9,8 +9,7 @@ from typing import Any
 
 from holdfast.state.store import Record
 from holdfast.upgrade.errors import CannotUpgrade
-
-Records = Mapping[str, Record]
+from holdfast.upgrade.formats import Records
 
 _HARMLESS = frozenset(
     {"journal", "commands", "starts", "leaders", "file-commands", "incidents", "notifications"}

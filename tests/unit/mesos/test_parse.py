@@ -80,7 +80,6 @@ def test_offer() -> None:
     assert offer.attributes == {
         "rack": ("r1",), "year": ("2024",), "slots": ("[1-4,7-7]",), "disks": ("{ssd,hdd}",),
     }  # fmt: skip
-    assert offer.executor_ids == {"e-1"}
     cpus, ports, disk = offer.resources
     assert (cpus.name, cpus.amount, cpus.role, cpus.labels) == ("cpus", 3.5, None, {})
     assert not cpus.is_root_disk
@@ -112,7 +111,7 @@ def test_the_least_an_offer_has() -> None:
         }
     )
     assert (offer.ip, offer.region, offer.zone) == ("h", None, None)
-    assert (offer.attributes, offer.executor_ids, offer.resources) == ({}, frozenset(), ())
+    assert (offer.attributes, offer.resources) == ({}, ())
 
 
 def test_offers_event() -> None:

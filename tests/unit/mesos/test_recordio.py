@@ -23,7 +23,7 @@ def test_any_cutting_decodes_the_same(records: list[bytes], cuts: list[int]) -> 
     for begin, end in itertools.pairwise(edges):
         decoded += decoder.feed(stream[begin:end])
     assert decoded == records
-    assert decoder.between_records
+    assert decoder.feed(encode([b"next"])) == [b"next"]
 
 
 @given(st.lists(st.binary(max_size=40), min_size=1))
@@ -34,10 +34,10 @@ def test_byte_by_byte(records: list[bytes]) -> None:
 
 
 @given(st.binary(min_size=1, max_size=30))
-def test_a_record_cut_short_is_noticed(record: bytes) -> None:
+def test_a_record_cut_short_waits_for_its_end(record: bytes) -> None:
     decoder = RecordDecoder()
     assert decoder.feed(encode([record])[:-1]) == []
-    assert not decoder.between_records
+    assert decoder.feed(record[-1:]) == [record]
 
 
 @pytest.mark.parametrize(

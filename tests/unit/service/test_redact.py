@@ -6,7 +6,14 @@ import pytest
 
 from holdfast.service import redact
 from holdfast.service.env_file import without_login
-from holdfast.service.redact import NOT_SHOWN, has_login, looks_secret, redacted, without_logins
+from holdfast.service.redact import (
+    NOT_SHOWN,
+    has_login,
+    looks_secret,
+    redacted,
+    without_logins,
+    without_url_logins,
+)
 from holdfast.service.shown_definition import shown_definition
 
 
@@ -116,3 +123,7 @@ def test_hiding_takes_linear_time(part):
     started = time.process_time()
     without_logins(part * (200_000 // len(part)))
     assert time.process_time() - started < 2
+
+
+def test_all_of_a_password_with_an_at_sign_is_hidden():
+    assert without_url_logins("http://a:b@c@h/x@y") == f"http://{NOT_SHOWN}@h/x@y"

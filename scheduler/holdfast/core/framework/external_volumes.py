@@ -6,12 +6,10 @@ definitions that both name a volume share it on purpose, which gets a warning.
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import Protocol
 
 from holdfast.core.records.pods import Pod, Retired, Task
 from holdfast.core.records.stored_service import StoredService
 from holdfast.core.records.writers import (
-    Records,
     has_external_volumes,
     unfenced_volumes,
     unreachable_writers,
@@ -21,10 +19,6 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import shared_with_others, writable_volumes
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import Goal, ServiceSpec
-
-
-class ServiceRecords(StoredService, Records, Protocol):
-    """The records of a service: a ledger, or a view of it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,13 +31,13 @@ class _WithTarget:
     retired: Mapping[str, Retired]
 
 
-def sharing_warning(spec: ServiceSpec, services: Mapping[str, ServiceRecords]) -> str | None:
+def sharing_warning(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
     """Return a warning if the definition of another service names a volume of this one."""
     staying = (its.service for its in services.values() if its.uninstalling is None)
     return shared_with_others(spec, (other for other in staying if other.name != spec.name))
 
 
-def still_written(spec: ServiceSpec, services: Mapping[str, ServiceRecords]) -> str | None:
+def still_written(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
     """Return why the definition must wait for tasks of other services; None if it need not.
 
     Volumes that the service has already do not block its updates.
@@ -76,7 +70,7 @@ def _named(spec: ServiceSpec) -> set[str]:
     }
 
 
-def _writers(its: ServiceRecords, spec: ServiceSpec, wanted: set[str]) -> Iterator[str]:
+def _writers(its: StoredService, spec: ServiceSpec, wanted: set[str]) -> Iterator[str]:
     """Describe each instance that may write to a wanted volume that it is meant to leave."""
     with_target = _WithTarget(spec, its.configs, its.pods, its.retired)
     shared = _named(its.service) if its.uninstalling is None else set()
@@ -117,7 +111,7 @@ def _writers(its: ServiceRecords, spec: ServiceSpec, wanted: set[str]) -> Iterat
                 )
 
 
-def _relaunched(its: ServiceRecords, pod: Pod) -> Iterator[Task]:
+def _relaunched(its: StoredService, pod: Pod) -> Iterator[Task]:
     """Yield the tasks that recovery would launch with their former configuration, as running."""
     counts = {each.type: each.count for each in its.service.pods}
     if its.uninstalling is not None or pod.index >= counts.get(pod.type, 0):
@@ -128,7 +122,7 @@ def _relaunched(its: ServiceRecords, pod: Pod) -> Iterator[Task]:
             yield replace(task, state=TaskState.RUNNING, confirmed_stopped=False)
 
 
-def _confirmation(its: ServiceRecords, pod: Pod, host: str, left: Retired | None) -> str:
+def _confirmation(its: StoredService, pod: Pod, host: str, left: Retired | None) -> str:
     """Return the command with which an operator says that the tasks of this record have stopped."""
     if its.uninstalling is not None:
         return forget_command(host)

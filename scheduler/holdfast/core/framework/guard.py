@@ -9,11 +9,12 @@ from collections.abc import Mapping
 
 from holdfast.core.certificate_renewal import outdated
 from holdfast.core.events import Command, RotateCertificates, Verb
-from holdfast.core.framework.external_volumes import ServiceRecords, still_written
+from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.shared_names import derived_names
 from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.stored_service import StoredService
 from holdfast.core.shortage import Signer
 from holdfast.service.expansion import beyond_limits
 from holdfast.service.instance_names import task_prefix
@@ -21,7 +22,7 @@ from holdfast.service.model import ServiceSpec
 
 
 def cannot_be_hosted(
-    name: str, spec: ServiceSpec, services: Mapping[str, ServiceRecords], ending: bool
+    name: str, spec: ServiceSpec, services: Mapping[str, StoredService], ending: bool
 ) -> str | None:
     """Return why the framework, which may be `ending`, does not take the service; None when it
     does."""

@@ -9,8 +9,8 @@ from holdfast.core.records.uninstall import Uninstalling
 from holdfast.service.model import ServiceSpec
 
 
-class StoredService(Protocol):
-    """A service as its records have it: the ledger, or a view of it."""
+class Records(Protocol):
+    """The pod instances of a service, and their definitions."""
 
     @property
     def service(self) -> ServiceSpec: ...
@@ -19,13 +19,17 @@ class StoredService(Protocol):
     def configs(self) -> Mapping[str, ServiceSpec]: ...
 
     @property
-    def deployed(self) -> str | None: ...
-
-    @property
     def pods(self) -> Mapping[str, Pod]: ...
 
     @property
     def retired(self) -> Mapping[str, Retired]: ...
+
+
+class StoredService(Records, Protocol):
+    """A service as its records have it: the ledger, or a view of it."""
+
+    @property
+    def deployed(self) -> str | None: ...
 
     @property
     def sizes(self) -> Mapping[str, OrderedSize]: ...

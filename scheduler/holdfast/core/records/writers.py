@@ -5,28 +5,15 @@ So a task counts as a writer until its container is known to be gone, its agent 
 or an operator confirms that it has stopped. A volume whose driver fences needs none of that.
 """
 
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Protocol
 
 from holdfast.core.records.pods import Mount, Pod, Retired, Task
+from holdfast.core.records.stored_service import Records
 from holdfast.mesos.messages import TaskState
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import ExternalVolumeSpec, ServiceSpec
-
-
-class Records(Protocol):
-    """The records of a service: a ledger, or a view of it."""
-
-    @property
-    def service(self) -> ServiceSpec: ...
-    @property
-    def configs(self) -> Mapping[str, ServiceSpec]: ...
-    @property
-    def pods(self) -> Mapping[str, Pod]: ...
-    @property
-    def retired(self) -> Mapping[str, Retired]: ...
 
 
 @dataclass(frozen=True, slots=True)
