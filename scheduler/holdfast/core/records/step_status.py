@@ -199,6 +199,16 @@ def is_stopped_for_backup(pod: Pod | None) -> bool:
     )
 
 
+def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> Status:
+    """Return the status of a backup's task that has its turn, as of that `run`."""
+    task = pod.task(task_name)
+    if task is not None and task.run == run and not task.dead:
+        starting = task.state in (TaskState.STAGING, TaskState.STARTING)
+        return Status.STARTING if starting else Status.STARTED
+    stopped = spec.stops_for(run.rpartition("/")[0]) and is_stopped_for_backup(pod)
+    return Status.PREPARED if stopped else Status.PENDING
+
+
 def vital_tasks(spec: PodSpec) -> frozenset[str]:
     """Return the tasks without which an instance does not serve: the essential ones that run for
     ever, or all such tasks where none is essential."""

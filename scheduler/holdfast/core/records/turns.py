@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from holdfast.core.records.pods import BackupSource, Pod, Task
 from holdfast.core.repository.work import Mode
+from holdfast.mesos.messages import TaskState
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 
 
@@ -32,7 +33,12 @@ class Turn:
 
     @property
     def is_check(self) -> bool:
-        return self.plan in _CHECKS
+        return is_check(self.run)
+
+    def is_over(self, task: Task) -> bool:
+        """Return whether the task was launched for it, and has ended. A dropped launch is
+        repeated."""
+        return task.run == self.run and task.dead and task.state is not TaskState.DROPPED
 
 
 class RunId(NamedTuple):
@@ -57,6 +63,11 @@ class RunId(NamedTuple):
 
 _CHECKS = {"check backup": Mode.CHECK_BACKUP, "check restore": Mode.CHECK_RESTORE}
 """What checks have in the place of a plan. No plan has a space in its name."""
+
+
+def is_check(run: str) -> bool:
+    """Return whether that `Task.run` is of a check."""
+    return run.rpartition("/")[0] in _CHECKS
 
 
 def check_run(mode: Mode, unique: str) -> str:
