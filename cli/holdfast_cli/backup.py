@@ -1,4 +1,4 @@
-"""`holdfast backup` and `holdfast restore`: make, list and restore backups."""
+"""`holdfast backup` and `holdfast restore`: make, verify and restore backups."""
 
 import time
 from dataclasses import replace
@@ -7,13 +7,14 @@ from typing import Any
 import click
 
 from holdfast_cli import output, watched
+from holdfast_cli.backup_list import delete_backup, list_backups, listed_backup, show_backup
+from holdfast_cli.backup_password import change_password
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Failure, Refused
-from holdfast_cli.output import Shown
 from holdfast_cli.plans import order
 
 
-@click.group()
+@click.group(commands=[list_backups, show_backup, delete_backup, change_password])
 def backup() -> None:
     """Make, list, verify and delete backups."""
 
@@ -42,68 +43,9 @@ def back_up(api: Connection, name: str | None) -> Reply:
     return order(api, f"backup-{name or _only_name(api)}", "start")
 
 
-@backup.command("list")
-@click.pass_obj
-@output.reads
-def list_backups(api: Connection) -> Shown:
-    """List all complete backups in the repositories."""
-    return api.get("backups"), _table
-
-
-_RESTORABLE = {None: "not tried", True: "yes", False: "NO"}
-
-
-def _restorable(found: dict[str, Any]) -> str:
-    return "NOT by this release" if found.get("unsupported") else _RESTORABLE[found["verified"]]
-
-
-def _table(found: dict[str, Any]) -> None:
-    now = time.time()
-    if found["backups"]:
-        output.show_table(
-            ("id", "backup", "run", "pod", "began", "age", "restorable", "repository"),
-            (
-                (
-                    *(each["id"], each["name"], str(each["run"]), each["instance"]),
-                    *(output.moment(each["at"]), output.age(now - each["at"])),
-                    _restorable(each),
-                    each["repository"],
-                )
-                for each in found["backups"]
-            ),
-        )
-    elif not found["unreadable"]:
-        click.echo("There are no backups.")
-    for why in filter(None, (each.get("unsupported") for each in found["backups"])):
-        click.echo(f"{why[0].upper()}{why[1:]}.", err=True)
-    for name, why in found["unreadable"].items():
-        click.echo(f"Repository {name} cannot be read: {why}", err=True)
-
-
-@backup.command("show")
-@click.argument("id", metavar="BACKUP")
-@click.pass_obj
-@output.reads
-def show_backup(api: Connection, id: str) -> Shown:
-    """Show what BACKUP is, and its size."""
-    return api.get("backups", id), _show
-
-
-def _show(found: dict[str, Any]) -> None:
-    from rich.filesize import decimal
-
-    click.echo(f"Backup {found['id']} of {found['instance']}, made by {found['name']}")
-    click.echo(f"began       {output.moment(found['at'])}")
-    click.echo(f"restorable  {_restorable(found)}")
-    if found.get("unsupported"):
-        click.echo(f"            {found['unsupported']}")
-    size, stored = (decimal(found[key]) for key in ("size", "stored"))
-    click.echo(f"size        {size}, {stored} in the repository {found['repository']}")
-
-
 def _trial(api: Connection, id: str | None) -> watched.Watched:
     """Watch all restores on trial. It is an error if one fails."""
-    names = [_find(api, id)["name"]] if id else _names(api)
+    names = [listed_backup(api, id)["name"]] if id else _names(api)
     plans = [watched.plan(api, f"verify-{name}") for name in names]
 
     def read() -> watched.Plan:
@@ -147,31 +89,8 @@ def verify(api: Connection, id: str | None) -> Reply:
     return order(api, f"verify-{last}", "start")
 
 
-@backup.command("delete")
-@click.argument("id", metavar="BACKUP")
-@click.option("--yes-delete", metavar="BACKUP", help="Do not ask. Repeat the id to confirm.")
-@click.option(
-    "--yes-last",
-    metavar="POD",
-    help="Also delete the last good backup of POD. Repeat the pod instance to confirm.",
-)
-@click.pass_obj
-@output.orders
-def delete_backup(api: Connection, id: str, yes_delete: str | None, yes_last: str | None) -> Reply:
-    """Delete BACKUP from its repository. This cannot be undone."""
-    if yes_delete not in (None, id):
-        raise click.UsageError(f"--yes-delete names {yes_delete!r}; nothing was deleted")
-    if yes_delete is None and yes_last is None:
-        found = _find(api, id)
-        age = output.age(time.time() - found["at"])
-        text = f"Backup {id} of {found['instance']} from {age} ago is deleted for good."
-        question = "To delete it, type its id"
-        output.confirm_by_name(text, question, "id", id, f"--yes-delete {id}")
-    return api.delete("backups", id, query={"last": yes_last} if yes_last else None)
-
-
 def _restored(api: Connection, id: str, **_options: object) -> watched.Watched:
-    found = _find(api, id)
+    found = listed_backup(api, id)
     if _pod_of(api, found).get("min_serving_copies") is not None:
         return watched.plan(api, watched.RECOVERY)
     return watched.instance(api, found["instance"])
@@ -196,15 +115,6 @@ def _effect(pod: dict[str, Any], as_of: str) -> str:
         f"after its command `restore` has written the data {as_of}. It has no persistent volume:"
         " the documentation of the service says where the data goes."
     )
-
-
-def _find(api: Connection, id: str) -> dict[str, Any]:
-    body = api.get("backups").data
-    for found in body["backups"]:
-        if found["id"] == id:
-            backup: dict[str, Any] = found
-            return backup
-    raise Failure(f"There is no backup {id}. `holdfast backup list` shows all.")
 
 
 @click.command()
@@ -237,7 +147,7 @@ def restore(
     kept; `holdfast volumes restore` returns to them.
     """
     if yes_all is None and not yes:
-        found = _find(api, id)
+        found = listed_backup(api, id)
         if found.get("unsupported"):
             raise Refused(f"Nothing was changed: {found['unsupported']}.")
         spec = _pod_of(api, found)
