@@ -9,13 +9,12 @@ from __future__ import annotations
 import base64
 import json
 import os
-from typing import Mapping, Sequence
 
 from holdfast_executor.connection import Connection
 from holdfast_executor.container_check import command_info
 from holdfast_executor.nested import wait_for_debug
-from holdfast_executor.operator_api import Message, OperatorApi, record
-from holdfast_executor.runner import Exit, Operator, Terminal
+from holdfast_executor.operator_api import Message, OperatorApi, call_of, record
+from holdfast_executor.runner import Exit, Operator, OperatorCommand, Terminal
 from holdfast_executor.stream import RecordParser, StreamError
 
 MOST_UNSENT = 256 * 1024
@@ -27,13 +26,7 @@ class AttachedContainer:
     """Starts at once; `parent` is the id of the task's container."""
 
     def __init__(
-        self,
-        api: OperatorApi,
-        parent: Message,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
+        self, api: OperatorApi, parent: Message, command: OperatorCommand, operator: Operator
     ) -> None:
         self._api = api
         self._id: Message = {"value": f"operator-{os.urandom(8).hex()}", "parent": parent}
@@ -44,18 +37,12 @@ class AttachedContainer:
         self._waiting = bytearray()
         launch: Message = {
             "container_id": self._id,
-            "command": command_info("", environment, tuple(command)),
+            "command": command_info("", command.environment, tuple(command.arguments)),
         }
-        if terminal is not None:
-            launch["container"] = {"type": "MESOS", "tty_info": _tty(terminal)}
-        self._session = api.stream(
-            {
-                "type": "LAUNCH_NESTED_CONTAINER_SESSION",
-                "launch_nested_container_session": launch,
-            },
-            self._on_body,
-            self._on_end,
-        )
+        if command.terminal is not None:
+            launch["container"] = {"type": "MESOS", "tty_info": _tty(command.terminal)}
+        call = call_of("LAUNCH_NESTED_CONTAINER_SESSION", **launch)
+        self._session = api.stream(call, self._on_body, self._on_end)
 
     def write(self, data: bytes) -> None:
         self._send({"type": "DATA", "data": {"type": "STDIN", "data": _encoded(data)}})
@@ -135,8 +122,7 @@ class AttachedContainer:
 
 
 def _input(kind: str, **body: Message) -> bytes:
-    attach = {"type": kind, **body}
-    return record({"type": "ATTACH_CONTAINER_INPUT", "attach_container_input": attach})
+    return record(call_of("ATTACH_CONTAINER_INPUT", type=kind, **body))
 
 
 def _tty(terminal: Terminal) -> Message:

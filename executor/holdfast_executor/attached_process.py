@@ -8,12 +8,12 @@ import os
 import struct
 import termios
 from functools import partial
-from typing import Callable, Mapping, Sequence
+from typing import Callable, Sequence
 
 from holdfast_executor.contract.launch import RLimit
 from holdfast_executor.process import SpawnError, describe_exit, exit_code, spawn
 from holdfast_executor.reactor import READ, WRITE, Reactor
-from holdfast_executor.runner import CannotAttach, Exit, Operator, Terminal
+from holdfast_executor.runner import CannotAttach, Exit, Operator, OperatorCommand, Terminal
 
 READ_SIZE = 16 * 1024
 END_OF_INPUT = b"\x04"
@@ -26,18 +26,16 @@ class AttachedProcess:
     def __init__(
         self,
         reactor: Reactor,
-        command: Sequence[str],
-        environment: Mapping[str, str],
+        command: OperatorCommand,
         folder: str,
         rlimits: Sequence[RLimit],
-        terminal: Terminal | None,
         operator: Operator,
         kill: Callable[[], None],
     ) -> None:
         """Raises CannotAttach."""
         self._reactor = reactor
         self._operator = operator
-        self._terminal = terminal
+        self._terminal = terminal = command.terminal
         self.kill = kill
         self._unread = bytearray()
         self._input_ends = False
@@ -49,8 +47,8 @@ class AttachedProcess:
         self._outputs = {fd: number for number, fd in enumerate(ours[1:], 1)}
         try:
             self.pid = spawn(
-                command,
-                environment,
+                command.arguments,
+                command.environment,
                 folder,
                 theirs[1],
                 theirs[2],

@@ -15,7 +15,7 @@ from typing import Callable, Mapping
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.connection import Post
 from holdfast_executor.nested import wait_for_debug
-from holdfast_executor.operator_api import AGENT_BUSY, Message, OperatorApi
+from holdfast_executor.operator_api import AGENT_BUSY, Message, OperatorApi, call_of
 from holdfast_executor.output import TAIL_SIZE, telling_line
 from holdfast_executor.runner import CheckResult, Exit
 from holdfast_executor.stream import RecordParser, StreamError
@@ -48,15 +48,10 @@ class ContainerCheck:
         self._id = {"value": f"check-{os.urandom(8).hex()}", "parent": self._parent}
         self._records = RecordParser()
         self._tail = self._refusal = b""
-        launch = {"container_id": self._id, "command": self._command}
-        self._session = self._api.stream(
-            {
-                "type": "LAUNCH_NESTED_CONTAINER_SESSION",
-                "launch_nested_container_session": launch,
-            },
-            self._on_body,
-            self._on_end,
+        call = call_of(
+            "LAUNCH_NESTED_CONTAINER_SESSION", container_id=self._id, command=self._command
         )
+        self._session = self._api.stream(call, self._on_body, self._on_end)
 
     def kill(self) -> None:
         """End the session; the agent then destroys its debug container."""

@@ -10,16 +10,17 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
-from typing import Any, Callable, Mapping, Sequence
+from typing import Any, Callable, Mapping
 
 from holdfast_executor import proctree, safe_files
 from holdfast_executor.attached_container import AttachedContainer
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.container_check import ContainerCheck, command_info
-from holdfast_executor.contract import ENV_ATTACHED, SANDBOX_IN_CONTAINER
+from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
 from holdfast_executor.nested import NestedContainer
 from holdfast_executor.operator_api import Message, OperatorApi
 from holdfast_executor.output import FILE_LIMIT, Pump, Sink, make_fifo, telling_line
+from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.process import kill
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.runner import (
@@ -28,7 +29,7 @@ from holdfast_executor.runner import (
     CheckRun,
     Exit,
     Operator,
-    Terminal,
+    OperatorCommand,
 )
 from holdfast_executor.volumes.paths import Volumes
 
@@ -38,33 +39,30 @@ CGROUP_RESOURCES = ("cpus", "mem")
 
 
 class ContainerRunner:
-    """`executor` is the id of the executor's container, `container` a ContainerInfo without the
-    sandbox, `task` the TaskInfo. `environment` marks the processes of this launch with `mark`.
-    """
+    """`executor` is the id of the executor's container, `task` the TaskInfo."""
 
     def __init__(
         self,
         reactor: Reactor,
+        plan: TaskPlan,
+        outputs: tuple[Sink, Sink],
+        *,
         api: OperatorApi,
         executor: Message,
-        container: Mapping[str, Any],
         task: Message,
-        environment: Mapping[str, str],
-        sandbox: str,
-        mark: str,
-        outputs: tuple[Sink, Sink],
-        kill_signal: int = signal.SIGTERM,
     ) -> None:
+        container = plan.launch.container
+        assert container is not None
         self._reactor = reactor
         self._api = api
         self._executor = executor
         self._launch = {"container": with_sandbox(container), **own_cgroup(container, task)}
         self._mount_points = volumes_in_sandbox(container)
-        self._environment = environment
-        self._sandbox = sandbox
-        self._mark = mark
+        self._environment = {**plan.environment, ENV_LAUNCH: plan.mark}
+        self._sandbox = plan.sandbox
+        self._mark = plan.mark
         self._outputs = outputs
-        self._kill_signal = kill_signal
+        self._kill_signal = signal.Signals[plan.launch.kill_signal]
         self._count = 0
         self._current: NestedContainer | None = None
         self._pumps: list[Pump] = []
@@ -127,8 +125,6 @@ class ContainerRunner:
     def _ask(self) -> None:
         """Signal the processes; the first one last if it does not handle SIGTERM, such as the shell
         of `prepare && server`.
-
-        So it gets the signal last if it does not handle it, as the shell of `prepare && server`.
         """
         processes = self._processes()
         if not processes:
@@ -166,19 +162,13 @@ class ContainerRunner:
         environment = {**self._environment, **check.environment}
         return ContainerCheck(self._api, self._current.id, check, environment)
 
-    def attach(
-        self,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
-    ) -> Attached:
+    def attach(self, command: OperatorCommand, operator: Operator) -> Attached:
         if self._current is None or not self._current.launched or self._current.ended:
             raise CannotAttach("its container does not run")
         # So marked, they are not taken for processes of the task that are to be asked to end.
-        variables = {**self._environment, **environment, ENV_ATTACHED: os.urandom(8).hex()}
+        variables = {**self._environment, **command.environment, ENV_ATTACHED: os.urandom(8).hex()}
         return AttachedContainer(
-            self._api, self._current.id, command, variables, terminal, operator
+            self._api, self._current.id, command._replace(environment=variables), operator
         )
 
     def detach(self) -> None:

@@ -7,14 +7,14 @@ does nothing itself: it is there for what enters it.
 from __future__ import annotations
 
 import os
-from typing import Callable, Mapping, Sequence
+from typing import Callable, Sequence
 
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.container_runner import ContainerRunner
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.process_runner import ProcessRunner
 from holdfast_executor.reactor import Reactor, Timer
-from holdfast_executor.runner import Attached, CheckRun, Exit, Operator, Terminal
+from holdfast_executor.runner import Attached, CheckRun, Exit, Operator, OperatorCommand
 
 LONGEST_REST = 60.0
 """Seconds that the container remains, after the command, for what is still in it."""
@@ -112,14 +112,8 @@ class EnteredContainer:
     def check_run(self, check: CommandCheck) -> CheckRun:
         return self._container.check_run(check)
 
-    def attach(
-        self,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
-    ) -> Attached:
-        return self._container.attach(command, environment, terminal, operator)
+    def attach(self, command: OperatorCommand, operator: Operator) -> Attached:
+        return self._container.attach(command, operator)
 
     def detach(self) -> None:
         self._process.detach()

@@ -39,52 +39,23 @@ def own_address(executor: Mapping[str, str], agent_host: str, resolve: Callable[
     return agent_host
 
 
-def task_environment(
-    executor: Mapping[str, str],
-    task: Mapping[str, str],
-    task_id: str,
-    sandbox: str,
-    address: str,
-    mark: str,
-) -> dict[str, str]:
-    """Return the executor's variables, overridden by the task's, and the task's identity.
+def inherited(executor: Mapping[str, str], address: str, *, image: bool = False) -> dict[str, str]:
+    """Return the variables that a task gets from the executor, and may override.
 
-    `address` is the task's IP address, unless MESOS_CONTAINER_IP is already set. `mark` identifies
-    this launch.
+    `address` is the task's IP address, unless MESOS_CONTAINER_IP is already set. An image has its
+    own PATH and similar variables, so its task gets only the secrets that the agent added.
     """
-    environment = {
-        name: value for name, value in executor.items() if not name.startswith(HIDDEN_PREFIXES)
-    }
+    if image:
+        secret = executor.get(ENV_SECRET_VARIABLES, "").split(",")
+        names = [*secret, ENV_SECRET_VARIABLES, ENV_SECRET_FILES]
+        address = executor.get(ENV_CONTAINER_IP) or address
+    else:
+        names = [name for name in executor if not name.startswith(HIDDEN_PREFIXES)]
+    environment = {name: executor[name] for name in names if name in executor}
     environment[LIBPROCESS_IP] = environment.setdefault(ENV_CONTAINER_IP, address)
-    environment.update(task)
-    environment[ENV_SANDBOX] = sandbox
-    environment[ENV_TASK_ID] = task_id
-    environment[ENV_LAUNCH] = mark
     return environment
 
 
-def container_environment(
-    executor: Mapping[str, str],
-    task: Mapping[str, str],
-    task_id: str,
-    sandbox: str,
-    address: str,
-    mark: str,
-) -> dict[str, str]:
-    """Return the environment for a task with an image, which has its own PATH and similar
-    variables.
-
-    From the executor's variables it gets only the secrets that the agent added.
-    """
-    secret = executor.get(ENV_SECRET_VARIABLES, "").split(",")
-    names = (*secret, ENV_SECRET_VARIABLES, ENV_SECRET_FILES)
-    address = executor.get(ENV_CONTAINER_IP) or address
-    return {
-        **{name: executor[name] for name in names if name in executor},
-        LIBPROCESS_IP: address,
-        ENV_CONTAINER_IP: address,
-        **task,
-        ENV_SANDBOX: sandbox,
-        ENV_TASK_ID: task_id,
-        ENV_LAUNCH: mark,
-    }
+def identity(task_id: str, sandbox: str, mark: str) -> dict[str, str]:
+    """Return the variables that a task cannot override. `mark` identifies this launch."""
+    return {ENV_SANDBOX: sandbox, ENV_TASK_ID: task_id, ENV_LAUNCH: mark}

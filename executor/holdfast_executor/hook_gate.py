@@ -2,70 +2,49 @@
 
 from __future__ import annotations
 
-from typing import Protocol
-
-from holdfast_executor.contract.causes import NO_CAUSES, Causes
+from holdfast_executor.preparation import Failure, StartingTask, Step
 
 
-class Guest(Protocol):
-    """A task that needs the hook first."""
-
-    def run_hook(self) -> None: ...
-
-    def hook_passed(self) -> None: ...
-
-    def hook_failed(self, message: str, causes: Causes) -> None: ...
-
-
-class HookGate:
-    """Shared by the tasks of an executor. After a success the hook does not run again in it.
+class HookGate(Step):
+    """After a success the hook does not run again; a failure applies to all waiting tasks.
 
     If the task that runs it is killed, the next task runs it from the beginning.
     """
 
+    waits_for = "the hook"
+
     def __init__(self) -> None:
-        self._open = False
-        self._runs_it: Guest | None = None
-        self._waiting: list[Guest] = []
+        super().__init__()
+        self._passed = False
 
-    def enter(self, guest: Guest) -> None:
-        """Tell the guest, now or later, to run the hook or to continue."""
-        if self._open:
-            guest.hook_passed()
-        elif self._runs_it is None:
-            self._runs_it = guest
-            guest.run_hook()
-        else:
-            self._waiting.append(guest)
-
-    def is_waiting(self, guest: Guest) -> bool:
-        """Return True if the guest is still waiting."""
-        return guest in self._waiting
-
-    def passed(self) -> None:
-        """Record that the hook has succeeded."""
-        self._open = True
-        self._runs_it = None
-        for guest in self._take_waiting():
-            guest.hook_passed()
-
-    def left(self, guest: Guest, failure: str | None, causes: Causes = NO_CAUSES) -> None:
-        """Record that the guest and all its processes have ended; `failure` is set if the hook
-        failed.
-
-        A failure applies to all waiting guests.
-        """
-        if guest in self._waiting:
-            self._waiting.remove(guest)
-        if guest is not self._runs_it:
+    def prepare(self, task: StartingTask) -> None:
+        hook = task.plan.launch.hook
+        if hook is not None:
+            task.report(f"the {hook.name} hook runs")
+        if hook is None or self._passed:
+            task.proceed()
             return
-        self._runs_it = None
-        if failure is not None:
-            for other in self._take_waiting():
-                other.hook_failed(failure, causes)
-        elif self._waiting:
-            self.enter(self._waiting.pop(0))
+        self.waiting.append(task)
+        if len(self.waiting) == 1:
+            self._run()
 
-    def _take_waiting(self) -> list[Guest]:
-        waiting, self._waiting = self._waiting, []
-        return waiting
+    def release(self, task: StartingTask, failure: Failure | None) -> None:
+        ran_it = self.waiting[:1] == [task]
+        super().release(task, failure)
+        if ran_it and failure is not None:
+            for other in self.take_waiting():
+                other.fail(failure.message, failure.causes)
+        elif ran_it and self.waiting:
+            self._run()
+
+    def _run(self) -> None:
+        """Run the hook in the first of the waiting tasks."""
+        task = self.waiting[0]
+        assert task.plan.launch.hook is not None
+        task.run(task.plan.launch.hook, self._on_success)
+
+    def _on_success(self) -> None:
+        self._passed = True
+        first, *others = self.take_waiting()
+        for task in (*others, first):
+            task.proceed()

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Callable
 
-from holdfast_executor.operator_api import Answer, Message, OperatorApi
+from holdfast_executor.operator_api import Answer, Message, OperatorApi, call_of
 from holdfast_executor.process import describe_exit, exit_code
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.runner import Exit
@@ -52,8 +52,7 @@ class NestedContainer:
 
     def signal(self, number: int) -> None:
         """Send a signal to its first process."""
-        kill = {"container_id": self.id, "signal": number}
-        self._api.call({"type": "KILL_CONTAINER", "kill_container": kill}, lambda answer: None)
+        self._api.call(call_of("KILL_CONTAINER", container_id=self.id, signal=number))
 
     def kill(self) -> None:
         """Send SIGKILL to all processes, repeatedly until they have ended."""
@@ -68,13 +67,8 @@ class NestedContainer:
         self._reactor.call_later(KILL_AGAIN, self._kill)
 
     def _launch(self) -> None:
-        launch = {**self._call, "container_id": self.id}
-        self._api.call(
-            {"type": "LAUNCH_CONTAINER", "launch_container": launch},
-            self._on_launch_answer,
-            # no limit: the agent may have to fetch the image
-            timeout=None,
-        )
+        call = call_of("LAUNCH_CONTAINER", **self._call, container_id=self.id)
+        self._api.call(call, self._on_launch_answer, timeout=None)  # it may have to fetch the image
 
     def _on_launch_answer(self, answer: Answer) -> None:
         if answer.agent_away:
@@ -91,8 +85,7 @@ class NestedContainer:
             self._wait()
 
     def _wait(self) -> None:
-        wait = {"container_id": self.id}
-        call = {"type": "WAIT_CONTAINER", "wait_container": wait}
+        call = call_of("WAIT_CONTAINER", container_id=self.id)
         self._api.call(call, self._on_wait_answer, timeout=None)
 
     def _on_wait_answer(self, answer: Answer) -> None:
@@ -125,9 +118,7 @@ class NestedContainer:
     def _end(self, tell: Callable[[], None]) -> None:
         self.ended = True
         tell()
-        remove = {"container_id": self.id}
-        call = {"type": "REMOVE_CONTAINER", "remove_container": remove}
-        self._api.call(call, lambda answer: None)
+        self._api.call(call_of("REMOVE_CONTAINER", container_id=self.id))
 
 
 def exit_of(waited: Message) -> Exit:
@@ -149,13 +140,10 @@ def wait_for_debug(
         if answer.status != 200:
             on_exit(None)
             return
-        remove = {"container_id": container_id}
-        call = {"type": "REMOVE_NESTED_CONTAINER", "remove_nested_container": remove}
-        api.call(call, lambda answer: None)
+        api.call(call_of("REMOVE_NESTED_CONTAINER", container_id=container_id))
         on_exit(exit_of(answer.message.get("wait_nested_container", {})))
 
-    wait = {"container_id": container_id}
-    api.call({"type": "WAIT_NESTED_CONTAINER", "wait_nested_container": wait}, ended)
+    api.call(call_of("WAIT_NESTED_CONTAINER", container_id=container_id), ended)
 
 
 def _refused(answer: Answer) -> str:

@@ -39,6 +39,11 @@ class Answer(NamedTuple):
         return found
 
 
+def call_of(kind: str, **arguments: object) -> Message:
+    """Return a call, which has its arguments under its type in lower case."""
+    return {"type": kind, kind.lower(): arguments}
+
+
 def record(message: Message) -> bytes:
     """A message of an `upload`: a record in a chunk of its own."""
     body = json.dumps(message, separators=(",", ":")).encode()
@@ -58,7 +63,7 @@ class OperatorApi:
     def call(
         self,
         message: Message,
-        on_answer: Callable[[Answer], None],
+        on_answer: Callable[[Answer], None] = lambda answer: None,
         timeout: float | None = ANSWER_TIMEOUT,
     ) -> None:
         """Send one call; `timeout` None means no limit."""

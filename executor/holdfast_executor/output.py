@@ -12,9 +12,10 @@ import os
 import re
 import stat
 import time
-from typing import Callable, Pattern, Sequence, Union
+from typing import Callable, Mapping, Pattern, Sequence, Union
 
 from holdfast_executor.contract import MAX_NOTES, NOTE_SECONDS, masking, notes_of
+from holdfast_executor.process import SpawnError, spawn
 from holdfast_executor.reactor import READ, Reactor
 from holdfast_executor.safe_files import open_own
 
@@ -196,6 +197,23 @@ class Pump:
         os.set_blocking(self._read_end, False)
         self._open = True
         reactor.watch(self._read_end, READ, self._on_readable)
+
+    def spawn(
+        self,
+        arguments: Sequence[str],
+        environment: Mapping[str, str],
+        folder: str,
+        stderr: int | None = None,
+    ) -> int:
+        """Start a process that writes to the pipe, and return its id. Raises SpawnError."""
+        stderr = self.write_end if stderr is None else stderr
+        try:
+            return spawn(arguments, environment, folder, self.write_end, stderr)
+        except SpawnError:
+            self._close()
+            raise
+        finally:
+            self.started()
 
     def started(self) -> None:
         """Close our copy of `write_end` after the process has its own, so that its end is

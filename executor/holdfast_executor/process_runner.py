@@ -5,15 +5,15 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
-from typing import Callable, Mapping, Sequence
+from typing import Callable
 
 from holdfast_executor import proctree
 from holdfast_executor.attached_process import AttachedProcess
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.contract import ENV_ATTACHED
 from holdfast_executor.contract.causes import OUT_OF_MEMORY
-from holdfast_executor.contract.launch import RLimit
 from holdfast_executor.output import Pump, Sink
+from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.process import (
     SpawnError,
     describe_exit,
@@ -25,7 +25,14 @@ from holdfast_executor.process import (
     spawn,
 )
 from holdfast_executor.reactor import Reactor
-from holdfast_executor.runner import Attached, CheckResult, CheckRun, Exit, Operator, Terminal
+from holdfast_executor.runner import (
+    Attached,
+    CheckResult,
+    CheckRun,
+    Exit,
+    Operator,
+    OperatorCommand,
+)
 
 
 class ProcessRunner:
@@ -38,24 +45,18 @@ class ProcessRunner:
     def __init__(
         self,
         reactor: Reactor,
-        environment: Mapping[str, str],
-        sandbox: str,
-        mark: str,
-        rlimits: Sequence[RLimit],
+        plan: TaskPlan,
         outputs: tuple[Sink, Sink],
+        *,
         groups: dict[int, str],
         is_alone: Callable[[], bool],
-        kill_signal: int = signal.SIGTERM,
     ) -> None:
         self._reactor = reactor
-        self._environment = environment
-        self._sandbox = sandbox
-        self._mark = mark
-        self._rlimits = rlimits
+        self._plan = plan
         self._stdout, self._stderr = outputs
         self._groups = groups
         self._is_alone = is_alone
-        self._kill_signal = kill_signal
+        self._kill_signal = signal.Signals[plan.launch.kill_signal]
         self._pumps: list[Pump] = []
         self._pid: int | None = None
         self._group: int | None = None
@@ -78,11 +79,11 @@ class ProcessRunner:
         try:
             pid = spawn(
                 shell(command),
-                self._environment,
-                self._sandbox,
+                self._plan.environment,
+                self._plan.sandbox,
                 stdout.write_end,
                 stderr.write_end,
-                self._rlimits,
+                self._plan.launch.rlimits,
             )
         except SpawnError as error:
             failure = str(error)
@@ -93,7 +94,7 @@ class ProcessRunner:
             on_failure(failure)
             return
         self._pid = self._group = pid
-        self._groups[pid] = self._mark
+        self._groups[pid] = self._plan.mark
         self._reactor.on_exit(pid, lambda status: self._on_exit(status, killed_before, on_exit))
         on_started()
 
@@ -111,7 +112,7 @@ class ProcessRunner:
     def terminate(self) -> None:
         """Send the kill signal to the process group and to daemons that left it."""
         processes, owners = self._owners()
-        owned = proctree.owned_by(owners, self._mark, self._is_alone())
+        owned = proctree.owned_by(owners, self._plan.mark, self._is_alone())
         if self._pid is not None:
             signal_group(self._pid, self._kill_signal)
         for process in processes:
@@ -130,8 +131,8 @@ class ProcessRunner:
         """The task's processes, and those that operators run beside them."""
         owners = self._owners()[1]
         return [
-            *proctree.owned_by(owners, self._mark, self._is_alone()),
-            *proctree.attached_to(owners, self._mark),
+            *proctree.owned_by(owners, self._plan.mark, self._is_alone()),
+            *proctree.attached_to(owners, self._plan.mark),
         ]
 
     def _owners(self) -> tuple[list[proctree.Process], dict[int, str | None]]:
@@ -140,45 +141,27 @@ class ProcessRunner:
             processes, os.getpid(), self._groups, proctree.read_mark
         )
 
-    def attach(
-        self,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
-    ) -> Attached:
+    def attach(self, command: OperatorCommand, operator: Operator) -> Attached:
         attached_as = os.urandom(8).hex()
-        mark = proctree.attached_mark(self._mark, attached_as)
+        mark = proctree.attached_mark(self._plan.mark, attached_as)
 
         def end() -> None:
             kill(proctree.owned_by(self._owners()[1], mark, alone=False))
             self._groups.pop(attached.pid, None)
 
+        variables = {**self._plan.environment, **command.environment, ENV_ATTACHED: attached_as}
+        command = command._replace(environment=variables)
         attached = AttachedProcess(
-            self._reactor,
-            command,
-            {**self._environment, **environment, ENV_ATTACHED: attached_as},
-            self._sandbox,
-            self._rlimits,
-            terminal,
-            operator,
-            end,
+            self._reactor, command, self._plan.sandbox, self._plan.launch.rlimits, operator, end
         )
         self._groups[attached.pid] = mark
         return attached
 
     def detach(self) -> None:
-        kill(proctree.attached_to(self._owners()[1], self._mark))
+        kill(proctree.attached_to(self._owners()[1], self._plan.mark))
 
     def check_run(self, check: CommandCheck) -> CheckRun:
-        return _ProcessCheck(
-            self._reactor,
-            check,
-            {**self._environment, **check.environment},
-            self._sandbox,
-            self._mark,
-            self._groups,
-        )
+        return _ProcessCheck(self._reactor, check, self._plan, self._groups)
 
     def last_lines(self) -> list[str]:
         return [pump.telling_line() for pump in reversed(self._pumps[-2:])]
@@ -196,40 +179,25 @@ class _ProcessCheck:
     """
 
     def __init__(
-        self,
-        reactor: Reactor,
-        check: CommandCheck,
-        environment: Mapping[str, str],
-        folder: str,
-        mark: str,
-        groups: dict[int, str],
+        self, reactor: Reactor, check: CommandCheck, plan: TaskPlan, groups: dict[int, str]
     ) -> None:
         self._reactor = reactor
         self._check = check
-        self._environment = environment
-        self._folder = folder
-        self._mark = mark
+        self._plan = plan
         self._groups = groups
         self._pid: int | None = None
 
     def start(self, on_done: Callable[[CheckResult | None], None]) -> None:
         pump = Pump(self._reactor, None)
+        arguments = self._check.arguments or shell(self._check.command)
+        environment = {**self._plan.environment, **self._check.environment}
         try:
-            pid = spawn(
-                self._check.arguments or shell(self._check.command),
-                self._environment,
-                self._folder,
-                pump.write_end,
-                pump.write_end,
-            )
+            pid = pump.spawn(arguments, environment, self._plan.sandbox)
         except SpawnError as error:
-            pump.started()
-            pump.finish()
             on_done(CheckResult(None, str(error)))
             return
-        pump.started()
         self._pid = pid
-        self._groups[pid] = self._mark
+        self._groups[pid] = self._plan.mark
         self._reactor.on_exit(pid, lambda status: self._on_exit(pid, pump, status, on_done))
 
     def _on_exit(

@@ -44,6 +44,14 @@ class Terminal(NamedTuple):
     columns: int
 
 
+class OperatorCommand(NamedTuple):
+    """What an operator runs in a task's container; `environment` is added to the task's."""
+
+    arguments: Sequence[str]
+    environment: Mapping[str, str]
+    terminal: Terminal | None
+
+
 class Operator(Protocol):
     """The operator at the other end of a command that he runs in a task's container."""
 
@@ -104,14 +112,8 @@ class Runner(Protocol):
     def check_run(self, check: CommandCheck) -> CheckRun:
         """Return a check of the running command."""
 
-    def attach(
-        self,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
-    ) -> Attached:
-        """Run an operator's command beside the task's, with more variables. Raises CannotAttach."""
+    def attach(self, command: OperatorCommand, operator: Operator) -> Attached:
+        """Run an operator's command beside the task's. Raises CannotAttach."""
 
     def detach(self) -> None:
         """Kill all that operators run there: the task is over."""

@@ -10,13 +10,20 @@ input, and the output after a byte that is 1 or 2 for its stream.
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, Callable, Mapping, Protocol, Sequence
+from typing import TYPE_CHECKING, Any, Callable, Mapping
 
 from holdfast_executor.connection import Connection
 from holdfast_executor.contract import features
 from holdfast_executor.contract.session_order import PATH, SessionOrder
 from holdfast_executor.reactor import Reactor, Timer
-from holdfast_executor.runner import Attached, CannotAttach, Exit, Operator, Terminal
+from holdfast_executor.runner import (
+    Attached,
+    CannotAttach,
+    Exit,
+    Operator,
+    OperatorCommand,
+    Terminal,
+)
 from holdfast_executor.websocket import BINARY, CLOSE, PING, PONG, TEXT, WebSocket, frame
 
 if TYPE_CHECKING:
@@ -27,16 +34,8 @@ MOST_UNSENT = 256 * 1024
 """Bytes of output that wait for the operator, until the command waits too."""
 
 
-class Attach(Protocol):
-    """How a command is started in the container of a task. Raises CannotAttach."""
-
-    def __call__(
-        self,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
-    ) -> Attached: ...
+Attach = Callable[[OperatorCommand, Operator], Attached]
+"""Starts a command in the container of a task. Raises CannotAttach."""
 
 
 class Session:
@@ -119,12 +118,12 @@ class Session:
     def _start(self, said: Mapping[str, Any]) -> None:
         try:
             _check_required(said)
-            self._attached = self._attach(
+            command = OperatorCommand(
                 [str(word) for word in said["command"]],
                 {str(name): str(value) for name, value in said["environment"].items()},
                 _terminal(said),
-                self,
             )
+            self._attached = self._attach(command, self)
         except CannotAttach as problem:
             self._exited = True
             self._tell({"error": str(problem)})

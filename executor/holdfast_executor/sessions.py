@@ -5,13 +5,13 @@ from __future__ import annotations
 import socket
 import sys
 from functools import partial
-from typing import TYPE_CHECKING, Callable, Mapping, Protocol, Sequence
+from typing import TYPE_CHECKING, Callable, Mapping
 
 from holdfast_executor.contract.session_order import SessionOrder
 from holdfast_executor.output import Pump
-from holdfast_executor.process import SpawnError, spawn
+from holdfast_executor.process import SpawnError
 from holdfast_executor.reactor import Reactor
-from holdfast_executor.runner import Attached, Operator, Terminal
+from holdfast_executor.runner import Attached, Operator, OperatorCommand
 
 if TYPE_CHECKING:
     from holdfast_executor.session import Session
@@ -25,17 +25,8 @@ RESOLVE = (
 )
 
 
-class AttachTo(Protocol):
-    """As `session.Attach`, to the task with an id."""
-
-    def __call__(
-        self,
-        task_id: str,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
-    ) -> Attached: ...
+AttachTo = Callable[[str, OperatorCommand, Operator], Attached]
+"""As `session.Attach`, to the task with an id."""
 
 
 class Sessions:
@@ -79,13 +70,10 @@ class Sessions:
         pump = Pump(self._reactor, None)
         command = (sys.executable, "-IS", "-c", RESOLVE, order.host)
         try:
-            pid = spawn(command, self._environment, self._folder, pump.write_end, pump.write_end)
+            pid = pump.spawn(command, self._environment, self._folder)
         except SpawnError as error:
-            pump.started()
-            pump.finish()
             self._ended(order, str(error))
             return
-        pump.started()
 
         def resolved(_status: int) -> None:
             pump.finish()

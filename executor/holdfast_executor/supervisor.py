@@ -5,17 +5,15 @@ exit.
 from __future__ import annotations
 
 import os
-import signal
 import socket
 import time
-from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping
 
 from holdfast_executor import checks, environment, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
 from holdfast_executor.container_runner import ContainerRunner
 from holdfast_executor.contract import (
     ENV_CONTAINER,
-    ENV_LAUNCH,
     ENV_SECRET_FILES,
     ENV_SECRET_VARIABLES,
     ENV_VOLUMES,
@@ -23,21 +21,26 @@ from holdfast_executor.contract import (
     masking,
 )
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
-from holdfast_executor.contract.launch import ContractError, TaskLaunch
+from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
 from holdfast_executor.entered_container import EnteredContainer
-from holdfast_executor.fetched_files import FetchedFiles
-from holdfast_executor.hook_gate import HookGate
 from holdfast_executor.operator_api import OperatorApi
 from holdfast_executor.output import RotatingFile, Sink, sandbox_stream
+from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.process import dump_no_cores
 from holdfast_executor.process_runner import ProcessRunner
 from holdfast_executor.reactor import Reactor
-from holdfast_executor.runner import Attached, CannotAttach, Operator, Runner, Terminal
+from holdfast_executor.runner import (
+    Attached,
+    CannotAttach,
+    Operator,
+    OperatorCommand,
+    Runner,
+)
 from holdfast_executor.sessions import Sessions
 from holdfast_executor.settings import Settings
-from holdfast_executor.task import Task, TaskPlan
+from holdfast_executor.steps import preparation_steps
+from holdfast_executor.task import Task
 from holdfast_executor.updates import UpdateLog
-from holdfast_executor.volumes.locks import VolumeLocks
 from holdfast_executor.volumes.meter import VolumeMeter
 from holdfast_executor.volumes.paths import Volumes, mounts_of, volumes_of
 
@@ -88,12 +91,11 @@ class Supervisor:
         self._link = AgentLink(reactor, settings, tls, self._updates, self, log)
         self._tasks: dict[str, _Entry] = {}
         self._groups: dict[int, str] = {}
-        self._gate = HookGate()
-        self._locks = VolumeLocks(reactor, log)
-        self._files = FetchedFiles(reactor, own_environment, stderr.write)
+        self._steps = preparation_steps(reactor, own_environment, stderr, log)
         self._meter = VolumeMeter(reactor, self._groups, self._link.send_message)
         self._sessions = Sessions(reactor, settings.sandbox, own_environment, self._attach, log)
         self._volumes: Volumes | None = None
+        self._persistent: dict[str, Volume] = {}
         self._named_streams: dict[str, tuple[Sink, Sink]] = {}
         self._secret_files: set[str] = set()
         self._reports_killing = False
@@ -118,8 +120,7 @@ class Supervisor:
         if self._volumes is None:
             executor, sandbox = subscribed.get("executor_info", {}), self._settings.sandbox
             self._volumes = Volumes(sandbox, [*volumes_of(executor), *mounts_of(executor)])
-            self._locks.want(sandbox, volumes_of(executor))
-            self._files.want(sandbox, self._volumes.paths)
+            self._persistent = {path: Volume(path, {}) for path in volumes_of(executor)}
             self._meter.start(sandbox, executor)
         self._container_id = subscribed.get("container_id")
         capabilities = subscribed.get("framework_info", {}).get("capabilities", [])
@@ -201,22 +202,19 @@ class Supervisor:
         if self._stopping:
             self.ended(task_id, "TASK_KILLED", "the executor is shutting down")
             return
-        mark = os.urandom(8).hex()
         try:
-            plan = self._plan(task_id, info, mark)
-            runner = self._runner(plan, info, mark)
+            plan = self._plan(task_id, info)
+            runner = self._runner(plan, info)
         except (ContractError, checks.CheckError) as error:
-            self._finish(task_id, "TASK_ERROR", str(error), status.TASK_INVALID)
+            self.ended(task_id, "TASK_ERROR", str(error), status.TASK_INVALID)
             return
         except OSError as error:
-            self._finish(task_id, "TASK_FAILED", f"cannot open its output files: {error}", None)
+            self.ended(task_id, "TASK_FAILED", f"cannot open its output files: {error}")
             return
-        entry.task = Task(
-            self._reactor, plan, runner, self._locks, self._files, self._gate, self, self._log
-        )
-        entry.task.start()
+        entry.task = Task(self._reactor, plan, runner, steps=self._steps, owner=self, log=self._log)
+        entry.task.proceed()
 
-    def _plan(self, task_id: str, info: Message, mark: str) -> TaskPlan:
+    def _plan(self, task_id: str, info: Message) -> TaskPlan:
         launch = TaskLaunch.decode(info.get("data", ""))
         secret_files.check(launch)
         self._secret_files.update(secret.file for secret in launch.secrets if secret.file)
@@ -236,75 +234,55 @@ class Supervisor:
             lambda: socket.gethostbyname(socket.gethostname()),
         )
         within = sandbox if launch.container is None else SANDBOX_IN_CONTAINER
-        derive = (
-            environment.task_environment
-            if launch.container is None
-            else environment.container_environment
+        inherited = environment.inherited(
+            self._environment, address, image=launch.container is not None
         )
+        persistent = {**self._persistent, **{volume.path: volume for volume in launch.volumes}}
+        mark = os.urandom(8).hex()
         return TaskPlan(
             task_id=task_id,
+            mark=mark,
             launch=launch,
-            environment=derive(self._environment, variables, task_id, within, address, mark),
+            environment={**inherited, **variables, **environment.identity(task_id, within, mark)},
             sandbox=sandbox,
             volumes=volumes,
+            persistent=tuple(persistent.values()),
             health=checks.health_check_of(info),
             readiness=checks.readiness_check_of(info),
             ports=port_users.ports_of(info),
             address=address,
         )
 
-    def _runner(self, plan: TaskPlan, info: Message, mark: str) -> Runner:
+    def _runner(self, plan: TaskPlan, info: Message) -> Runner:
         launch = plan.launch
         if launch.container is None:
-            return self._process(plan, plan.environment, mark)
+            return self._process(plan)
         if not launch.beside:
-            return self._container(plan, launch.container, info, mark)
+            return self._container(plan, info)
         entered = os.urandom(8).hex()
-        own = environment.task_environment(
-            self._environment,
-            {**secret_files.variables({}, launch.secrets), ENV_CONTAINER: entered},
-            plan.task_id,
-            plan.sandbox,
-            plan.address,
-            mark,
-        )
-        return EnteredContainer(
-            self._reactor,
-            self._container(plan, launch.container, info, entered),
-            entered,
-            self._process(plan, own, mark),
-            plan.sandbox,
-        )
+        own = {
+            **environment.inherited(self._environment, plan.address),
+            **secret_files.variables({}, launch.secrets),
+            **environment.identity(plan.task_id, plan.sandbox, plan.mark),
+            ENV_CONTAINER: entered,
+        }
+        container = self._container(plan._replace(mark=entered), info)
+        process = self._process(plan._replace(environment=own))
+        return EnteredContainer(self._reactor, container, entered, process, plan.sandbox)
 
-    def _process(self, plan: TaskPlan, variables: Mapping[str, str], mark: str) -> ProcessRunner:
-        return ProcessRunner(
-            self._reactor,
-            variables,
-            plan.sandbox,
-            mark,
-            plan.launch.rlimits,
-            self._streams(plan.launch.output),
-            self._groups,
-            lambda: self._is_alone(plan.task_id),
-            signal.Signals[plan.launch.kill_signal],
-        )
+    def _process(self, plan: TaskPlan) -> ProcessRunner:
+        def is_alone() -> bool:
+            return all(other == plan.task_id for other in self._tasks)
 
-    def _container(
-        self, plan: TaskPlan, container: Mapping[str, Any], info: Message, mark: str
-    ) -> ContainerRunner:
+        outputs = self._streams(plan.launch.output)
+        return ProcessRunner(self._reactor, plan, outputs, groups=self._groups, is_alone=is_alone)
+
+    def _container(self, plan: TaskPlan, info: Message) -> ContainerRunner:
         if self._container_id is None:
             raise ContractError("the agent did not say which container the executor runs in")
+        outputs = self._streams(plan.launch.output)
         return ContainerRunner(
-            self._reactor,
-            self._api,
-            self._container_id,
-            container,
-            info,
-            {**plan.environment, ENV_LAUNCH: mark},
-            plan.sandbox,
-            mark,
-            self._streams(plan.launch.output),
-            signal.Signals[plan.launch.kill_signal],
+            self._reactor, plan, outputs, api=self._api, executor=self._container_id, task=info
         )
 
     def _streams(self, name: str) -> tuple[Sink, Sink]:
@@ -324,33 +302,17 @@ class Supervisor:
             return
         entry.task.kill(_grace(kill.get("kill_policy"), entry.grace))
 
-    def _attach(
-        self,
-        task_id: str,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
-    ) -> Attached:
+    def _attach(self, task_id: str, command: OperatorCommand, operator: Operator) -> Attached:
         entry = self._tasks.get(task_id)
         if entry is None or entry.task is None:
             raise CannotAttach("its task has ended")
-        return entry.task.attach(command, environment, terminal, operator)
+        return entry.task.attach(command, operator)
 
     # What tasks tell
 
-    def starting(self, task_id: str, message: str) -> None:
-        self._send(task_id, "TASK_STARTING", message)
-
-    def running(self, task_id: str) -> None:
-        self._send(task_id, "TASK_RUNNING")
-
-    def killing(self, task_id: str) -> None:
-        if self._reports_killing:
-            self._send(task_id, "TASK_KILLING")
-
-    def hanging(self, task_id: str, message: str) -> None:
-        self._send(task_id, "TASK_RUNNING", message)
+    def update(self, task_id: str, state: str, message: str | None = None) -> None:
+        if state != "TASK_KILLING" or self._reports_killing:
+            self._send(task_id, state, message)
 
     def health_changed(self, task_id: str, healthy: bool, explanation: str) -> None:
         entry = self._tasks[task_id]
@@ -378,14 +340,6 @@ class Supervisor:
         message: str,
         reason: str | None = None,
         causes: Causes = NO_CAUSES,
-    ) -> None:
-        self._finish(task_id, state, message, reason, causes)
-
-    def _is_alone(self, task_id: str) -> bool:
-        return all(other == task_id for other in self._tasks)
-
-    def _finish(
-        self, task_id: str, state: str, message: str, reason: str | None, causes: Causes = NO_CAUSES
     ) -> None:
         self._log(f"task {task_id}: {state}: {message}")
         self._send(task_id, state, message, reason, causes)

@@ -1,10 +1,11 @@
-"""Runs one task: config files, hook, command, checks and kill; leaves no process behind."""
+"""Runs one task: preparation, command, checks and kill; leaves no process behind."""
 
 from __future__ import annotations
 
-from typing import Callable, Mapping, Protocol, Sequence
+from functools import partial
+from typing import Callable, Protocol, Sequence
 
-from holdfast_executor import checks, interpreter, port_users, secret_files, templates
+from holdfast_executor import checks, interpreter, port_users
 from holdfast_executor.check_runner import CheckRunner
 from holdfast_executor.contract.causes import (
     DISK_FULL,
@@ -14,15 +15,19 @@ from holdfast_executor.contract.causes import (
     PORT_IN_USE,
     Causes,
 )
-from holdfast_executor.contract.launch import TaskLaunch
-from holdfast_executor.fetched_files import FetchedFiles
-from holdfast_executor.hook_gate import HookGate
+from holdfast_executor.contract.launch import Hook
 from holdfast_executor.output import most_telling
+from holdfast_executor.preparation import Failure, Step, TaskPlan
 from holdfast_executor.reactor import Reactor, Timer
-from holdfast_executor.runner import Attached, CannotAttach, Exit, Operator, Runner, Terminal
+from holdfast_executor.runner import (
+    Attached,
+    CannotAttach,
+    Exit,
+    Operator,
+    OperatorCommand,
+    Runner,
+)
 from holdfast_executor.volumes import disk_space
-from holdfast_executor.volumes.locks import VolumeLocks
-from holdfast_executor.volumes.paths import Volumes
 
 FIRST_SWEEP = 0.02
 """Seconds until the next check for remaining processes; doubled up to LAST_SWEEP."""
@@ -33,55 +38,10 @@ HANGING_SECONDS = 10.0
 """Seconds after SIGKILL when a process counts as hanging."""
 
 
-class TaskPlan:
-    """What to run; complete before the start."""
-
-    __slots__ = (
-        "address",
-        "environment",
-        "health",
-        "launch",
-        "ports",
-        "readiness",
-        "sandbox",
-        "task_id",
-        "volumes",
-    )
-
-    def __init__(
-        self,
-        task_id: str,
-        launch: TaskLaunch,
-        environment: Mapping[str, str],
-        sandbox: str,
-        volumes: Volumes,
-        health: tuple[checks.CommandCheck, checks.HealthPolicy] | None,
-        readiness: checks.CommandCheck | None,
-        ports: tuple[int, ...] = (),
-        address: str = "127.0.0.1",
-    ) -> None:
-        """`ports` are the agent's ports that belong to the task."""
-        self.task_id = task_id
-        self.launch = launch
-        self.environment = environment
-        self.sandbox = sandbox
-        self.volumes = volumes
-        self.health = health
-        self.readiness = readiness
-        self.ports = ports
-        self.address = address
-
-
 class Owner(Protocol):
     """Receives reports from a task. The last call is `ended`, when nothing is left of the task."""
 
-    def starting(self, task_id: str, message: str) -> None: ...
-
-    def running(self, task_id: str) -> None: ...
-
-    def killing(self, task_id: str) -> None: ...
-
-    def hanging(self, task_id: str, message: str) -> None: ...
+    def update(self, task_id: str, state: str, message: str | None = None) -> None: ...
 
     def health_changed(self, task_id: str, healthy: bool, explanation: str) -> None: ...
 
@@ -95,25 +55,24 @@ class Owner(Protocol):
 
 
 class Task:
-    """Runs a TaskPlan with a Runner. `locks`, `files` and `gate` are shared by all tasks."""
+    """Takes a TaskPlan through the steps, as their StartingTask, then runs it with a Runner."""
 
     def __init__(
         self,
         reactor: Reactor,
         plan: TaskPlan,
         runner: Runner,
-        locks: VolumeLocks,
-        files: FetchedFiles,
-        gate: HookGate,
+        *,
+        steps: Sequence[Step],
         owner: Owner,
         log: Callable[[str], None],
     ) -> None:
         self._reactor = reactor
-        self._plan = plan
+        self.plan = plan
         self._runner = runner
-        self._locks = locks
-        self._files = files
-        self._gate = gate
+        self._steps = iter(steps)
+        self._reached: list[Step] = []
+        self._waits_in: Step | None = None
         self._owner = owner
         self._log = log
         self._checks: list[CheckRunner] = []
@@ -124,68 +83,66 @@ class Task:
         self._kill_started = 0.0
         self._kill_at = 0.0
         self._kill_timer: Timer | None = None
-        self._hook_timer: Timer | None = None
-        self._hook_timed_out = False
         self._outcome: tuple[str, Callable[[], tuple[str, Causes]], str | None] | None = None
         self._sweeps = 0
 
-    def start(self) -> None:
-        """Start the task when its volumes are locked and its files are unpacked.
-
-        In this order: secrets, config files, the hook if needed, the command.
-        """
-        self._locks.enter(self)
-
-    def volumes_awaited(self, message: str) -> None:
-        self._owner.starting(self._plan.task_id, message)
-
-    def volumes_refused(self, message: str) -> None:
-        self._conclude("TASK_FAILED", message)
-
-    def volumes_locked(self) -> None:
-        self._files.enter(self)
-
-    def files_awaited(self, message: str) -> None:
-        self._owner.starting(self._plan.task_id, message)
-
-    def files_refused(self, message: str) -> None:
-        self._conclude("TASK_FAILED", message)
-
-    def files_ready(self) -> None:
-        plan, launch = self._plan, self._plan.launch
-        try:
-            secret_files.check_agent(plan.sandbox, plan.environment)
-            secret_files.write(plan.sandbox, launch.secrets, plan.volumes)
-            lacking = templates.write(
-                *(plan.sandbox, launch.templates, plan.environment, plan.volumes),
-                render=not templates.left_to_command(launch),
+    def proceed(self) -> None:
+        """Go to the next step, or to the command. The first call starts the task."""
+        if self._outcome is not None:
+            return
+        step = self._waits_in = next(self._steps, None)
+        if step is None:
+            self._runner.start(
+                self.plan.launch.command,
+                self._on_command_started,
+                self._on_command_exit,
+                partial(self._on_failure, "command"),
             )
-        except (secret_files.SecretFileError, templates.ConfigError) as error:
-            self._conclude("TASK_FAILED", str(error))
+        else:
+            self._reached.append(step)
+            step.prepare(self)
+
+    def fail(self, message: str, causes: Causes = NO_CAUSES) -> None:
+        if self._outcome is None:
+            self._conclude("TASK_FAILED", message, causes=causes)
+
+    def report(self, message: str) -> None:
+        if self._outcome is None:
+            self._owner.update(self.plan.task_id, "TASK_STARTING", message)
+
+    def run(self, hook: Hook, on_success: Callable[[], None]) -> None:
+        if self._outcome is not None:
             return
-        for name, missing in lacking:
-            self._log(f"config {name}: these variables have no value: {', '.join(missing)}")
-        if launch.hook is None:
-            self._start_command()
-            return
-        self._owner.starting(self._plan.task_id, f"the {launch.hook.name} hook runs")
-        self._gate.enter(self)
+        name, step = f"{hook.name} hook", self._waits_in
+        timer: Timer | None = None
+        timed_out = False
 
-    def run_hook(self) -> None:
-        hook = self._plan.launch.hook
-        assert hook is not None
-        self._runner.start(
-            hook.command,
-            self._on_hook_started,
-            self._on_hook_exit,
-            lambda reason: self._on_failure(f"{hook.name} hook", reason),
-        )
+        def on_started() -> None:
+            nonlocal timer
+            timer = self._reactor.call_later(hook.timeout_seconds, on_timeout)
 
-    def hook_passed(self) -> None:
-        self._start_command()
+        def on_timeout() -> None:
+            nonlocal timed_out
+            timed_out = True
+            self._runner.kill()
 
-    def hook_failed(self, message: str, causes: Causes) -> None:
-        self._conclude("TASK_FAILED", message, causes=causes)
+        def on_exit(exited: Exit) -> None:
+            if timer is not None:
+                timer.cancel()
+            if self._killing:
+                self._conclude("TASK_KILLED", f"killed during its {name}")
+            elif timed_out:
+                message = f"{name}: not finished within {hook.timeout_seconds:g} s"
+                self._conclude("TASK_FAILED", message, True)
+            elif exited.code != 0:
+                message = f"{name}: {exited.description}"
+                self._conclude("TASK_FAILED", message, True, exited.reason, Causes(exited.causes))
+            else:
+                self._waits_in = step
+                on_success()
+
+        self._waits_in = None  # a kill ends the hook first
+        self._runner.start(hook.command, on_started, on_exit, partial(self._on_failure, name))
 
     def kill(self, grace: float) -> None:
         """Send the kill signal now, and SIGKILL to everything left after `grace` seconds.
@@ -201,7 +158,7 @@ class Task:
             self._killing = True
             self._kill_started = now
             self._kill_at = now + grace
-            self._owner.killing(self._plan.task_id)
+            self._owner.update(self.plan.task_id, "TASK_KILLING")
             self._stop_checks()
             self._runner.terminate()
         elif self._kill_started + grace >= self._kill_at:
@@ -211,26 +168,14 @@ class Task:
         if self._kill_timer is not None:
             self._kill_timer.cancel()
         self._kill_timer = self._reactor.call_later(self._kill_at - now, self._kill_all)
-        if self._locks.is_waiting(self):
-            self._locks.leave(self)
-            self._conclude("TASK_KILLED", "killed while waiting for its volumes")
-        elif self._files.is_waiting(self):
-            self._files.leave(self)
-            self._conclude("TASK_KILLED", "killed while waiting for fetched files")
-        elif self._gate.is_waiting(self):
-            self._conclude("TASK_KILLED", "killed while waiting for the hook")
+        if self._waits_in is not None and self._outcome is None:
+            self._conclude("TASK_KILLED", f"killed while waiting for {self._waits_in.waits_for}")
 
-    def attach(
-        self,
-        command: Sequence[str],
-        environment: Mapping[str, str],
-        terminal: Terminal | None,
-        operator: Operator,
-    ) -> Attached:
+    def attach(self, command: OperatorCommand, operator: Operator) -> Attached:
         """Run an operator's command in the same place. Raises CannotAttach."""
         if self._outcome is not None:
             raise CannotAttach("its task has ended")
-        return self._runner.attach(command, environment, terminal, operator)
+        return self._runner.attach(command, operator)
 
     def _kill_all(self) -> None:
         self._runner.kill()
@@ -243,44 +188,10 @@ class Task:
             f"SIGKILL has not ended {names} yet: Linux waits, for example for a disk that does "
             "not answer. The process ends when the disk is back or the machine restarts"
         )
-        self._log(f"task {self._plan.task_id}: {message}")
-        self._owner.hanging(self._plan.task_id, message)
+        self._log(f"task {self.plan.task_id}: {message}")
+        self._owner.update(self.plan.task_id, "TASK_RUNNING", message)
 
-    # Hook and command
-
-    def _on_hook_started(self) -> None:
-        hook = self._plan.launch.hook
-        assert hook is not None
-        self._hook_timer = self._reactor.call_later(hook.timeout_seconds, self._on_hook_timeout)
-
-    def _on_hook_timeout(self) -> None:
-        self._hook_timed_out = True
-        self._runner.kill()
-
-    def _on_hook_exit(self, exited: Exit) -> None:
-        if self._hook_timer is not None:
-            self._hook_timer.cancel()
-        hook = self._plan.launch.hook
-        assert hook is not None
-        if self._killing:
-            self._conclude("TASK_KILLED", f"killed during its {hook.name} hook")
-        elif self._hook_timed_out:
-            message = f"{hook.name} hook: not finished within {hook.timeout_seconds:g} s"
-            self._conclude("TASK_FAILED", message, True)
-        elif exited.code != 0:
-            message = f"{hook.name} hook: {exited.description}"
-            self._conclude("TASK_FAILED", message, True, exited.reason, Causes(exited.causes))
-        else:
-            self._gate.passed()
-            self._start_command()
-
-    def _start_command(self) -> None:
-        self._runner.start(
-            self._plan.launch.command,
-            self._on_command_started,
-            self._on_command_exit,
-            lambda reason: self._on_failure("command", reason),
-        )
+    # The command
 
     def _on_failure(self, what: str, reason: str) -> None:
         if self._killing:
@@ -292,12 +203,12 @@ class Task:
     def _on_command_started(self) -> None:
         if self._killing:
             return
-        self._owner.running(self._plan.task_id)
-        if self._plan.health is not None:
+        self._owner.update(self.plan.task_id, "TASK_RUNNING")
+        if self.plan.health is not None:
             self._health = checks.HealthState(started=self._reactor.now())
-            self._checks.append(self._check(self._plan.health[0], self._on_health_result))
-        if self._plan.readiness is not None:
-            self._checks.append(self._check(self._plan.readiness, self._on_readiness_result))
+            self._checks.append(self._check(self.plan.health[0], self._on_health_result))
+        if self.plan.readiness is not None:
+            self._checks.append(self._check(self.plan.readiness, self._on_readiness_result))
 
     def _on_command_exit(self, exited: Exit) -> None:
         causes = Causes((*exited.causes, HEALTH_CHECK) if self._unhealthy else exited.causes)
@@ -317,9 +228,9 @@ class Task:
         return CheckRunner(self._reactor, check, self._runner.check_run(check), on_result)
 
     def _on_health_result(self, code: int | None, explanation: str) -> None:
-        assert self._plan.health is not None
+        assert self.plan.health is not None
         self._health, report = checks.on_health_result(
-            self._plan.health[1], self._health, self._reactor.now(), code == 0
+            self.plan.health[1], self._health, self._reactor.now(), code == 0
         )
         if report is None:
             return
@@ -328,19 +239,19 @@ class Task:
             explanation = f"health check failed {often}: {explanation}"
             if report.kill and self._health.initializing:
                 explanation += NEVER_HEALTHY
-            self._log(f"task {self._plan.task_id}: {explanation}")
-        self._owner.health_changed(self._plan.task_id, report.healthy, explanation)
+            self._log(f"task {self.plan.task_id}: {explanation}")
+        self._owner.health_changed(self.plan.task_id, report.healthy, explanation)
         if report.kill:
             self._unhealthy = explanation
-            self._owner.kill_unhealthy(self._plan.task_id)
+            self._owner.kill_unhealthy(self.plan.task_id)
 
     def _on_readiness_result(self, code: int | None, explanation: str) -> None:
         self._readiness, is_news = checks.on_readiness_result(
             self._readiness, self._reactor.now(), code, explanation
         )
         if is_news:
-            self._log(f"task {self._plan.task_id}: readiness check: {explanation}")
-            self._owner.readiness_changed(self._plan.task_id, code, explanation)
+            self._log(f"task {self.plan.task_id}: readiness check: {explanation}")
+            self._owner.readiness_changed(self.plan.task_id, code, explanation)
 
     def _stop_checks(self) -> None:
         for runner in self._checks:
@@ -362,7 +273,7 @@ class Task:
         `by_itself`: a command of the task has failed, so that its output may tell why.
         """
 
-        reports = self._plan.launch.reports
+        reports = self.plan.launch.reports
 
         def complete() -> tuple[str, Causes]:
             told = self._runner.last_lines()
@@ -370,7 +281,7 @@ class Task:
                 said = told[1:] if state == "TASK_FINISHED" and reports else ()
                 return ": ".join(filter(None, (message, *said))), causes
             line = most_telling(told)
-            lacks = interpreter.missing(line, self._plan.sandbox, self._plan.volumes)
+            lacks = interpreter.missing(line, self.plan.sandbox, self.plan.volumes)
             texts, found = self._lacks(causes.codes)
             return ": ".join(filter(None, (message, *texts, line, lacks))), found
 
@@ -383,8 +294,8 @@ class Task:
         """Return what the machine does not give the task, whatever its server says of that: in
         words, and as causes besides these `codes`."""
         # Nothing of the task is left by now: who has its ports is somebody else.
-        taken = port_users.used(self._plan.ports, self._plan.address)
-        full = disk_space.full(self._plan.sandbox, self._plan.volumes.paths)
+        taken = port_users.used(self.plan.ports, self.plan.address)
+        full = disk_space.full(self.plan.sandbox, self.plan.volumes.paths)
         if taken:
             codes += (PORT_IN_USE,)
         if full:
@@ -417,8 +328,9 @@ class Task:
         self._runner.close()
         state, complete, reason = self._outcome
         message, causes = complete()
-        self._owner.ended(self._plan.task_id, state, message, reason, causes)
-        self._gate.left(self, message if state == "TASK_FAILED" else None, causes)
+        self._owner.ended(self.plan.task_id, state, message, reason, causes)
+        for step in reversed(self._reached):
+            step.release(self, Failure(message, causes) if state == "TASK_FAILED" else None)
 
 
 def _background(left: Sequence[object]) -> str:

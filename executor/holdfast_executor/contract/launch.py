@@ -59,6 +59,13 @@ class RLimit(NamedTuple):
     hard: int | None
 
 
+class Volume(NamedTuple):
+    """A persistent volume at `path` in the sandbox; `settings` has those that are not default."""
+
+    path: str
+    settings: Mapping[str, Any]
+
+
 class TaskLaunch(NamedTuple):
     """Everything needed to start a task that Mesos' own TaskInfo fields do not have.
 
@@ -72,6 +79,7 @@ class TaskLaunch(NamedTuple):
     `reports`: once it has finished, the last line of its stdout tells what it has done.
     `for_0_2_0`: it goes to an executor of that release, so it has a version that this one reads,
     unless it requires more than that has.
+    `volumes`: only those with settings are sent; the executor finds all in its ExecutorInfo.
 
     A new field is written only if it is used, and `requires` names its feature.
     """
@@ -90,6 +98,7 @@ class TaskLaunch(NamedTuple):
     reports: bool = False
     beside: bool = False
     for_0_2_0: bool = False
+    volumes: tuple[Volume, ...] = ()
 
     @property
     def requires(self) -> frozenset[str]:
@@ -100,7 +109,8 @@ class TaskLaunch(NamedTuple):
             features.REPORTS: self.reports,
             features.BESIDE: self.beside,
         }
-        return frozenset(name for name in used if used[name])
+        settings = {features.VOLUME_SETTING + name for v in self.volumes for name in v.settings}
+        return frozenset(name for name in used if used[name]) | settings
 
     def encode(self) -> str:
         """Return the record as base64 text for the JSON field `TaskInfo.data`."""
@@ -120,11 +130,13 @@ class TaskLaunch(NamedTuple):
         }
         if self.requires:
             document[features.REQUIRES] = sorted(self.requires)
-        if self.repository:
-            document["repository"] = self.repository
-        for name in ("reports", "beside"):
-            if getattr(self, name):
-                document[name] = True
+        optional = {
+            "repository": self.repository,
+            "reports": self.reports,
+            "beside": self.beside,
+            "volumes": [volume._asdict() for volume in self.volumes if volume.settings],
+        }
+        document.update({key: value for key, value in optional.items() if value})
         if self.container is not None:
             document["container"] = self.container
         text = json.dumps(document, sort_keys=True, separators=(",", ":"))
@@ -142,6 +154,7 @@ _PARTS: Mapping[str, tuple[str, ...]] = {
     "templates": ConfigTemplate._fields,
     "hook": Hook._fields,
     "rlimits": RLimit._fields,
+    "volumes": Volume._fields,
     "secrets": confidential.Secret._fields,
     "certificates": confidential.Certificate._fields,
 }
@@ -165,6 +178,9 @@ def _check_known(document: Mapping[str, Any]) -> None:
             for number, item in enumerate(value if isinstance(value, list) else [value]):
                 if isinstance(item, dict):
                     features.check_keys(item, known, key if item is value else f"{key}[{number}]")
+        for where, item in _objects(document, "volumes"):
+            settings = _object(item.get("settings"), f"{where}.settings")
+            features.check_keys(settings, features.VOLUME_SETTINGS, f"{where}.settings")
     except ValueError as error:
         raise ContractError(
             f"the launch was refused: {error}. Nothing was run. `holdfast pod restart` starts the"
@@ -177,9 +193,7 @@ def _decode(data: str) -> TaskLaunch:
         document = json.loads(base64.b64decode(data, validate=True))
     except (binascii.Error, ValueError) as error:
         raise ContractError(f"task data is not base64 of JSON: {error}") from None
-    if not isinstance(document, dict):
-        raise ContractError(f"task data: expected an object, found {_kind(document)}")
-    _check_known(document)
+    _check_known(_object(document, "task data"))
     version = document["version"]
     contained = version == VERSION_WITH_CONTAINER or "container" in document
     try:
@@ -198,7 +212,7 @@ def _decode(data: str) -> TaskLaunch:
             )
             for where, item in _objects(document, "templates")
         ),
-        hook=_hook(document.get("hook")),
+        hook=None if document.get("hook") is None else _hook(_object(document["hook"], "hook")),
         rlimits=tuple(
             RLimit(
                 name=_rlimit_name(item, where),
@@ -210,12 +224,13 @@ def _decode(data: str) -> TaskLaunch:
         output=_plain_name(document, "output") if document.get("output") else "",
         secrets=secrets,
         certificates=certificates,
-        container=_container(document) if contained else None,
+        container=_object(document.get("container"), "container") if contained else None,
         kill_signal=_signal_name(document.get("kill_signal", "SIGTERM")),
         repository=_text(document, "repository") if "repository" in document else "",
         reports=document.get("reports") is True,
         beside=document.get("beside") is True,
         for_0_2_0=version != VERSION_WITH_FEATURES and features.REQUIRES in document,
+        volumes=tuple(_volume(item, where) for where, item in _objects(document, "volumes")),
     )
 
 
@@ -225,18 +240,15 @@ def _signal_name(value: object) -> str:
     return value
 
 
-def _container(document: Mapping[str, Any]) -> dict[str, Any]:
-    value = document.get("container")
-    if not isinstance(value, dict):
-        raise ContractError(f"container: expected an object, found {_kind(value)}")
-    return value
+def _volume(item: Mapping[str, Any], where: str) -> Volume:
+    for name, value in item["settings"].items():
+        kind = features.VOLUME_SETTINGS[name]
+        if not isinstance(value, kind):
+            raise ContractError(f"{where}.{name}: expected {kind.__name__}, found {_kind(value)}")
+    return Volume(_plain_name(item, "path", where), item["settings"])
 
 
-def _hook(value: object) -> Hook | None:
-    if value is None:
-        return None
-    if not isinstance(value, dict):
-        raise ContractError(f"hook: expected an object, found {_kind(value)}")
+def _hook(value: Mapping[str, Any]) -> Hook:
     name = _text(value, "name", "hook")
     if name not in HOOK_NAMES:
         raise ContractError(f"hook.name: expected one of {', '.join(HOOK_NAMES)}, found {name!r}")
@@ -249,9 +261,7 @@ def _hook(value: object) -> Hook | None:
 
 
 def _environment(document: Mapping[str, Any]) -> dict[str, str]:
-    value = document.get("environment")
-    if not isinstance(value, dict):
-        raise ContractError(f"environment: expected an object, found {_kind(value)}")
+    value = _object(document.get("environment"), "environment")
     for name, text in value.items():
         if not name or "=" in name or "\0" in name:
             raise ContractError(f"environment: {name!r} is not a valid name of a variable")
@@ -265,10 +275,13 @@ def _objects(document: Mapping[str, Any], key: str) -> list[tuple[str, Mapping[s
     if not isinstance(value, list):
         raise ContractError(f"{key}: expected a list, found {_kind(value)}")
     items = [(f"{key}[{number}]", item) for number, item in enumerate(value)]
-    for where, item in items:
-        if not isinstance(item, dict):
-            raise ContractError(f"{where}: expected an object, found {_kind(item)}")
-    return items
+    return [(where, _object(item, where)) for where, item in items]
+
+
+def _object(value: object, where: str) -> dict[str, Any]:
+    if not isinstance(value, dict):
+        raise ContractError(f"{where}: expected an object, found {_kind(value)}")
+    return value
 
 
 def _text(document: Mapping[str, Any], key: str, where: str = "") -> str:

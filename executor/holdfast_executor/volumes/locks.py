@@ -11,8 +11,9 @@ from __future__ import annotations
 import errno
 import fcntl
 import os
-from typing import Callable, Iterable, Protocol
+from typing import Callable
 
+from holdfast_executor.preparation import Failure, StartingTask, Step
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.volumes.access import close_to_others
 from holdfast_executor.volumes.lock_holders import holders
@@ -32,52 +33,38 @@ class VolumeLockError(Exception):
     """The folder of a volume cannot be opened; the text names it."""
 
 
-class Guest(Protocol):
-    """A task that needs the volumes."""
+class VolumeLocks(Step):
+    """The executor keeps the locks until it ends."""
 
-    def volumes_awaited(self, message: str) -> None: ...
-
-    def volumes_locked(self) -> None: ...
-
-    def volumes_refused(self, message: str) -> None: ...
-
-
-class VolumeLocks:
-    """Shared by the tasks of an executor, which keeps the locks until it ends."""
+    waits_for = "its volumes"
 
     def __init__(
         self, reactor: Reactor, log: Callable[[str], None], patience: float = PATIENCE
     ) -> None:
+        super().__init__()
         self._reactor = reactor
         self._log = log
         self._patience = patience
         self._wanted: dict[str, str] = {}
-        self._waiting: list[Guest] = []
+        self._locked: set[str] = set()
         self._deadline = 0.0
         self._timer: Timer | None = None
 
-    def want(self, sandbox: str, volumes: Iterable[str]) -> None:
-        """Request locks for these volumes before the first task starts."""
-        self._wanted = {path: os.path.join(sandbox, path) for path in volumes}
-
-    def enter(self, guest: Guest) -> None:
-        """Call the guest, now or later, when all volumes are locked or cannot be."""
-        self._waiting.append(guest)
-        if len(self._waiting) == 1:
+    def prepare(self, task: StartingTask) -> None:
+        for volume in task.plan.persistent:
+            if volume.path not in self._locked:
+                self._wanted[volume.path] = os.path.join(task.plan.sandbox, volume.path)
+        self.waiting.append(task)
+        if len(self.waiting) == 1:
             self._deadline = self._reactor.now() + self._patience
             self._close_to_others()
             self._try(first=True)
         else:
-            guest.volumes_awaited(self._complaint())
+            task.report(self._complaint())
 
-    def is_waiting(self, guest: Guest) -> bool:
-        """Return True if the guest is still waiting."""
-        return guest in self._waiting
-
-    def leave(self, guest: Guest) -> None:
-        """Remove a waiting guest."""
-        self._waiting.remove(guest)
-        if not self._waiting and self._timer is not None:
+    def release(self, task: StartingTask, failure: Failure | None) -> None:
+        super().release(task, failure)
+        if not self.waiting and self._timer is not None:
             self._timer.cancel()
 
     def _try(self, first: bool = False) -> None:
@@ -87,8 +74,8 @@ class VolumeLocks:
             self._refuse(str(error))
             return
         if not self._wanted:
-            for guest in self._all_waiting():
-                guest.volumes_locked()
+            for task in self.take_waiting():
+                task.proceed()
         elif self._reactor.now() >= self._deadline:
             self._refuse(
                 f"{self._complaint()} after {self._patience:g} s: nothing was started, and the "
@@ -97,8 +84,8 @@ class VolumeLocks:
         else:
             if first:
                 self._log(f"{self._complaint()}; waiting up to {self._patience:g} s")
-                for guest in self._waiting:
-                    guest.volumes_awaited(self._complaint())
+                for task in self.waiting:
+                    task.report(self._complaint())
             self._timer = self._reactor.call_later(LOOK_AGAIN, self._try)
 
     def _close_to_others(self) -> None:
@@ -129,6 +116,7 @@ class VolumeLocks:
                 locked = True
             if locked:
                 del self._wanted[name]
+                self._locked.add(name)
 
     def _complaint(self) -> str:
         """Return which volumes are locked by others, and by whom."""
@@ -143,12 +131,8 @@ class VolumeLocks:
         return f"process {shown}" if len(processes) == 1 else f"processes {shown}"
 
     def _refuse(self, message: str) -> None:
-        for guest in self._all_waiting():
-            guest.volumes_refused(message)
-
-    def _all_waiting(self) -> list[Guest]:
-        waiting, self._waiting = self._waiting, []
-        return waiting
+        for task in self.take_waiting():
+            task.fail(message)
 
 
 def lock(folder: str) -> bool:

@@ -11,7 +11,7 @@ from typing import Any, Callable, Mapping
 
 from holdfast_executor.contract.volume_use import VolumeUse, encode
 from holdfast_executor.output import Pump
-from holdfast_executor.process import SpawnError, spawn
+from holdfast_executor.process import SpawnError
 from holdfast_executor.reactor import Reactor
 
 EVERY_SECONDS = 60.0
@@ -47,9 +47,8 @@ class VolumeMeter:
                 self._paths[id_] = os.path.join(sandbox, disk["volume"]["container_path"])
                 if disk.get("source", {}).get("type") == "MOUNT":
                     self._whole.add(id_)
-        if (
-            self._paths
-        ):  # at once: a server that finds its disk full soon ends, and its executor too
+        # At once: a server that finds its disk full soon ends, and its executor too.
+        if self._paths:
             self._measure()
 
     def _measure(self) -> None:
@@ -64,15 +63,12 @@ class VolumeMeter:
         environment = {"PATH": os.environ.get("PATH", os.defpath)}
         nowhere = os.open(os.devnull, os.O_WRONLY)
         try:
-            pid = spawn(command, environment, "/", pump.write_end, nowhere)
+            pid = pump.spawn(command, environment, "/", stderr=nowhere)
         except SpawnError:  # the limits of the tasks apply here, too: the next try is later
-            pump.started()
-            pump.finish()
             self._rest()
             return
         finally:
             os.close(nowhere)
-        pump.started()
         self._groups[pid] = _MARK
 
         def ended(_status: int) -> None:

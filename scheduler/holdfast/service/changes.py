@@ -5,9 +5,19 @@ are not.
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from itertools import chain
+from typing import Any
 
 from holdfast.service.admission.rules import forbidden_changes
-from holdfast.service.model import HooksSpec, PodSpec, ServiceSpec, TaskSpec, VolumeKind, VolumeSpec
+from holdfast.service.model import (
+    FREE,
+    REFUSED,
+    HooksSpec,
+    PodSpec,
+    ServiceSpec,
+    TaskSpec,
+    VolumeKind,
+    VolumeSpec,
+)
 from holdfast.service.problems import Problem
 
 KEEP = "the service keeps running unchanged"
@@ -84,7 +94,7 @@ def pod_changed(old: PodSpec, new: PodSpec) -> bool:
 
     Not for `count`, placement and the like, which matter for new instances or for how updates
     proceed; not for hooks, which run in new instances only; not for resource sets that no task
-    uses; not for the rules by which volumes grow; not for `fenced`.
+    uses; not for the FREE fields of volumes; not for `fenced`.
     """
     return running_part(old) != running_part(_as_large(old, new))
 
@@ -123,8 +133,8 @@ def running_part(pod: PodSpec) -> PodSpec:
     """Return the pod without what its running instances do not notice: of a backup they have the
     resources alone."""
     used = {task.resource_set for task in pod.tasks}
-    if any(volume.grow for volume in pod.volumes):
-        pod = pod.with_volumes(lambda volume: replace(volume, grow=None))
+    if any(volume.marked(FREE) for volume in pod.volumes):
+        pod = pod.with_volumes(_without_free_fields)
     return replace(
         pod,
         count=0,
@@ -146,6 +156,16 @@ def running_part(pod: PodSpec) -> PodSpec:
         ),
         resource_sets=tuple(each for each in pod.resource_sets if each.id in used),
     )
+
+
+def _without_free_fields(volume: VolumeSpec) -> VolumeSpec:
+    defaults: dict[str, Any] = {each.name: each.default for each in volume.marked(FREE)}
+    return replace(volume, **defaults)
+
+
+def volume_identity(volume: VolumeSpec) -> dict[str, object]:
+    """Return the fields in which a volume with the same data cannot differ."""
+    return {each.name: getattr(volume, each.name) for each in volume.marked(REFUSED)}
 
 
 def _identity(old: ServiceSpec, new: ServiceSpec) -> Iterator[Refusal]:
@@ -247,10 +267,9 @@ def _volumes(path: str, old: Iterable[VolumeSpec], new: Iterable[VolumeSpec]) ->
     now = {volume.path: volume for volume in new}
     for volume in old:
         kept = now.get(volume.path)
-        same = kept and replace(kept, size_mb=volume.size_mb, grow=volume.grow) == volume
-        if not kept or not same:
-            became = kept or "none"
+        if kept is None or volume_identity(kept) != volume_identity(volume):
             yield (
                 path,
-                f"cannot change from {volume} to {became}: the data on this volume would be lost",
+                f"cannot change from {volume} to {kept or 'none'}: the data on this volume would "
+                "be lost",
             )

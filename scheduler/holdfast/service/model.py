@@ -6,10 +6,10 @@ in MB, times in seconds, cpus in fractions of a CPU, as in dcos-commons.
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import Field, asdict, dataclass, field, fields, replace
 from enum import StrEnum
 from functools import cached_property
-from typing import Final, Literal, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.extra_model import EndpointSpec, RuleSpec
@@ -126,6 +126,17 @@ class GrowthRule:
     approve: bool = False
 
 
+ON_CHANGE: Final = "on_change"
+FREE: Final = {ON_CHANGE: "free"}
+"""Marks a field of a volume that can change while its instances keep running."""
+RESTARTS: Final = {ON_CHANGE: "restarts"}
+"""Marks one whose change restarts the instances, with a new executor and the same data."""
+REFUSED: Final = {ON_CHANGE: "refused"}
+"""Marks one whose change would need another volume, and so lose the data."""
+FOR_EXECUTOR: Final = {"for_executor": "yes"}
+"""Marks a setting that a step of the executor acts on, as in `RESTARTS | FOR_EXECUTOR`."""
+
+
 @dataclass(frozen=True, slots=True)
 class VolumeSpec:
     """A persistent volume, mounted at `path` in the sandbox.
@@ -134,11 +145,21 @@ class VolumeSpec:
     Without `grow` a volume grows only if an operator or a larger `size_mb` says so.
     """
 
-    path: str
-    size_mb: int
-    kind: VolumeKind = VolumeKind.ROOT
-    profiles: tuple[str, ...] = ()
-    grow: GrowthRule | None = None
+    path: str = field(metadata=REFUSED)
+    size_mb: int = field(metadata=RESTARTS)
+    kind: VolumeKind = field(default=VolumeKind.ROOT, metadata=REFUSED)
+    profiles: tuple[str, ...] = field(default=(), metadata=REFUSED)
+    grow: GrowthRule | None = field(default=None, metadata=FREE)
+
+    def marked(self, mark: Mapping[str, str]) -> list[Field[Any]]:
+        """Return the fields with that mark that do not have their default."""
+        marked = (each for each in fields(self) if mark.items() <= each.metadata.items())
+        return [each for each in marked if getattr(self, each.name) != each.default]
+
+    @property
+    def settings(self) -> dict[str, Any]:
+        """Return the settings for the executor, as JSON; defaults are left out."""
+        return {each.name: asdict(self)[each.name] for each in self.marked(FOR_EXECUTOR)}
 
     def __str__(self) -> str:
         kind = "" if self.kind is VolumeKind.ROOT else f" {self.kind}"

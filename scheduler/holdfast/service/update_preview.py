@@ -3,10 +3,10 @@
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 
-from holdfast.service.changes import executor_changed, pod_changed, running_part
+from holdfast.service.changes import executor_changed, pod_changed, volume_identity
 from holdfast.service.differences import field_name, task_differences
 from holdfast.service.instance_names import type_and_index
-from holdfast.service.model import PodSpec, ServiceSpec, VolumeKind
+from holdfast.service.model import PodSpec, ServiceSpec, VolumeKind, VolumeSpec
 from holdfast.service.one_off import task_changed
 
 NOTHING = "nothing"
@@ -67,7 +67,7 @@ def _change(old: PodSpec, new: PodSpec) -> tuple[str, str]:
     if not any(task_changed(old, new, task.name) for task in new.tasks):
         return NOTHING, LARGER_DISK if _has_small_disk(old, new) else ""
     changed = ", ".join(_changes(old, new))
-    if _size(running_part(old)) != _size(running_part(new)):
+    if _size(old) != _size(new):
         return RESIZE, f"stopped, resized on its agent, started with its data: {changed}"
     if executor_changed(old, new):
         return RESTART, f"whole pod restarts on its agent with its data: {changed}"
@@ -85,14 +85,18 @@ def _has_small_disk(old: PodSpec, new: PodSpec) -> bool:
 
 def _size(pod: PodSpec) -> object:
     """Return the size of an instance's reservation, without names and addresses of ports."""
+
+    def disks(volumes: Sequence[VolumeSpec]) -> object:
+        return [(volume_identity(volume), volume.size_mb) for volume in volumes]
+
     sets = {
         each.id: (
-            *(each.cpus, each.gpus, each.memory_mb, each.volumes),
+            (each.cpus, each.gpus, each.memory_mb, disks(each.volumes)),
             tuple((port.name, port.port, port.ranges) for port in each.ports),
         )
         for each in pod.reserved_sets
     }
-    return pod.shared_volumes, sets
+    return disks(pod.shared_volumes), sets
 
 
 def _changes(old: PodSpec, new: PodSpec) -> Iterator[str]:

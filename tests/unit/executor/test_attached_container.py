@@ -5,7 +5,7 @@ from typing import Any, cast
 
 from holdfast_executor.attached_container import AttachedContainer
 from holdfast_executor.operator_api import OperatorApi
-from holdfast_executor.runner import Exit
+from holdfast_executor.runner import Exit, OperatorCommand
 
 
 class Agent:
@@ -47,7 +47,9 @@ class Operator:
 def test_he_is_told_which_permission_is_missing() -> None:
     """Mesos lets executors start such containers, but not write to them if there are ACLs."""
     agent, operator = Agent(), Operator()
-    attached = AttachedContainer(cast(OperatorApi, agent), {}, ["cat"], {}, None, operator)
+    attached = AttachedContainer(
+        cast(OperatorApi, agent), {}, OperatorCommand(["cat"], {}, None), operator
+    )
     attached._on_body(200, b"")
     agent.refuse(b"HTTP/1.1 403 Forbidden\r\n\r\n")
     assert b"attach_containers_input" in operator.read

@@ -289,6 +289,7 @@ def test_a_command_beside_a_container_that_ends_once_nobody_is_in_it(
     executor.launch(launch_of(BESIDE + later, beside=True))
     eventually(lambda: str(executor.sandbox) in executor.read("stdout"), "it has found it")
     (process,) = containers.processes.values()
+    agent.status("TASK_RUNNING")
     assert process.poll() is None
     assert agent.states() == ["TASK_RUNNING"]
     (executor.sandbox / "free").touch()

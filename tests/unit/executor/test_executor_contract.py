@@ -38,6 +38,7 @@ launches = st.builds(
     container=st.none() | st.dictionaries(names, texts),
     kill_signal=st.sampled_from(["SIGTERM", "SIGINT"]),
     for_0_2_0=st.just(False),
+    volumes=st.just(()),  # test_preparation.py has those with settings
 )
 
 

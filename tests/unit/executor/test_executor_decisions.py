@@ -17,7 +17,7 @@ from holdfast_executor.checks import (
     on_readiness_result,
     readiness_check_of,
 )
-from holdfast_executor.environment import own_address, task_environment
+from holdfast_executor.environment import inherited, own_address
 from holdfast_executor.settings import Settings, SettingsError, read
 from holdfast_executor.updates import FIRST_RETRY, LAST_RETRY, UpdateLog
 
@@ -257,8 +257,8 @@ def test_wrong_settings_name_their_variable(name: str, value: str) -> None:
 
 def test_a_container_with_an_address_keeps_it() -> None:
     own = {"MESOS_CONTAINER_IP": "9.9.9.9", "LIBPROCESS_IP": "1.1.1.1"}
-    assert task_environment(own, {}, "t", "/s", "2.2.2.2", "m")["MESOS_CONTAINER_IP"] == "9.9.9.9"
-    assert task_environment({}, {}, "t", "/s", "2.2.2.2", "m")["MESOS_CONTAINER_IP"] == "2.2.2.2"
+    assert inherited(own, "2.2.2.2")["MESOS_CONTAINER_IP"] == "9.9.9.9"
+    assert inherited({}, "2.2.2.2")["MESOS_CONTAINER_IP"] == "2.2.2.2"
 
 
 def unknown() -> str:

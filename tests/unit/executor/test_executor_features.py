@@ -8,7 +8,7 @@ import pytest
 
 from holdfast_executor.contract import features, framework_message, volume_use
 from holdfast_executor.contract.confidential import Certificate, Secret
-from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
+from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch, Volume
 from holdfast_executor.contract.session_order import SessionOrder
 from tests.releases.install import installed
 from tests.releases.table import BY_VERSION
@@ -30,12 +30,13 @@ def changed(data, **changes):
 
 
 def test_each_field_of_a_launch_is_one_of_0_1_0_or_has_a_feature():
-    kinds = (TaskLaunch, ConfigTemplate, Hook, RLimit, Secret, Certificate)
+    kinds = (TaskLaunch, ConfigTemplate, Hook, RLimit, Secret, Certificate, Volume)
     assert {kind.__name__: " ".join(kind._fields) for kind in kinds} == {
         "TaskLaunch": "command environment templates hook rlimits output secrets certificates"
-        " container kill_signal repository reports beside for_0_2_0",
+        " container kill_signal repository reports beside for_0_2_0 volumes",
         "ConfigTemplate": "name content destination render",
         "Hook": "name command timeout_seconds",
+        "Volume": "path settings",
         "RLimit": "name soft hard",
         "Secret": "path variable file content",
         "Certificate": "name form common_name names expires",

@@ -6,9 +6,11 @@ import os
 import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from holdfast_executor.contract.launch import Volume
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes.lock_holders import holders
 from holdfast_executor.volumes.locks import VolumeLocks
@@ -143,32 +145,32 @@ def test_a_task_is_killed_while_it_waits(
     assert list(volume.iterdir()) == []
 
 
-class Guest:
-    def __init__(self) -> None:
-        self.told: list[str] = []
+class StartingTask:
+    def __init__(self, sandbox: Path) -> None:
+        self.plan = SimpleNamespace(sandbox=str(sandbox), persistent=[Volume("data", {})])
+        self.calls: list[str] = []
 
-    def volumes_awaited(self, message: str) -> None:
-        self.told.append(f"awaited: {message}")
+    def report(self, message: str) -> None:
+        self.calls.append(f"awaited: {message}")
 
-    def volumes_locked(self) -> None:
-        self.told.append("locked")
+    def proceed(self) -> None:
+        self.calls.append("locked")
 
-    def volumes_refused(self, message: str) -> None:
-        self.told.append(f"refused: {message}")
+    def fail(self, message: str) -> None:
+        self.calls.append(f"refused: {message}")
 
 
 def told(
     folder: Path, log: Callable[[str], None] = lambda text: None, patience: float = 0.05
 ) -> list[str]:
-    """What a guest is told in the end about the volume `data` in a sandbox."""
-    reactor, guest = Reactor(), Guest()
+    """The calls that a task gets about the volume `data` in a sandbox."""
+    reactor, task = Reactor(), StartingTask(folder)
     locks = VolumeLocks(reactor, log, patience)
-    locks.want(str(folder), volumes_of({"resources": RESOURCES}))
-    locks.enter(guest)
+    locks.prepare(task)
     reactor.call_later(5 * patience, reactor.stop)
-    if locks.is_waiting(guest):
+    if locks.waiting:
         reactor.run()
-    return guest.told
+    return task.calls
 
 
 def test_after_a_while_it_is_refused_with_who_has_it(

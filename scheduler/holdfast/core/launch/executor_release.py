@@ -13,7 +13,7 @@ from holdfast.mesos.parse import parse_labels
 from holdfast.service.changes import pod_changed
 from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
 from holdfast_executor.contract import features
-from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch
+from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch, Volume
 
 VERSION_LABEL, FEATURES_LABEL = "holdfast_version", "holdfast_features"
 
@@ -77,6 +77,11 @@ def running_releases(pods: Mapping[str, Pod]) -> dict[str, ExecutorRelease]:
     }
 
 
+def launch_volumes(spec: PodSpec) -> tuple[Volume, ...]:
+    """Return the volumes of a pod as each launch of its tasks has them."""
+    return tuple(Volume(volume.path, volume.settings) for volume in spec.volumes)
+
+
 def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
     """Return the features that a launch of the task can require."""
     backs_up = task.backup is not None
@@ -89,6 +94,7 @@ def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:
         kill_signal=task.kill_signal.value,
         reports=backs_up,
         beside=backs_up and spec.image is not None,
+        volumes=launch_volumes(spec),
     ).requires
 
 

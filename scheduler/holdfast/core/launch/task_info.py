@@ -7,7 +7,12 @@ from dataclasses import dataclass, replace
 from holdfast.core.launch import secrets as confidential
 from holdfast.core.launch.backup import as_backup
 from holdfast.core.launch.containers import executor_container, task_container
-from holdfast.core.launch.executor_release import RELEASE_0_2_0, release_labels, release_of
+from holdfast.core.launch.executor_release import (
+    RELEASE_0_2_0,
+    launch_volumes,
+    release_labels,
+    release_of,
+)
 from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.records.pods import Pod, Reservation, Task
@@ -302,6 +307,7 @@ def _data(
         container=container,
         kill_signal=spec.kill_signal.value,
         for_0_2_0=release_of(launch.pod.executor) == RELEASE_0_2_0,
+        volumes=launch_volumes(launch.spec),
     )
     if spec.backup is None or spec.name in launch.paused:
         return made

@@ -1,0 +1,49 @@
+"""The steps that prepare each task, in their order."""
+
+from __future__ import annotations
+
+from typing import Callable, Mapping
+
+from holdfast_executor import secret_files, templates
+from holdfast_executor.fetched_files import FetchedFiles
+from holdfast_executor.hook_gate import HookGate
+from holdfast_executor.output import Sink
+from holdfast_executor.preparation import StartingTask, Step
+from holdfast_executor.reactor import Reactor
+from holdfast_executor.volumes.locks import VolumeLocks
+
+
+def preparation_steps(
+    reactor: Reactor, environment: Mapping[str, str], stderr: Sink, log: Callable[[str], None]
+) -> list[Step]:
+    """Return the steps of an executor. They are released in reverse order."""
+    return [
+        VolumeLocks(reactor, log),
+        FetchedFiles(reactor, environment, stderr.write),
+        TaskFiles(log),
+        HookGate(),
+    ]
+
+
+class TaskFiles(Step):
+    """Writes the secrets and the config files of a task."""
+
+    def __init__(self, log: Callable[[str], None]) -> None:
+        super().__init__()
+        self._log = log
+
+    def prepare(self, task: StartingTask) -> None:
+        plan, launch = task.plan, task.plan.launch
+        render = not templates.left_to_command(launch)
+        try:
+            secret_files.check_agent(plan.sandbox, plan.environment)
+            secret_files.write(plan.sandbox, launch.secrets, plan.volumes)
+            lacking = templates.write(
+                plan.sandbox, launch.templates, plan.environment, plan.volumes, render=render
+            )
+        except (secret_files.SecretFileError, templates.ConfigError) as error:
+            task.fail(str(error))
+            return
+        for name, missing in lacking:
+            self._log(f"config {name}: these variables have no value: {', '.join(missing)}")
+        task.proceed()
