@@ -47,7 +47,7 @@ class RestoreJudge:
         for other in (pod, self._pods.get(f"{pod.type}-0")):
             if other is None or other.source is None or spec is None:
                 continue
-            needed = other is pod or spec.first_fills_others(other.source.backup)
+            needed = other is pod or other.source.fills_others(spec)
             if needed and self._lacks(other):
                 self._violate("RESTORE", f"{short} of {name} starts before {other.name} has data")
 

@@ -9,7 +9,9 @@ from dataclasses import replace
 from functools import partial
 
 from holdfast.core import events as ev
+from holdfast.core.backups.checks import BackupChecks
 from holdfast.core.backups.repositories import RepositoryTroubles
+from holdfast.core.backups.restore_order import RestoreOrders
 from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
 from holdfast.core.commands.handler import CommandHandler
@@ -95,6 +97,7 @@ class Core:
         self._waits = Waits(ledger, self._demand)
         self._readiness = Readiness(ledger, self._reconciler)
         checks = DisruptionChecks(ledger, self._out, settings.domains, new_id)
+        self._backup_checks = BackupChecks(ledger, self._out, new_id)
         self._inspections = Inspections(self._out)
         self._headroom = Headroom(ledger, settings.executor, self._inspections)
         self._gate = Gate(ledger, checks, self._headroom.refusal, partial(recovery_pause, ledger))
@@ -126,6 +129,7 @@ class Core:
             self._evaluator.unexpected,
             self._uninstall,
             self._restores,
+            RestoreOrders(ledger, settings.executor, self._backup_checks),
             self._unreachable,
             new_id,
             self._tasks.kill,
@@ -295,8 +299,13 @@ class Core:
         self._readiness.step(now)
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
-        for event in sorted(taken, key=lambda event: isinstance(event, ev.Command)):
-            self._take(event, now)
+        for event in taken:
+            if not isinstance(event, ev.Command):
+                self._take(event, now)
+        self._backup_checks.step(now)
+        for event in taken:
+            if isinstance(event, ev.Command):
+                self._take(event, now)
         self._tasks.step(now)
         self._unreachable.look(self._offers.values(), now)
         self._unmounts.look(self._offers.values(), self._subscribed_at, now)

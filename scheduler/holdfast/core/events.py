@@ -1,5 +1,6 @@
 """Events: everything that the core learns about the world."""
 
+import math
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field, fields
 from enum import StrEnum
@@ -20,6 +21,7 @@ from holdfast.mesos.messages import (
     Quota,
     TaskStatus,
 )
+from holdfast.mesos.room import Room
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 from holdfast_executor.contract.volume_use import VolumeUse
@@ -268,19 +270,32 @@ class Recover(Command):
 
 @dataclass(frozen=True)
 class RestorePod(Command):
-    """Start an instance from a `snapshot` that `backup` made of `instance`, at a point in `time`.
+    """Restore the backup whose id is `target`, at a point in `time` as the operator typed it.
 
-    `all` names a pod type to restore as a whole, `own` the snapshot of each of its instances.
+    `all` confirms the pod type if all its instances must go back together. `found` is the listing
+    of backups, `room` what the agents have. It is refused from `until` on, in the time of the view.
     """
 
     verb = Verb.POD_RESTORE
-    backup: str
-    snapshot: str
+    found: Found = field(repr=False)
+    room: Room = field(default=Room(unknown="nobody has asked"), repr=False)
     force: bool = False
     all: str = ""
-    instance: str = ""
-    own: Mapping[str, str] | None = None
     time: str = ""
+    until: float = math.inf
+
+    @property
+    def instance(self) -> str:
+        """The instance that the backup is of, or the first of `all`; "" if it is not listed."""
+        backup = self.found.with_id(self.target)
+        return f"{self.all}-0" if self.all else backup.instance if backup else ""
+
+    def subject(self) -> list[str]:
+        return [self.verb, self.instance or self.target]
+
+    def arguments(self) -> list[str]:
+        given = [name for name in ("force", "all", "time") if getattr(self, name)]
+        return ["backup", "snapshot", *given]
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict, NotFound
+from holdfast.core.instances.homes import former_data, home_of
 from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
@@ -65,6 +66,9 @@ def replace_pod(
     pod = known_pod(ledger, name)
     if pod.reservation is None:
         raise Conflict(f"{name} has no reservation yet; there is nothing to replace")
+    if pod.replaced is not None and pod.replaced.home is not None:
+        anywhere = replace(pod.replaced.home, preferred=False)
+        pod = replace(pod, replaced=replace(pod.replaced, home=anywhere))
     if pod.source is not None:
         return begin_with(ledger, pod, pod.source, new_id, now)
     retired = Retired(new_id(), replace(pod, replace_at=None), reason, now)
@@ -114,26 +118,30 @@ def begin_with(
 
     The old volumes are kept, as those of an instance that is replaced.
     """
-    to = f" to {source.time}" if source.time else ""
-    told = [f"{pod.name} is being restored{to} from backup {source.snapshot}"]
     place = ("", "")
     if pod.reservation is not None:
         place = (pod.reservation.ip, pod.reservation.hostname)
         reason = reason or from_backup(source)
-        retired = Retired(new_id(), replace(pod, replace_at=None), reason, now)
-        ledger.put_retired(retired)
-        told.append(what_is_kept(retired))
+        ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), reason, now))
         ledger.keep_sizes(pod)
     ledger.put_pod(
         Pod(
             pod.type,
             pod.index,
             deployed=pod.deployed,
-            replaced=Predecessor(*place, source),
+            replaced=Predecessor(*place, source, home_of(ledger, pod)),
             spared={**pod.spared, **ledger.finished(pod)},
         )
     )
-    return ". ".join(filter(None, told))
+    return being_restored(ledger, pod.name, source)
+
+
+def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
+    """Say that an instance is being restored, and where its former data is."""
+    to = f" to {source.time}" if source.time else ""
+    text = f"{name} is being restored{to} from backup {source.snapshot}"
+    left = former_data(ledger.retired.values(), ledger.intents, name)
+    return f"{text}. {what_is_kept(left)}" if left is not None else text
 
 
 def what_is_kept(left: Retired) -> str:

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from itertools import chain, islice
+from typing import Any
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod
@@ -47,7 +48,7 @@ class BackupFacts:
     data: Sequence[str] = ()
     witnesses: Sequence[str] = ()
     timeout: float = 0.0
-    source: Mapping[str, str] | None = None
+    source: Mapping[str, Any] | None = None
 
 
 def backup_parameters(

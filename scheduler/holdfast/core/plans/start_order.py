@@ -36,7 +36,7 @@ class StartOrder:
         first_fills_others = (
             first is not None
             and first.source is not None
-            and spec.first_fills_others(first.source.backup)
+            and first.source.fills_others(spec)
             and is_down(self._ledger, first)
         )
         together = first_fills_others or (restored and spec.min_serving_copies is not None)

@@ -8,6 +8,7 @@ from dataclasses import replace
 from holdfast.core.effects import Acknowledge, Kill, ReadFetchError, Reconcile
 from holdfast.core.events import FetchErrorRead
 from holdfast.core.instances.after_replace import owe_restarts
+from holdfast.core.instances.homes import addresses, home_of, restored_words
 from holdfast.core.instances.pod_plans import has_taken_over
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
@@ -236,6 +237,9 @@ class TaskTracker:
         if taken_over:
             new = replace(new, replaced=None)
         ledger.put_pod(new)
+        if taken_over and old.home is not None and (here := home_of(ledger, new)) is not None:
+            moved = addresses(old.home) != addresses(here)
+            log(restored_words(new.name, old.home, here), warning=moved)
         if taken_over:
             for name in owe_restarts(ledger, new):
                 log(f"{name} will be restarted, because {new.name} was replaced")
