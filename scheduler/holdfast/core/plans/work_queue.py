@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 from sortedcontainers import SortedDict
 
 from holdfast.core.records.pods import Pod
+from holdfast.service.instance_names import type_and_index
 
 Rank = tuple[int, int]
 """Where a pod instance stands in the order of the service: its type, and its index."""
@@ -51,7 +52,9 @@ def _free(group: SortedDict[Rank, str], down: Collection[str], most: int) -> Ent
         return group.keys()[0], group.values()[0]
     if len(down) > most:
         return None
-    return next(((rank, name) for rank, name in group.items() if name in down), None)
+    type_rank, _ = group.keys()[0]
+    entries = (((type_rank, type_and_index(name)[1]), name) for name in down)
+    return min((entry for entry in entries if entry[0] in group), default=None)
 
 
 class PodTimers:

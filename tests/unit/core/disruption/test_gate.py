@@ -102,8 +102,14 @@ def test_a_denial_names_the_first_rule_that_is_not_skipped() -> None:
 
 @pytest.mark.parametrize("limit", [1, 2, 3])
 def test_the_queue_of_plans_wakes_the_first_that_the_budget_allows(limit) -> None:
-    names = ["a", "b", "c", "d"]
-    waiting = SortedDict({(0, 1): "b", (0, 2): "c"})
+    names = ["db-0", "db-1", "db-2", "db-3"]
+    waiting = SortedDict({(1, 1): "db-1", (1, 2): "db-2"})
     for down in (chosen for size in range(5) for chosen in combinations(names, size)):
         allowed = (entry for entry in waiting.items() if not exceeds(limit, down, [entry[1]]))
         assert _free(waiting, down, limit) == next(allowed, None), down
+
+
+def test_the_queue_of_plans_does_not_search_all_that_wait():
+    waiting = SortedDict({(0, 1): "db-1"})
+    waiting.items = lambda: pytest.fail("a step would take longer with more instances")
+    assert _free(waiting, ["db-0"], 1) is None
