@@ -34,7 +34,7 @@ from holdfast.core.framework.config import framework_of
 from holdfast.core.records.plan import Status
 from holdfast.daemon import gc_tuning
 from holdfast.engine.loop import Engine
-from holdfast.mesos.channel import CallResult, Outcome
+from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.mesos.messages import MasterInfo, TaskState, TaskStatus
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
@@ -67,7 +67,7 @@ class Master:
         self._news: list[tuple[float, TaskStatus]] = []
 
     def update_framework(self) -> CallResult:
-        return CallResult(Outcome.SENT)
+        return CallResult(CallOutcome.SENT)
 
     def call(self, message: Mapping[str, Any]) -> CallResult:
         now = time.monotonic()
@@ -85,7 +85,7 @@ class Master:
                 ):
                     status = TaskStatus(task, state, agent_id=agent, uuid=f"{task}/{state}")
                     self._news.append((now + after, status))
-        return CallResult(Outcome.SENT)
+        return CallResult(CallOutcome.SENT)
 
     def teardown(self) -> CallResult:
         raise AssertionError("nobody uninstalls")

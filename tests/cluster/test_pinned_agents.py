@@ -14,7 +14,7 @@ import pytest
 import requests
 
 from holdfast.mesos import calls, operations
-from holdfast.mesos.channel import Outcome
+from holdfast.mesos.channel import CallOutcome
 from holdfast.mesos.messages import Offer
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.playground import traces
@@ -288,7 +288,7 @@ def test_a_new_master_knows_agents_and_waits_for_their_word(
     removed = RawFramework(agents.master_url, f"{framework.role}-removed", program)
     removed.start().subscribed()
     removed_id = removed.id
-    assert removed.connection.teardown().outcome is Outcome.SENT
+    assert removed.connection.teardown().outcome is CallOutcome.SENT
     first = framework.run("t1", offer_of(framework, agents, 1)).agent_id
     second = framework.run("t2", offer_of(framework, agents, 2)).agent_id
     held = offer_of(framework, agents, 2)

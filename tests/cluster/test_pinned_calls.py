@@ -13,7 +13,7 @@ import pytest
 import requests
 
 from holdfast.mesos import calls, operations
-from holdfast.mesos.channel import Outcome
+from holdfast.mesos.channel import CallOutcome
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.raw_framework import RawFramework, amount, volumes
 from tests.unit.mesos.recorder import until
@@ -422,7 +422,7 @@ def test_a_framework_torn_down_leaves_its_reservations_and_nothing_else(
         operations.launch([info]),
     )
     framework.told("t1", "RUNNING")
-    assert framework.connection.teardown().outcome is Outcome.SENT
+    assert framework.connection.teardown().outcome is CallOutcome.SENT
     heir = RawFramework(one_agent.master_url, framework.role, program)
     heir.start().subscribed()
     found = heir.offer(lambda offer: bool(volumes(offer)))

@@ -10,7 +10,7 @@ import requests
 
 from holdfast.mesos import calls, operations
 from holdfast.mesos.access import Access
-from holdfast.mesos.channel import CallChannel, Outcome
+from holdfast.mesos.channel import CallChannel, CallOutcome
 from holdfast.mesos.connection import SCHEDULER_PATH, SchedulerConnection
 from holdfast.mesos.detector import detector_for
 from holdfast.mesos.leader import MasterAddressError
@@ -46,7 +46,7 @@ class Framework:
 
     def send(self, message: Json) -> None:
         result = self.connection.call(message)
-        assert result.outcome is Outcome.SENT, result
+        assert result.outcome is CallOutcome.SENT, result
 
     def offer(self, wanted: Callable[[Offer], bool] = lambda offer: True) -> Offer:
         """An offer that is wanted and was not taken before; others are declined for a moment."""
@@ -99,7 +99,7 @@ class Framework:
 
     def close(self) -> None:
         if self.connection.connected:
-            assert self.connection.teardown().outcome is Outcome.SENT
+            assert self.connection.teardown().outcome is CallOutcome.SENT
         self.connection.stop()
 
 
@@ -201,7 +201,7 @@ def test_the_second_scheduler_with_an_id_ends_the_first(
     assert f"took over framework {framework_id}" in framework.heard.of("failed_over")[0]
     second.offer()
     refused = framework.connection.call(calls.revive())
-    assert refused.outcome is Outcome.REJECTED
+    assert refused.outcome is CallOutcome.REJECTED
     assert len(framework.heard.of("subscribed")) == 1
     assert second.connection.connected
     assert second.heard.of("disconnected") == []
@@ -232,7 +232,7 @@ def test_operations_are_confirmed_and_acknowledged(
         wrong = calls.acknowledge_operation(operation_id, status.uuid, status.agent_id)
         wrong["acknowledge_operation_status"]["uuid"] = {"value": status.uuid}
         refused = framework.connection.call(wrong)
-        assert (refused.outcome, refused.stale) == (Outcome.REJECTED, False)
+        assert (refused.outcome, refused.stale) == (CallOutcome.REJECTED, False)
         framework.send(
             calls.acknowledge_operation(
                 operation_id, status.uuid, status.agent_id, status.resource_provider_id
@@ -325,7 +325,7 @@ def test_a_removed_framework_is_told_so(
     one_agent: Cluster, framework: Framework, frameworks: list[Framework], role: str
 ) -> None:
     framework_id = framework.connection.framework_id
-    assert framework.connection.teardown().outcome is Outcome.SENT
+    assert framework.connection.teardown().outcome is CallOutcome.SENT
     again = Framework(one_agent.master_url, role, framework_id=framework_id)
     frameworks.append(again)
     again.start()
@@ -342,12 +342,12 @@ def test_stale_and_unknown_subscriptions_are_recognised(
     framework_id = framework.connection.framework_id
     message = calls.revive() | {"framework_id": {"value": framework_id}}
     stale = channel.send(url, "00000000-0000-0000-0000-000000000000", message)
-    assert (stale.outcome, stale.stale) == (Outcome.REJECTED, True)
+    assert (stale.outcome, stale.stale) == (CallOutcome.REJECTED, True)
     framework.close()
     gone = channel.send(url, "00000000-0000-0000-0000-000000000000", message)
-    assert (gone.outcome, gone.stale) == (Outcome.REJECTED, True)
+    assert (gone.outcome, gone.stale) == (CallOutcome.REJECTED, True)
     wrong = channel.send(url, "x", {"type": "NO_SUCH_CALL", "framework_id": {"value": "f"}})
-    assert (wrong.outcome, wrong.stale) == (Outcome.REJECTED, False)
+    assert (wrong.outcome, wrong.stale) == (CallOutcome.REJECTED, False)
     channel.close()
 
 

@@ -15,7 +15,7 @@ from holdfast.core.records.pods import DEAD
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.view import View
 from holdfast.engine.loop import Engine
-from holdfast.mesos.channel import SENT, CallResult, Outcome, rejected, unknown
+from holdfast.mesos.channel import SENT, CallOutcome, CallResult, rejected, unknown
 from holdfast.mesos.messages import MasterInfo, TaskState
 from holdfast.mesos.parse import parse_inverse_offers, parse_offer, parse_task_status
 from holdfast.secrets.delivery import Delivery, RepositoryAccess
@@ -364,7 +364,7 @@ class Scheduler:
 
     def teardown(self) -> CallResult:
         result = self.call({"type": "TEARDOWN"})
-        if result.outcome is Outcome.SENT:
+        if result.outcome is CallOutcome.SENT:
             self._end_stream()
         return result
 
@@ -375,9 +375,9 @@ class Scheduler:
         roles = self.framework.roles
         body = {"roles": roles, "suppressed_roles": self.framework.suppressed_roles}
         result = self.call({"type": "UPDATE_FRAMEWORK", "update_framework": body})
-        if result.outcome is Outcome.UNKNOWN:
+        if result.outcome is CallOutcome.UNKNOWN:
             self._roles = None  # it may still arrive, after later ones
-        elif result.outcome is Outcome.SENT and self._roles is not None:
+        elif result.outcome is CallOutcome.SENT and self._roles is not None:
             self._roles = roles
         return result
 

@@ -10,7 +10,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.engine.loop import RETRY_SECONDS, Engine
-from holdfast.mesos.channel import CallResult, Outcome, rejected
+from holdfast.mesos.channel import CallOutcome, CallResult, rejected
 from holdfast.state.memory import MemoryStore
 
 
@@ -51,7 +51,7 @@ class OutOfReach:
         raise AssertionError("nothing is torn down here")
 
     def update_framework(self) -> CallResult:
-        return CallResult(Outcome.SENT)
+        return CallResult(CallOutcome.SENT)
 
 
 def test_a_call_that_fails_again_and_again_is_tried_ever_more_seldom() -> None:

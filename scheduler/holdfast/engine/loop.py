@@ -25,7 +25,7 @@ from holdfast.engine.masked import HostedSecrets, without_secrets
 from holdfast.engine.timer import Timer
 from holdfast.mesos import calls
 from holdfast.mesos.backoff import Backoff
-from holdfast.mesos.channel import CallResult, Outcome
+from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import Unavailable
 from holdfast.state.store import Store, StoreUnavailable, Writes
@@ -333,16 +333,16 @@ class Engine:
             result = self._link.call(message)
         elif isinstance(call, ef.Teardown):
             result = self._link.teardown()
-            if result.outcome is Outcome.SENT:
+            if result.outcome is CallOutcome.SENT:
                 self._failed.append(ev.FrameworkRemoved())
         elif isinstance(call, ef.UpdateFramework):
             result = self._link.update_framework()
         else:
             result = self._link.call(message_of(call))
-        if result.outcome is Outcome.SENT:
+        if result.outcome is CallOutcome.SENT:
             self._patience.reset()
         else:
-            unknown = result.outcome is Outcome.UNKNOWN
+            unknown = result.outcome is CallOutcome.UNKNOWN
             self._failed.append(ev.CallFailed(call, result.reason, sent=unknown))
 
     def _tell(

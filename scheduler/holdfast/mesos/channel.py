@@ -34,7 +34,7 @@ _REPEATABLE = frozenset(
 _UNKNOWN_TO_IT = ("stream id", "framework cannot be found")
 
 
-class Outcome(StrEnum):
+class CallOutcome(StrEnum):
     """Whether the master received a call."""
 
     SENT = "sent"
@@ -51,21 +51,21 @@ class CallResult:
     knows our subscription. `malformed`: the master cannot parse the call.
     """
 
-    outcome: Outcome
+    outcome: CallOutcome
     reason: str = ""
     stale: bool = False
     malformed: bool = False
 
 
-SENT = CallResult(Outcome.SENT)
+SENT = CallResult(CallOutcome.SENT)
 
 
 def rejected(reason: str, *, stale: bool = False, malformed: bool = False) -> CallResult:
-    return CallResult(Outcome.REJECTED, reason, stale, malformed)
+    return CallResult(CallOutcome.REJECTED, reason, stale, malformed)
 
 
 def unknown(reason: str) -> CallResult:
-    return CallResult(Outcome.UNKNOWN, reason)
+    return CallResult(CallOutcome.UNKNOWN, reason)
 
 
 class CallChannel:

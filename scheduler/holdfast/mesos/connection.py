@@ -17,7 +17,7 @@ import orjson
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
-from holdfast.mesos.channel import SENT, CallChannel, CallResult, Outcome, rejected
+from holdfast.mesos.channel import SENT, CallChannel, CallOutcome, CallResult, rejected
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
 from holdfast.mesos.messages import Json, MasterInfo
 from holdfast.mesos.parse import ParseError, parse_master
@@ -177,7 +177,7 @@ class SchedulerConnection:
         If the call was SENT, the connection ends for good.
         """
         result = self.call(calls.teardown())
-        if result.outcome is Outcome.SENT:
+        if result.outcome is CallOutcome.SENT:
             self._final = "the framework was torn down"
             self.stop()
         return result
@@ -196,13 +196,13 @@ class SchedulerConnection:
             subscription.stream_id,
             {**message, "framework_id": {"value": subscription.framework_id}},
         )
-        if result.outcome is Outcome.UNKNOWN:
+        if result.outcome is CallOutcome.UNKNOWN:
             self._told = None  # It may still arrive after later calls, so the roles are unknown.
-        elif result.outcome is Outcome.SENT:
+        elif result.outcome is CallOutcome.SENT:
             self._told = info if self._told is not None else None
         elif "authoriz" in result.reason.lower():
             pass  # Subscribing with a forbidden role would end the framework's scheduler.
-        elif result.outcome is Outcome.REJECTED and self._subscription is subscription:
+        elif result.outcome is CallOutcome.REJECTED and self._subscription is subscription:
             self._interrupt(f"the roles of the framework changed ({result.reason})")
         return result
 

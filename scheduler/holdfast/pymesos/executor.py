@@ -17,7 +17,7 @@ from requests.auth import AuthBase
 
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
-from holdfast.mesos.channel import CallChannel, Outcome
+from holdfast.mesos.channel import CallChannel, CallOutcome
 from holdfast.mesos.messages import Json
 from holdfast.mesos.stream import EventStream, StreamEnded
 from holdfast.netloc import netloc
@@ -132,7 +132,7 @@ class MesosExecutorDriver:
     def sendFrameworkMessage(self, data: str) -> None:
         """Send a message, encoded with `encode_data`, to the scheduler. It can get lost."""
         result = self._channel.send(self._url, "", self._call("MESSAGE", {"data": data}))
-        if result.outcome is not Outcome.SENT:
+        if result.outcome is not CallOutcome.SENT:
             _log.warning("MESSAGE may be lost: %s", result.reason)
 
     def _update(self, status: Json) -> None:
@@ -142,7 +142,7 @@ class MesosExecutorDriver:
                 self._updates.acknowledged("", status["uuid"])
             raise RuntimeError(f"The agent refused UPDATE: {result.reason}")
         stream = self._stream
-        if result.outcome is not Outcome.SENT and stream is not None:
+        if result.outcome is not CallOutcome.SENT and stream is not None:
             stream.interrupt(f"the agent did not accept an update: {result.reason}")
 
     def _call(self, kind: str, body: Json) -> Json:

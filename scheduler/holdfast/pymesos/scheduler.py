@@ -11,7 +11,7 @@ from requests.auth import AuthBase
 
 from holdfast import local_clusters
 from holdfast.mesos.access import Access
-from holdfast.mesos.channel import Outcome
+from holdfast.mesos.channel import CallOutcome
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.detector import detector_for
 from holdfast.mesos.messages import Json
@@ -162,7 +162,7 @@ class MesosSchedulerDriver:
         assert connection is not None
         if self._tears_down:
             result = connection.teardown()
-            if result.outcome is Outcome.SENT:
+            if result.outcome is CallOutcome.SENT:
                 self._framework.pop("id", None)
             elif connection.framework_id is not None:
                 _log.warning(
@@ -254,7 +254,7 @@ class MesosSchedulerDriver:
         result = connection.call({"type": kind, kind.lower(): given} if given else {"type": kind})
         if result.malformed:
             raise RuntimeError(f"The Mesos master refused {kind}: {result.reason}")
-        if result.outcome is not Outcome.SENT:
+        if result.outcome is not CallOutcome.SENT:
             _log.warning("%s may be lost: %s", kind, result.reason)
 
     def _roles(self) -> list[str]:

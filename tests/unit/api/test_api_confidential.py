@@ -20,7 +20,7 @@ from holdfast.core import events as ev
 from holdfast.core.framework.config import Framework
 from holdfast.engine.loop import Engine
 from holdfast.logs import log_to_stderr
-from holdfast.mesos.channel import CallResult, Outcome
+from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.unit.core.test_plan_engine import sidecar
@@ -37,12 +37,12 @@ class Link:
         self.launched: list[dict[str, Any]] = []
 
     def update_framework(self) -> CallResult:
-        return CallResult(Outcome.SENT)
+        return CallResult(CallOutcome.SENT)
 
     def call(self, message: Mapping[str, Any]) -> CallResult:
         for operation in message.get("accept", {}).get("operations", ()):
             self.launched += operation.get("launch", {}).get("task_infos", ())
-        return CallResult(Outcome.SENT)
+        return CallResult(CallOutcome.SENT)
 
     def teardown(self) -> CallResult:
         raise AssertionError("nobody uninstalls")

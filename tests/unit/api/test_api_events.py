@@ -15,7 +15,7 @@ from holdfast.api.routes.events import STREAMS, DecisionBody, EventsBody
 from holdfast.core import events as ev
 from holdfast.engine.event_log import KEPT, EventLog, Kind
 from holdfast.engine.loop import Engine
-from holdfast.mesos.channel import CallResult, Outcome
+from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.state.memory import MemoryStore
 from tests.commands import status_of
 from tests.unit.api.pictures import NOW, SERVICE, Source
@@ -26,7 +26,7 @@ from tests.unit.core.world import scheduler_of
 
 class Sent:
     def call(self, message: Any) -> CallResult:
-        return CallResult(Outcome.SENT, "")
+        return CallResult(CallOutcome.SENT, "")
 
     def teardown(self) -> CallResult:
         raise AssertionError("nothing is torn down here")

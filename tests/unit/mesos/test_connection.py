@@ -10,7 +10,7 @@ import pytest
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
-from holdfast.mesos.channel import Outcome
+from holdfast.mesos.channel import CallOutcome
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.leader import MasterAddressError
 from holdfast.mesos.messages import MasterInfo, OperationStatus, TaskState, TaskStatus
@@ -147,7 +147,7 @@ class TestSubscribing:
             until(lambda: heard.told)
             assert heard.told[0][0] == "subscribed"
             assert heard.told[0][1][1].url == master.url
-            assert connection.call(calls.revive()).outcome is Outcome.SENT
+            assert connection.call(calls.revive()).outcome is CallOutcome.SENT
             assert master.calls.get(timeout=5)["type"] == "REVIVE"
         finally:
             other.close()
@@ -328,7 +328,7 @@ class TestInterruptions:
         connection = connect(backoff=quick())
         until(lambda: heard.told)
         result = connection.call(calls.revive())
-        assert result.outcome is Outcome.REJECTED
+        assert result.outcome is CallOutcome.REJECTED
         assert f"HTTP {status}" in result.reason
         until(lambda: len(master.subscriptions) == 2)
         until(lambda: len(heard.of("subscribed")) == 2)
@@ -341,7 +341,7 @@ class TestInterruptions:
         connection = connect()
         until(lambda: heard.told)
         result = connection.call(calls.revive())
-        assert (result.outcome, result.stale) == (Outcome.REJECTED, False)
+        assert (result.outcome, result.stale) == (CallOutcome.REJECTED, False)
         assert connection.connected
 
 
@@ -364,7 +364,7 @@ class TestFinalErrors:
         time.sleep(0.3)
         assert len(master.requests) == 1, "it must not subscribe again, nor send anything"
         result = connection.call(calls.revive())
-        assert (result.outcome, result.reason) == (Outcome.REJECTED, text)
+        assert (result.outcome, result.reason) == (CallOutcome.REJECTED, text)
 
     def test_removed(self, master: FakeMaster, heard: Recorder, connect: Connect) -> None:
         self.end_with(master, "Framework has been removed")
@@ -492,7 +492,7 @@ class TestCalls:
         connection = connect()
         until(lambda: connection.connected)
         for _ in range(3):
-            assert connection.call(calls.decline(["o-1"], 5.0)).outcome is Outcome.SENT
+            assert connection.call(calls.decline(["o-1"], 5.0)).outcome is CallOutcome.SENT
         assert master.connections == 2, "one for the stream, one for the calls"
         call = master.requests[-1]
         assert call.headers["mesos-stream-id"] == "stream-1"
@@ -503,7 +503,10 @@ class TestCalls:
         master.subscribe = lambda exchange: exchange.answer(503)
         connection = connect(backoff=Backoff(first=30, longest=30))
         result = connection.call(calls.revive())
-        assert (result.outcome, result.reason) == (Outcome.REJECTED, "not subscribed to a master")
+        assert (result.outcome, result.reason) == (
+            CallOutcome.REJECTED,
+            "not subscribed to a master",
+        )
         assert master.calls.empty()
 
     def test_idle_connection_closed_by_the_master(
@@ -518,7 +521,7 @@ class TestCalls:
         until(lambda: connection.connected)
         accept = calls.accept(["o-1"], [], 5.0)
         for _ in range(4):
-            assert connection.call(accept).outcome is Outcome.SENT
+            assert connection.call(accept).outcome is CallOutcome.SENT
             time.sleep(0.05)  # the close arrives here before the next call
         assert master.calls.qsize() == 4
 
@@ -527,10 +530,10 @@ class TestCalls:
         connection = connect()
         until(lambda: connection.connected)
         result = connection.call(calls.accept(["o-1"], [], 5.0))
-        assert result.outcome is Outcome.UNKNOWN
+        assert result.outcome is CallOutcome.UNKNOWN
         assert master.calls.qsize() == 1, "an ACCEPT must not be repeated"
         result = connection.call(calls.revive())
-        assert result.outcome is Outcome.UNKNOWN
+        assert result.outcome is CallOutcome.UNKNOWN
         assert master.calls.qsize() == 3, "a REVIVE is repeated once"
 
     def test_a_repeatable_call_gets_through_the_second_time(
@@ -548,31 +551,31 @@ class TestCalls:
         master.call = close_once
         connection = connect()
         until(lambda: connection.connected)
-        assert connection.call(calls.acknowledge("t", "a", "u")).outcome is Outcome.SENT
+        assert connection.call(calls.acknowledge("t", "a", "u")).outcome is CallOutcome.SENT
         assert len(tries) == 2
 
     @pytest.mark.parametrize(
         ("status", "outcome"),
         [
-            (202, Outcome.SENT),
-            (200, Outcome.SENT),
-            (400, Outcome.REJECTED),
-            (401, Outcome.REJECTED),
-            (415, Outcome.REJECTED),
-            (503, Outcome.REJECTED),
-            (500, Outcome.UNKNOWN),
-            (502, Outcome.UNKNOWN),
+            (202, CallOutcome.SENT),
+            (200, CallOutcome.SENT),
+            (400, CallOutcome.REJECTED),
+            (401, CallOutcome.REJECTED),
+            (415, CallOutcome.REJECTED),
+            (503, CallOutcome.REJECTED),
+            (500, CallOutcome.UNKNOWN),
+            (502, CallOutcome.UNKNOWN),
         ],
     )
     def test_answers(
-        self, master: FakeMaster, connect: Connect, status: int, outcome: Outcome
+        self, master: FakeMaster, connect: Connect, status: int, outcome: CallOutcome
     ) -> None:
         master.call = lambda exchange: exchange.answer(status, b"because")
         connection = connect()
         until(lambda: connection.connected)
         result = connection.call(calls.revive())
         assert result.outcome is outcome
-        assert ("because" in result.reason) == (outcome is not Outcome.SENT)
+        assert ("because" in result.reason) == (outcome is not CallOutcome.SENT)
 
     def test_a_refusal_with_half_its_text(self, master: FakeMaster, connect: Connect) -> None:
         def half(exchange: Exchange) -> None:
@@ -583,7 +586,7 @@ class TestCalls:
         connection = connect()
         until(lambda: connection.connected)
         result = connection.call(calls.accept(["o"], [], 1.0))
-        assert result.outcome is Outcome.REJECTED
+        assert result.outcome is CallOutcome.REJECTED
         assert "HTTP 400" in result.reason
 
     def test_a_master_that_leads_no_more(
@@ -592,7 +595,7 @@ class TestCalls:
         master.call = lambda exchange: exchange.answer(307, Location="//127.0.0.1:1/")
         connection = connect(backoff=quick())
         until(lambda: connection.connected)
-        assert connection.call(calls.revive()).outcome is Outcome.REJECTED
+        assert connection.call(calls.revive()).outcome is CallOutcome.REJECTED
         until(lambda: len(heard.of("subscribed")) == 2)
 
     def test_a_slow_master_blocks_nobody_else(
@@ -614,11 +617,11 @@ class TestCalls:
         until(lambda: not master.calls.empty())
         began = time.monotonic()
         assert connection.connected
-        assert connection.call(calls.suppress()).outcome is Outcome.SENT
+        assert connection.call(calls.suppress()).outcome is CallOutcome.SENT
         assert time.monotonic() - began < 0.5
         release.set()
         caller.join(5)
-        assert results[0].outcome is Outcome.SENT
+        assert results[0].outcome is CallOutcome.SENT
 
     def test_roles_are_told_again_after_a_call_that_may_still_arrive(
         self, master: FakeMaster, connect: Connect
@@ -626,15 +629,15 @@ class TestCalls:
         """Arriving late, it would take back the roles that were told meanwhile."""
         connection = connect()
         until(lambda: connection.connected)
-        assert connection.update_framework().outcome is Outcome.SENT
+        assert connection.update_framework().outcome is CallOutcome.SENT
         assert master.calls.empty(), "the master has them from the subscription"
         connection._info = lambda: INFO | {"roles": ["db-role", "other-role"]}
         master.call = lambda exchange: exchange.close()
-        assert connection.update_framework().outcome is Outcome.UNKNOWN
+        assert connection.update_framework().outcome is CallOutcome.UNKNOWN
         master.call = lambda exchange: exchange.answer(202)
         before = master.calls.qsize()
         for _ in range(2):
-            assert connection.update_framework().outcome is Outcome.SENT
+            assert connection.update_framework().outcome is CallOutcome.SENT
         assert master.calls.qsize() == before + 2
 
     def test_teardown_ends_the_connection(
@@ -642,7 +645,7 @@ class TestCalls:
     ) -> None:
         connection = connect(backoff=quick())
         until(lambda: connection.connected)
-        assert connection.teardown().outcome is Outcome.SENT
+        assert connection.teardown().outcome is CallOutcome.SENT
         assert master.calls.get(timeout=5)["type"] == "TEARDOWN"
         assert not connection.connected
         assert connection.call(calls.revive()).reason == "the framework was torn down"
@@ -655,5 +658,5 @@ class TestCalls:
         master.call = lambda exchange: exchange.answer(503)
         connection = connect()
         until(lambda: connection.connected)
-        assert connection.teardown().outcome is Outcome.REJECTED
+        assert connection.teardown().outcome is CallOutcome.REJECTED
         assert connection.connected

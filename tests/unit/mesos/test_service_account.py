@@ -11,7 +11,7 @@ from holdfast.core.effects import InspectAgent
 from holdfast.engine.agent_inspector import inspect
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
-from holdfast.mesos.channel import CallChannel, Outcome
+from holdfast.mesos.channel import CallChannel, CallOutcome
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.detector import detector_for
 from holdfast.mesos.service_account import (
@@ -62,22 +62,22 @@ def account(login: LoginServer, **options: float) -> ServiceAccount:
     return ServiceAccount(parse_credential(login.credential()), **options)  # type: ignore[arg-type]
 
 
-def send(channel: CallChannel, master: FakeMaster) -> Outcome:
+def send(channel: CallChannel, master: FakeMaster) -> CallOutcome:
     return channel.send(f"{master.url}/api/v1/scheduler", "s", calls.revive()).outcome
 
 
 def test_one_login_for_many_calls(login: LoginServer, master: FakeMaster) -> None:
     channel = CallChannel(Access(account=account(login)))
-    assert [send(channel, master) for _ in range(3)] == [Outcome.SENT] * 3
+    assert [send(channel, master) for _ in range(3)] == [CallOutcome.SENT] * 3
     assert login.attempts == 1
 
 
 def test_a_token_is_renewed_before_it_ends(login: LoginServer, master: FakeMaster) -> None:
     login.token_seconds = 30.9
     channel = CallChannel(Access(account=account(login)))
-    assert send(channel, master) is Outcome.SENT
+    assert send(channel, master) is CallOutcome.SENT
     assert login.attempts == 1
-    until(lambda: send(channel, master) is Outcome.SENT and login.attempts > 1)
+    until(lambda: send(channel, master) is CallOutcome.SENT and login.attempts > 1)
     used = [request.headers["authorization"] for request in master.requests]
     assert used[-1] == f"token={login.tokens[-1]}"
     assert all(login.accepts(token) for token in login.tokens)
@@ -85,9 +85,9 @@ def test_a_token_is_renewed_before_it_ends(login: LoginServer, master: FakeMaste
 
 def test_a_token_taken_back(login: LoginServer, master: FakeMaster) -> None:
     channel = CallChannel(Access(account=account(login)))
-    assert send(channel, master) is Outcome.SENT
+    assert send(channel, master) is CallOutcome.SENT
     login._signer = new_key()
-    assert send(channel, master) is Outcome.SENT
+    assert send(channel, master) is CallOutcome.SENT
     assert login.attempts == 2
     assert len(master.requests) == 3
 
@@ -96,7 +96,7 @@ def test_a_master_that_takes_no_token(login: LoginServer, master: FakeMaster) ->
     master.call = lambda exchange: exchange.answer(401, b"not you")
     channel = CallChannel(Access(account=account(login)))
     result = channel.send(f"{master.url}/api/v1/scheduler", "s", calls.revive())
-    assert result.outcome is Outcome.REJECTED
+    assert result.outcome is CallOutcome.REJECTED
     assert "401" in result.reason
     assert len(master.requests) == 2
 
@@ -105,7 +105,7 @@ def test_no_login_for_the_moment(login: LoginServer, master: FakeMaster) -> None
     login.fails = True
     channel = CallChannel(Access(account=account(login)))
     result = channel.send(f"{master.url}/api/v1/scheduler", "s", calls.revive())
-    assert result.outcome is Outcome.REJECTED
+    assert result.outcome is CallOutcome.REJECTED
     assert "cannot log in" in result.reason
     assert not master.requests
 
@@ -115,9 +115,9 @@ def test_a_token_that_is_still_good_serves_while_no_new_one_is_given(
 ) -> None:
     login.token_seconds = 20
     channel = CallChannel(Access(account=account(login)))
-    assert send(channel, master) is Outcome.SENT
+    assert send(channel, master) is CallOutcome.SENT
     login.fails = True
-    assert send(channel, master) is Outcome.SENT
+    assert send(channel, master) is CallOutcome.SENT
     assert login.attempts == 2
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
-from holdfast.mesos.channel import Outcome
+from holdfast.mesos.channel import CallOutcome
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.detector import detector_for
 from holdfast.mesos.leader import MasterAddressError
@@ -52,7 +52,7 @@ def test_subscription_calls_and_stop(master: FakeMaster, certificate: Path) -> N
     connection.start()
     try:
         until(lambda: heard.of("subscribed"))
-        assert connection.call(calls.revive()).outcome is Outcome.SENT
+        assert connection.call(calls.revive()).outcome is CallOutcome.SENT
     finally:
         connection.stop()
     assert not connection.connected

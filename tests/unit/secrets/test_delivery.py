@@ -14,7 +14,7 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.secrets import Needs
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.engine.loop import Engine
-from holdfast.mesos.channel import CallResult, Outcome
+from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.mesos.operations import as_labels
 from holdfast.secrets import authority
 from holdfast.secrets.delivery import NO_AUTHORITY, REPOSITORY, Delivery, RepositoryAccess
@@ -214,7 +214,7 @@ class Link:
 
     def call(self, message: Mapping[str, Any]) -> CallResult:
         self.messages.append(message)
-        return CallResult(Outcome.SENT)
+        return CallResult(CallOutcome.SENT)
 
     def teardown(self) -> CallResult:
         raise AssertionError("nothing is torn down here")

@@ -15,7 +15,7 @@ from starlette.websockets import WebSocket, WebSocketDisconnect, WebSocketState
 
 from holdfast.api.auth.credentials import digest_of
 from holdfast.mesos import calls
-from holdfast.mesos.channel import CallResult, Outcome, rejected
+from holdfast.mesos.channel import CallOutcome, CallResult, rejected
 from holdfast_executor.contract.session_order import SessionOrder
 
 ATTEMPTS = 3
@@ -60,7 +60,7 @@ class Executors:
     ) -> None:
         for _ in range(ATTEMPTS):
             result = await asyncio.to_thread(self._call, message)
-            if result.outcome is Outcome.REJECTED:
+            if result.outcome is CallOutcome.REJECTED:
                 raise NoSession(f"its executor cannot be told: {result.reason}")
             done, _pending = await asyncio.wait([came], timeout=CALL_BACK_SECONDS)
             if done:
