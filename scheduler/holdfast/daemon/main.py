@@ -3,10 +3,10 @@
 import os
 import signal
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import fields, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import click
 import structlog
@@ -59,6 +59,8 @@ from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
 from holdfast.state.zookeeper import ZooKeeperStore
 from holdfast.zookeeper.client import ZkAddress, ZkAddressError, parse_zk_address
 from holdfast.zookeeper.settings import OPEN_RECORDS, ZkSettings, ZkSettingsError
+
+S = TypeVar("S", ApiSettings, MesosSettings, SecretSettings, ZkSettings)
 
 log = structlog.get_logger("holdfast")
 
@@ -185,9 +187,8 @@ def main(**given: Any) -> None:
     for warning in warnings(given, os.environ):
         log.warning(warning)
     try:
-        api = ApiSettings.taken_from(given)
-        mesos, zk = MesosSettings.taken_from(given), ZkSettings.taken_from(given)
-        secrets = SecretSettings.taken_from(given)
+        api, secrets = _taken(ApiSettings, given), _taken(SecretSettings, given)
+        mesos, zk = _taken(MesosSettings, given), _taken(ZkSettings, given)
         _run(
             Options(
                 api=api,
@@ -201,6 +202,11 @@ def main(**given: Any) -> None:
     except Fatal as fatal:
         click.echo(f"Error: {fatal}", err=True)
         raise SystemExit(fatal.code) from None
+
+
+def _taken(settings: type[S], given: dict[str, Any]) -> S:
+    """Return the settings that are among the options, and remove them there."""
+    return settings(**{field.name: given.pop(field.name) for field in fields(settings)})
 
 
 def _run(options: Options) -> None:

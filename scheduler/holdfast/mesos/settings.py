@@ -4,7 +4,7 @@ import ssl
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, TypeVar
 
 import click
 
@@ -39,11 +39,6 @@ class MesosSettings:
     master_ca: Path | None
     agent_auth_file: Path | None = None
     ignore_framework: tuple[str, ...] = ()
-
-    @classmethod
-    def taken_from(cls, given: dict[str, Any]) -> Self:
-        """Return these settings from `options`, and remove them there."""
-        return cls(**{name: given.pop(name) for name in cls.__dataclass_fields__})
 
     @staticmethod
     def options(command: F) -> F:

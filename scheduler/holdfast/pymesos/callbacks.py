@@ -3,6 +3,7 @@
 import logging
 import queue
 import threading
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 
 _log = logging.getLogger("pymesos")
@@ -65,3 +66,31 @@ class Callbacks:
         except BaseException as error:  # noqa: BLE001 - it is raised by join
             _log.exception("the driver stops")
             self._error = self._error or error
+
+
+class Driver(ABC):
+    """What the drivers of schedulers and executors share. It runs as long as its callbacks do."""
+
+    _callbacks: Callbacks | None = None
+
+    @property
+    def aborted(self) -> bool:
+        """Return True if the driver was not started or has stopped."""
+        return self._callbacks is None or self._callbacks.over
+
+    @abstractmethod
+    def start(self) -> None: ...
+
+    def join(self) -> None:
+        """Wait until the driver has stopped. Raises the exception of a callback."""
+        if self._callbacks is not None:
+            self._callbacks.join()
+
+    def run(self) -> None:
+        """Start, and wait until the driver has stopped."""
+        self.start()
+        self.join()
+
+    def _end(self) -> None:
+        if self._callbacks is not None:
+            self._callbacks.end()

@@ -21,7 +21,7 @@ from holdfast.mesos.channel import CallChannel, CallOutcome
 from holdfast.mesos.messages import Json
 from holdfast.mesos.stream import EventStream, StreamEnded
 from holdfast.netloc import netloc
-from holdfast.pymesos.callbacks import Callbacks
+from holdfast.pymesos.callbacks import Callbacks, Driver
 from holdfast.pymesos.data import encode_data, shown
 from holdfast.pymesos.interface import Executor
 from holdfast.pymesos.scheduler import DAY
@@ -32,7 +32,7 @@ from holdfast_executor.updates import UpdateLog
 _log = logging.getLogger("pymesos")
 
 
-class MesosExecutorDriver:
+class MesosExecutorDriver(Driver):
     """Keeps an executor subscribed to the agent that started it, and calls its `Executor`.
 
     It keeps each status until the agent acknowledges it, and sends unacknowledged ones again with
@@ -66,7 +66,6 @@ class MesosExecutorDriver:
         self._known = self._told = False
         """Whether `registered` was called, and whether `disconnected` must be called at the end."""
         self._connected = False
-        self._callbacks: Callbacks | None = None
 
     @property
     def framework_id(self) -> Json:
@@ -80,11 +79,6 @@ class MesosExecutorDriver:
     def connected(self) -> bool:
         """Return True if the agent currently knows the executor."""
         return self._connected
-
-    @property
-    def aborted(self) -> bool:
-        """Return True if the driver was not started or has stopped."""
-        return self._callbacks is None or self._callbacks.over
 
     # Life -----------------------------------------------------------------------------------------
 
@@ -100,22 +94,11 @@ class MesosExecutorDriver:
 
     def stop(self) -> None:
         """Stop the driver and return at once. The agent ends an executor when its process ends."""
-        if self._callbacks is not None:
-            self._callbacks.end()
+        self._end()
 
     def abort(self) -> None:
         """The same as `stop`."""
         self.stop()
-
-    def join(self) -> None:
-        """Wait until the driver has stopped. Raises the exception of a callback."""
-        if self._callbacks is not None:
-            self._callbacks.join()
-
-    def run(self) -> None:
-        """Start, and wait until the driver has stopped."""
-        self.start()
-        self.join()
 
     # Calls ----------------------------------------------------------------------------------------
 

@@ -15,7 +15,7 @@ from holdfast.mesos.channel import CallOutcome
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.detector import detector_for
 from holdfast.mesos.messages import Json
-from holdfast.pymesos.callbacks import Callbacks
+from holdfast.pymesos.callbacks import Callbacks, Driver
 from holdfast.pymesos.events import Events
 from holdfast.pymesos.interface import Scheduler
 
@@ -26,7 +26,7 @@ FAILOVER_TIMEOUT_SECONDS = 100.0
 _log = logging.getLogger("pymesos")
 
 
-class MesosSchedulerDriver:
+class MesosSchedulerDriver(Driver):
     """Keeps a framework subscribed, calls its `Scheduler`, and sends its calls.
 
     Calls are thread-safe. Without a master a call is dropped with a warning in the log; offers and
@@ -71,7 +71,6 @@ class MesosSchedulerDriver:
             tls=isinstance(verify, str),
         )
         self._suppressed: set[str] = set()
-        self._callbacks: Callbacks | None = None
         self._connection: SchedulerConnection | None = None
         self._tears_down = False
 
@@ -97,11 +96,6 @@ class MesosSchedulerDriver:
     def connected(self) -> bool:
         """Return True if the master currently knows the framework."""
         return self._connection is not None and self._connection.connected
-
-    @property
-    def aborted(self) -> bool:
-        """Return True if the driver was not started or has stopped."""
-        return self._callbacks is None or self._callbacks.over
 
     # Life -----------------------------------------------------------------------------------------
 
@@ -138,23 +132,9 @@ class MesosSchedulerDriver:
         """Stop without ending the framework: its tasks keep running for its failover timeout."""
         self._end()
 
-    def join(self) -> None:
-        """Wait until the driver has stopped. Raises the exception of a callback."""
-        if self._callbacks is not None:
-            self._callbacks.join()
-
-    def run(self) -> None:
-        """Start, and wait until the driver has stopped."""
-        self.start()
-        self.join()
-
     def on_event(self, event: Json) -> None:
         """Call the scheduler for an event. Frameworks override this to see every event."""
         self._events.tell(event)
-
-    def _end(self) -> None:
-        if self._callbacks is not None:
-            self._callbacks.end()
 
     def _finish(self) -> None:
         """Run the last callbacks, in their thread."""

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, Self, TypeVar
+from typing import Any, TypeVar
 
 import click
 
@@ -53,11 +53,6 @@ class SecretSettings:
         never.
         """
         return None if self.renew_certificates is None else self.renew_certificates * 86400.0
-
-    @classmethod
-    def taken_from(cls, given: dict[str, Any]) -> Self:
-        """Return these settings from `options`, and remove them there."""
-        return cls(**{name: given.pop(name) for name in cls.__dataclass_fields__})
 
     @staticmethod
     def options(command: F) -> F:

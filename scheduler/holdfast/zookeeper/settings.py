@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, TypeVar
 
 import click
 
@@ -31,11 +31,6 @@ class ZkSettings:
     zookeeper_ca: Path | None
     zookeeper_certificate: Path | None
     zookeeper_key: Path | None
-
-    @classmethod
-    def taken_from(cls, given: dict[str, Any]) -> Self:
-        """Return these settings from `options`, and remove them there."""
-        return cls(**{name: given.pop(name) for name in cls.__dataclass_fields__})
 
     @staticmethod
     def options(command: F) -> F:

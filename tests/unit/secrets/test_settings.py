@@ -94,8 +94,7 @@ def test_options() -> None:
     @click.command()
     @SecretSettings.options
     def command(**given: Any) -> None:
-        seen.append(SecretSettings.taken_from(given))
-        assert not given
+        seen.append(SecretSettings(**given))
 
     runner = CliRunner()
     given = {"HOLDFAST_SECRET_REFERENCES": "1"}

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, TypeVar
 
 import click
 import structlog
@@ -23,13 +23,6 @@ class ApiSettings:
     api_tls_cert: Path | None
     api_tls_key: Path | None
     api_name: tuple[str, ...] = ()
-
-    @classmethod
-    def taken_from(cls, given: dict[str, Any]) -> Self:
-        """Return these settings from `options`, and remove them there. Raises click.UsageError."""
-        if bool(given["api_tls_cert"]) != bool(given["api_tls_key"]):
-            raise click.UsageError("--api-tls-cert and --api-tls-key must be set together")
-        return cls(**{name: given.pop(name) for name in cls.__dataclass_fields__})
 
     @staticmethod
     def options(command: F) -> F:

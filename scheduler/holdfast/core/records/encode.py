@@ -238,11 +238,3 @@ def retired_from_json(data: Json) -> Retired:
         reason=cause_from_json(data["reason"]),
         at=data["at"],
     )
-
-
-def paused_from_json(data: Mapping[str, Any]) -> frozenset[str]:
-    """Return the names in a record of paused tasks.
-
-    Raises KeyError or TypeError when it is none.
-    """
-    return frozenset(data["tasks"])

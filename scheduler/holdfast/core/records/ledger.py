@@ -12,7 +12,7 @@ from holdfast.core.records import maintenance
 from holdfast.core.records.backups import BackupRecord, backup_path, backup_to_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.index import Index, PeerAddresses
-from holdfast.core.records.journal import ENTRY, Entry, Journal, journal_path
+from holdfast.core.records.journal import ENTRY, Journal, journal_path
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
@@ -81,56 +81,39 @@ class Ledger:
         configs: Mapping[str, ServiceSpec],
         *,
         framework: FrameworkIds = NONE_YET,
-        given_up: Iterable[str] = (),
-        pods: Mapping[str, Pod] | None = None,
-        retired: Mapping[str, Retired] | None = None,
-        intents: Mapping[str, DestroyIntent] | None = None,
-        orders: Mapping[str, PlanOverrides] | None = None,
-        files: Mapping[str, str] | None = None,
-        windows: Mapping[str, maintenance.Window] | None = None,
-        cordons: Mapping[str, maintenance.Cordon] | None = None,
-        journal: Iterable[Entry] = (),
-        deployed: str | None = None,
-        updating: bool = False,
-        uninstalling: Uninstalling | None = None,
-        holdings: Mapping[str, HeldReservation] | None = None,
-        history: ReplacementHistory | None = None,
-        paused: Mapping[str, frozenset[str]] | None = None,
-        starts: Mapping[str, SchedulerStart] | None = None,
-        backups: Mapping[str, BackupRecord] | None = None,
-        sizes: Mapping[str, OrderedSize] | None = None,
     ) -> None:
-        """`configs` holds the target and every configuration a pod was launched with, by id.
+        """Begin without records; `open_ledger` fills in the stored ones.
 
-        `deployed` is the configuration the whole service was last deployed under, `updating`
-        whether there was one when the target was set; `starts` are the last ones of the schedulers
-        that may update the service by starting with a changed definition, by scheduler.
+        `configs` holds the target and every configuration a pod was launched with, by id.
         """
         self.service = service
         self.target_id = target_id
         self.configs = dict(configs)
         self.framework = framework
-        self.given_up = newest(given_up)
+        self.given_up = newest(())
         """The tasks and reservations, by id, that may still exist although no record has them."""
         self.unrecorded = Unrecorded(framework.current is not None)
         self.pods: dict[str, Pod] = {}
         self.retired: dict[str, Retired] = {}
-        self.intents: dict[str, DestroyIntent] = dict(intents or {})
-        self.orders: dict[str, PlanOverrides] = dict(orders or {})
-        self.journal = Journal(journal)
-        self.files: dict[str, str] = dict(files or {})
-        self.windows: dict[str, maintenance.Window] = dict(windows or {})
-        self.cordons: dict[str, maintenance.Cordon] = dict(cordons or {})
-        self.deployed = deployed
-        self.updating = updating
-        self.uninstalling = uninstalling
-        self.holdings: dict[str, HeldReservation] = dict(holdings or {})
-        self.history = history or ReplacementHistory()
-        self.paused: dict[str, frozenset[str]] = dict(paused or {})
+        self.intents: dict[str, DestroyIntent] = {}
+        self.orders: dict[str, PlanOverrides] = {}
+        self.journal = Journal()
+        self.files: dict[str, str] = {}
+        self.windows: dict[str, maintenance.Window] = {}
+        self.cordons: dict[str, maintenance.Cordon] = {}
+        self.deployed: str | None = None
+        """The configuration that the whole service was last deployed under."""
+        self.updating = False
+        """Whether there was such a configuration when the target was set."""
+        self.uninstalling: Uninstalling | None = None
+        self.holdings: dict[str, HeldReservation] = {}
+        self.history = ReplacementHistory()
+        self.paused: dict[str, frozenset[str]] = {}
         """The tasks an operator has paused, by pod instance."""
-        self.starts: dict[str, SchedulerStart] = dict(starts or {})
-        self.backups: dict[str, BackupRecord] = dict(backups or {})
-        self.sizes: dict[str, OrderedSize] = dict(sizes or {})
+        self.starts: dict[str, SchedulerStart] = {}
+        """The last start of each scheduler that may update the service by starting."""
+        self.backups: dict[str, BackupRecord] = {}
+        self.sizes: dict[str, OrderedSize] = {}
         """The least sizes that were ordered for volumes, by `size_key`."""
         self._sized: dict[str, tuple[PodSpec, PodSpec]] = {}
         self.used: Map[str, VolumeUse] = Map()
@@ -144,9 +127,12 @@ class Ledger:
         self._writes: dict[str, dict[str, Any] | None] = {}
         self._types = _types(service)
         self._surplus: set[str] = set()
-        for pod in (pods or {}).values():
+
+    def load_pods(self, pods: Iterable[Pod], retired: Iterable[Retired]) -> None:
+        """Take in records that are stored already."""
+        for pod in pods:
             self._set_pod(pod)
-        for left in (retired or {}).values():
+        for left in retired:
             self._set_retired(left)
 
     # -- changes ------------------------------------------------------------------------------

@@ -1,13 +1,12 @@
 """Loads the ledger from the stored records."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from holdfast.core.records import encode as records
 from holdfast.core.records.backups import BACKUPS, backup_from_json
-from holdfast.core.records.encode import paused_from_json
+from holdfast.core.records.encode import INTENT, pod_from_json, retired_from_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
-from holdfast.core.records.journal import ENTRY
+from holdfast.core.records.journal import ENTRY, Journal
 from holdfast.core.records.ledger import (
     DEPLOYED_PATH,
     GIVEN_UP_PATH,
@@ -22,6 +21,7 @@ from holdfast.core.records.replacements import HISTORY
 from holdfast.core.records.sizes import SIZES_PATH, sizes_from_json
 from holdfast.core.records.starts import STARTS, start_from_json
 from holdfast.core.records.uninstall import HOLDING, HOLDINGS, UNINSTALLING, UNINSTALLING_PATH
+from holdfast.core.records.unrecorded import newest
 from holdfast.service.encode import config_id, from_json
 from holdfast.service.model import ServiceSpec
 
@@ -57,37 +57,36 @@ def open_ledger(
     if service is None:
         raise BadRecord(f"configs/{target_id}", KeyError("the target has no record"))
     deployed = stored.get(DEPLOYED_PATH)
-    ledger = Ledger(
-        service,
-        target_id,
-        {**configs, target_id: service},
-        framework=framework,
-        given_up=stored.get(GIVEN_UP_PATH, {}).get("ids", ()),
-        pods=_by(lambda p: p.name, read_folder(stored, "pods/", records.pod_from_json)),
-        retired=_by(lambda r: r.id, read_folder(stored, "retired/", records.retired_from_json)),
-        intents=_by(
-            lambda i: i.volume_id, read_folder(stored, "intents/", records.INTENT.from_json)
-        ),
-        orders=_by(lambda o: o.plan, read_folder(stored, "plans/", OVERRIDES.from_json)),
-        journal=read_folder(stored, "journal/", ENTRY.from_json).values(),
-        files=read_folder(stored, "files/", lambda data: str(data["content"])),
-        windows=read_folder(stored, "windows/", WINDOW.from_json),
-        cordons=read_folder(stored, "cordons/", CORDON.from_json),
-        deployed=deployed["config"] if deployed else None,
-        updating=deployed is not None if target is None else target["updating"],
-        uninstalling=read_record(stored, UNINSTALLING_PATH, UNINSTALLING.from_json),
-        paused=read_folder(stored, PAUSED, paused_from_json),
-        holdings=_by(lambda h: h.id, read_folder(stored, HOLDINGS, HOLDING.from_json)),
-        history=read_record(stored, HISTORY_PATH, HISTORY.from_json),
-        starts=_by(lambda s: s.scheduler, read_folder(stored, STARTS, start_from_json)),
-        backups=read_folder(stored, BACKUPS, backup_from_json),
-        sizes=read_record(stored, SIZES_PATH, sizes_from_json) or {},
-    )
+    ledger = Ledger(service, target_id, {**configs, target_id: service}, framework=framework)
+    ledger.deployed = deployed["config"] if deployed else None
+    ledger.updating = deployed is not None if target is None else target["updating"]
+    _fill(ledger, stored)
     if target is None:
         ledger.store_target()
     ledger.drop_unused_configs()
     ledger.forget_pauses()
     return ledger
+
+
+def _fill(ledger: Ledger, stored: Stored) -> None:
+    def each(prefix: str, read: Callable[[Record], T]) -> Iterable[T]:
+        return read_folder(stored, prefix, read).values()
+
+    ledger.load_pods(each("pods/", pod_from_json), each("retired/", retired_from_json))
+    ledger.given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
+    ledger.intents = {i.volume_id: i for i in each("intents/", INTENT.from_json)}
+    ledger.orders = {o.plan: o for o in each("plans/", OVERRIDES.from_json)}
+    ledger.journal = Journal(each("journal/", ENTRY.from_json))
+    ledger.files = read_folder(stored, "files/", lambda data: str(data["content"]))
+    ledger.windows = read_folder(stored, "windows/", WINDOW.from_json)
+    ledger.cordons = read_folder(stored, "cordons/", CORDON.from_json)
+    ledger.uninstalling = read_record(stored, UNINSTALLING_PATH, UNINSTALLING.from_json)
+    ledger.paused = read_folder(stored, PAUSED, lambda data: frozenset(data["tasks"]))
+    ledger.holdings = {h.id: h for h in each(HOLDINGS, HOLDING.from_json)}
+    ledger.history = read_record(stored, HISTORY_PATH, HISTORY.from_json) or ledger.history
+    ledger.starts = {s.scheduler: s for s in each(STARTS, start_from_json)}
+    ledger.backups = read_folder(stored, BACKUPS, backup_from_json)
+    ledger.sizes = read_record(stored, SIZES_PATH, sizes_from_json) or {}
 
 
 def stored_target(stored: Stored) -> ServiceSpec | None:
@@ -117,7 +116,3 @@ def _read(stored: Stored, path: str, read: Callable[[Record], T]) -> T:
         return read(stored[path])
     except (AttributeError, KeyError, TypeError, ValueError) as error:
         raise BadRecord(path, error) from error
-
-
-def _by(key: Callable[[T], str], items: Mapping[str, T]) -> dict[str, T]:
-    return {key(item): item for item in items.values()}

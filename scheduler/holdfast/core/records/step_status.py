@@ -180,11 +180,8 @@ def unwell(
     """
     ran = [
         (task_spec, task)
-        for task_spec in spec.tasks
-        if task_spec.goal is Goal.RUNNING
-        and task_spec.name in planned
-        and (task := pod.task(task_spec.name)) is not None
-        and (task.reached is not None or task.run == RESTART or task.name in forced)
+        for task_spec, task in _launched_to_run(spec, pod, planned)
+        if task.reached is not None or task.run == RESTART or task.name in forced
     ]
     ill = [(task_spec, task) for task_spec, task in ran if not task.available]
     if any(task_spec.essential and is_down(task) for task_spec, task in ill):
@@ -209,15 +206,21 @@ def vital_tasks(spec: PodSpec) -> frozenset[str]:
 
 def serves(spec: PodSpec, pod: Pod, planned: Container[str]) -> bool:
     """Return whether an instance that was launched does what it is for: its essential tasks run."""
-    of_it = [
+    of_it = _launched_to_run(spec, pod, planned)
+    essential = [task for task_spec, task in of_it if task_spec.essential]
+    return all(task.running for task in essential or [task for _, task in of_it])
+
+
+def _launched_to_run(
+    spec: PodSpec, pod: Pod, planned: Container[str]
+) -> list[tuple[TaskSpec, Task]]:
+    return [
         (task_spec, task)
         for task_spec in spec.tasks
         if task_spec.goal is Goal.RUNNING
         and task_spec.name in planned
         and (task := pod.task(task_spec.name)) is not None
     ]
-    essential = [task for task_spec, task in of_it if task_spec.essential]
-    return all(task.running for task in essential or [task for _, task in of_it])
 
 
 def is_down(task: Task) -> bool:
