@@ -87,7 +87,7 @@ def _route(name: str, operation: Operation, which: str = "") -> str:
     answers = operation["responses"]
     parts += [
         f"| {code} | {_cell(answers[code]['description'])} |\n"
-        for code in answers
+        for code in sorted(answers)
         if code not in OF_ALL
     ]
     parts.append(f"\n```sh\n{_request(name, operation)}\n```\n")

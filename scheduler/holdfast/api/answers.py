@@ -2,15 +2,17 @@
 
 import hashlib
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from difflib import get_close_matches
-from typing import Annotated, Any, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, TypeVar, get_args, get_origin, get_type_hints
 
 import orjson
 from fastapi import APIRouter, Request, Response
 from starlette.exceptions import HTTPException
 from typing_extensions import TypedDict  # pydantic needs this one before Python 3.12
+
+T = TypeVar("T")
 
 MESSAGE_SCHEMA = "#/components/schemas/MessageBody"
 
@@ -69,6 +71,12 @@ def need(kind: str, name: str, known: Collection[str]) -> None:
     """Raise Unknown if `name` is not in `known`."""
     if name not in known:
         raise Unknown(kind, name, known)
+
+
+def look_up(kind: str, name: str, known: Mapping[str, T]) -> T:
+    """Return the value of `name`. Raises Unknown."""
+    need(kind, name, known)
+    return known[name]
 
 
 @dataclass(frozen=True, eq=False)

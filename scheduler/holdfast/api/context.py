@@ -10,7 +10,7 @@ from typing import Annotated, Any, Protocol
 from fastapi import Depends, Response
 from starlette.requests import HTTPConnection
 
-from holdfast.api.answers import as_json, need
+from holdfast.api.answers import as_json, look_up
 from holdfast.api.auth.access import caller
 from holdfast.api.server.sessions import NO_EXECUTORS, Executors
 from holdfast.backup.choice import FindBackups
@@ -125,9 +125,7 @@ class Context:
     def view(self) -> View:
         """Return the latest view of the service. Raises Unknown if it has gone meanwhile."""
         assert self.service is not None
-        services = self.source.view.services
-        need("service", self.service, services)
-        return services[self.service]
+        return look_up("service", self.service, self.source.view.services)
 
     @property
     def views(self) -> Mapping[str, View]:

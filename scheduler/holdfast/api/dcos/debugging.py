@@ -48,30 +48,16 @@ class DebugElementBody(TypedDict):
     children: "list[DebugElementBody] | None"
 
 
+_STEP = {"name": "hello-0:[server]", "type": "step", "children": []}
+_PHASE = {"name": "hello", "type": "phase", "children": [_STEP]}
+_PLAN = {"name": "deploy", "type": "plan", "children": [_PHASE]}
+
+
 class DebugPlansBody(TypedDict):
     schedulerState: Annotated[str, Example("DEPLOYED")]
     activePlans: Annotated[list[str], Example([])]
     plans: list[DebugPlanBody]
-    serviceTopology: Annotated[
-        list[DebugElementBody],
-        Example(
-            [
-                {
-                    "name": "deploy",
-                    "type": "plan",
-                    "children": [
-                        {
-                            "name": "hello",
-                            "type": "phase",
-                            "children": [
-                                {"name": "hello-0:[server]", "type": "step", "children": []}
-                            ],
-                        }
-                    ],
-                }
-            ]
-        ),
-    ]
+    serviceTopology: Annotated[list[DebugElementBody], Example([_PLAN])]
 
 
 InvalidInputBody = TypedDict("InvalidInputBody", {"invalid-input": str})
@@ -101,11 +87,11 @@ class DebugStatusPlanBody(TypedDict):
 OfferOutcomeBody = TypedDict(
     "OfferOutcomeBody",
     {
-        "timestamp": int,
-        "pod-instance-name": str,
-        "outcome": str,
-        "explanation": list[str],
-        "offer": str,
+        "timestamp": Annotated[int, Example(1700000000000)],
+        "pod-instance-name": Annotated[str, Example("hello-2")],
+        "outcome": Annotated[str, Example("fail")],
+        "explanation": Annotated[list[str], Example(["hostname: UNIQUE, taken by hello-0"])],
+        "offer": Annotated[str, Example("10.0.0.7")],
     },
 )
 
@@ -117,20 +103,7 @@ class DebugOffersBody(TypedDict):
     rejectedCount: Annotated[int, Example(12)]
     failureReasons: Annotated[dict[str, int], Example({"hostname": 1})]
     rejectedAgents: Annotated[dict[str, int], Example({"10.0.0.7": 1})]
-    offers: Annotated[
-        list[OfferOutcomeBody],
-        Example(
-            [
-                {
-                    "timestamp": 1700000000000,
-                    "pod-instance-name": "hello-2",
-                    "outcome": "fail",
-                    "explanation": ["hostname: UNIQUE, taken by hello-0"],
-                    "offer": "10.0.0.7",
-                }
-            ]
-        ),
-    ]
+    offers: list[OfferOutcomeBody]
 
 
 Chosen = list[tuple[Plan, list[tuple[Phase, list[Step]]]]]

@@ -6,7 +6,7 @@ from typing import Annotated, NotRequired
 
 from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, Unknown
+from holdfast.api.answers import Example, Unknown, look_up
 from holdfast.core.commands.pause import step_shown
 from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.view import View
@@ -91,10 +91,7 @@ def step_status(step: Step) -> Status:
 
 def find_plan(view: View, name: str) -> Plan:
     """Return the plan of that name. Raises Unknown."""
-    known = {plan.name: plan for plan in view.plans}
-    if name not in known:
-        raise Unknown("plan", name, known)
-    return known[name]
+    return look_up("plan", name, {plan.name: plan for plan in view.plans})
 
 
 def find_phase(service: str, plan: Plan, given: str) -> Phase:

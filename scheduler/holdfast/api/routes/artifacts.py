@@ -4,10 +4,9 @@ from typing import Annotated
 
 from fastapi import Response
 
-from holdfast.api.answers import as_text, documented, need, new_router, ok_text
+from holdfast.api.answers import as_text, documented, look_up, new_router, ok_text
 from holdfast.api.context import Current
-from holdfast.api.routes.configurations import ConfigurationId, configurations
-from holdfast.api.routes.earlier_releases import configuration_id
+from holdfast.api.routes.configurations import ConfigurationId, configuration_by_id
 from holdfast.api.server.parameters import PodType, in_path
 
 router = new_router("artifacts")
@@ -26,9 +25,9 @@ TemplateName = Annotated[str, in_path("A configuration file of the task.", "serv
 )
 async def get_artifact(context: Current, name: ArtifactName) -> Response:
     """Return a file for agents. The content for a name never changes."""
-    need("artifact", name, context.artifacts)
+    content = look_up("artifact", name, context.artifacts)
     headers = {"cache-control": "public, max-age=31536000, immutable"}
-    return Response(context.artifacts[name], media_type="application/octet-stream", headers=headers)
+    return Response(content, media_type="application/octet-stream", headers=headers)
 
 
 @router.get(
@@ -43,12 +42,8 @@ async def get_template(
     name: TemplateName,
 ) -> Response:
     """Return the template of a task's configuration file, without variables filled in."""
-    known, configuration = configurations(context.view), configuration_id(configuration)
-    need("configuration", configuration, known.keys())
-    pods = {spec.type: spec for spec in known[configuration].pods}
-    need("pod", pod, pods.keys())
-    tasks = {spec.name: spec for spec in pods[pod].tasks}
-    need(f"task of {pod}", task, tasks.keys())
-    files = {spec.name: spec for spec in tasks[task].configs}
-    need(f"configuration file of {task}", name, files.keys())
-    return as_text(files[name].content)
+    service = configuration_by_id(context, configuration)
+    pod_spec = look_up("pod", pod, {each.type: each for each in service.pods})
+    task_spec = look_up(f"task of {pod}", task, {each.name: each for each in pod_spec.tasks})
+    files = {each.name: each.content for each in task_spec.configs}
+    return as_text(look_up(f"configuration file of {task}", name, files))

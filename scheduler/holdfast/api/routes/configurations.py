@@ -6,7 +6,7 @@ from typing import Annotated, Any
 
 from fastapi import HTTPException, Response
 
-from holdfast.api.answers import Unknown, as_json, documented, need, new_router, ok
+from holdfast.api.answers import Unknown, as_json, documented, look_up, new_router, ok
 from holdfast.api.context import Context, Current
 from holdfast.api.dcos.service_spec import service_spec
 from holdfast.api.routes.earlier_releases import configuration_id
@@ -24,16 +24,16 @@ ConfigurationId = Annotated[
 ]
 
 
-_EXAMPLE = {"name": "hello-world", "user": "nobody", "pod-specs": [{"type": "hello", "count": 3}]}
-_DEFINITION = {"name": "hello-world", "user": "nobody", "pods": [{"type": "hello", "count": 3}]}
+_SERVICE = {"name": "hello-world", "user": "nobody"}
+_PODS = [{"type": "hello", "count": 3}]
+_TARGET = ok(dict[str, Any], example={**_SERVICE, "pod-specs": _PODS})
+_ALL_KEYS = ok(dict[str, Any], example={**_SERVICE, "pods": _PODS})
+_IDS = ok(list[str], example=[CONFIGURATION])
 
 
 def configurations(view: View) -> Mapping[str, ServiceSpec]:
     """Return every configuration that is stored completely."""
     return {**view.configs, view.target_id: view.service}
-
-
-_TARGET = ok(dict[str, Any], example=_EXAMPLE)
 
 
 @router.get("/configurations/target", responses={200: _TARGET})
@@ -43,9 +43,6 @@ async def show_target(context: Current) -> Response:
     Values of variables that look like secrets are hidden.
     """
     return as_json(redacted(service_spec(context.view.service)))
-
-
-_IDS = ok(list[str], example=[CONFIGURATION])
 
 
 @router.get("/configurations/targetId", responses={200: _IDS})
@@ -60,22 +57,17 @@ async def list_configurations(context: Current) -> Response:
     return as_json(sorted(configurations(context.view)))
 
 
-def _by_id(context: Context, id: str) -> ServiceSpec:
-    known, id = configurations(context.view), configuration_id(id)
-    need("configuration", id, known.keys())
-    return known[id]
+def configuration_by_id(context: Context, id: str) -> ServiceSpec:
+    return look_up("configuration", configuration_id(id), configurations(context.view))
 
 
 @router.get("/configurations/{id}", responses=documented(_TARGET, 400, 404))
 async def show_configuration(context: Current, id: ConfigurationId) -> Response:
     """Show one configuration in the format of dcos-commons: the target or a former one."""
     try:
-        return as_json(redacted(service_spec(_by_id(context, id))))
+        return as_json(redacted(service_spec(configuration_by_id(context, id))))
     except Unknown as error:
         raise error if _is_uuid(id) else HTTPException(400, error.detail) from None
-
-
-_ALL_KEYS = ok(dict[str, Any], example=_DEFINITION)
 
 
 @router.get("/definitions/target", responses={200: _ALL_KEYS})
@@ -89,7 +81,7 @@ async def show_definition(context: Current) -> Response:
 @router.get("/definitions/{id}", responses=documented(_ALL_KEYS, 404))
 async def show_former_definition(context: Current, id: ConfigurationId) -> Response:
     """Show one configuration with all keys, also those that dcos-commons does not have."""
-    return as_json(redacted(with_all_keys(_by_id(context, id))))
+    return as_json(redacted(with_all_keys(configuration_by_id(context, id))))
 
 
 def _is_uuid(text: str) -> bool:

@@ -18,16 +18,14 @@ PhaseName = Annotated[str | None, Query(description="Only this phase of the plan
 StepName = Annotated[str | None, Query(description="Only this step of the phase.")]
 Sync = Annotated[str | None, Query(description="Only for clients of dcos-commons; has no effect.")]
 
-
-@router.get(
-    "/debug/plans",
-    responses={
-        200: ok(
-            debugging.DebugPlansBody | debugging.InvalidInputBody,
-            "The plans, or why the selection is invalid",
-        )
-    },
+_PLANS = ok(
+    debugging.DebugPlansBody | debugging.InvalidInputBody,
+    "The plans, or why the selection is invalid",
 )
+_THREADS = ok_text("A text", 'api (daemon=True)\n  File "server.py", line 80, in _serve\n')
+
+
+@router.get("/debug/plans", responses={200: _PLANS})
 async def debug_plans(
     context: Current,
     plan: PlanName = None,
@@ -66,12 +64,7 @@ async def debug_reservations(context: Current) -> Response:
     return as_json(debugging.reservations_body(context.view))
 
 
-@router.get(
-    "/debug/threads",
-    responses={
-        200: ok_text("A text", 'api (daemon=True)\n  File "server.py", line 80, in _serve\n')
-    },
-)
+@router.get("/debug/threads", responses={200: _THREADS})
 async def debug_threads() -> Response:
     """Show what each thread of the scheduler is executing."""
     return as_text(debugging.threads_text())

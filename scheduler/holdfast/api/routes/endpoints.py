@@ -35,15 +35,16 @@ router = new_router("endpoints")
 shared = new_router("endpoints")
 own = new_router("endpoints")
 
+_DOMAIN = "hello-world.autoip.dcos.thisdcos.directory"
+_HOST = f"hello-0-server.{_DOMAIN}"
+
 
 class EndpointBody(TypedDict):
     """`vip` is present for a port with a virtual address. Both names resolve on DC/OS, or
     with `holdfast dns`."""
 
     address: Annotated[list[str], Example(["10.0.0.7:2379"])]
-    dns: Annotated[
-        list[str], Example(["hello-0-server.hello-world.autoip.dcos.thisdcos.directory:2379"])
-    ]
+    dns: Annotated[list[str], Example([f"{_HOST}:2379"])]
     vip: NotRequired[Annotated[str, Example("client.hello-world.l4lb.thisdcos.directory:2379")]]
 
 
@@ -60,28 +61,12 @@ class NamesBody(TypedDict):
     Other names in `domains` do not exist. Of the `undecided` ones the last answer remains.
     """
 
-    domains: Annotated[list[str], Example(["hello-world.autoip.dcos.thisdcos.directory"])]
+    domains: Annotated[list[str], Example([_DOMAIN])]
     addresses: Annotated[
-        dict[str, list[str]],
-        Example(
-            {
-                "hello-0-server.hello-world.autoip.dcos.thisdcos.directory": ["10.0.0.7"],
-                "http.hello-world.autoip.dcos.thisdcos.directory": ["10.0.0.7"],
-            }
-        ),
+        dict[str, list[str]], Example({_HOST: ["10.0.0.7"], f"http.{_DOMAIN}": ["10.0.0.7"]})
     ]
     ports: Annotated[
-        dict[str, list[PortBody]],
-        Example(
-            {
-                "_http._tcp.hello-world.autoip.dcos.thisdcos.directory": [
-                    {
-                        "port": 80,
-                        "host": "hello-0-server.hello-world.autoip.dcos.thisdcos.directory",
-                    }
-                ]
-            }
-        ),
+        dict[str, list[PortBody]], Example({f"_http._tcp.{_DOMAIN}": [{"port": 80, "host": _HOST}]})
     ]
     undecided: Annotated[list[str], Example([])]
 

@@ -51,7 +51,6 @@ class DecisionBody(TypedDict):
 
 LIMIT = 100
 MAX_ID = 2**63
-
 STREAMS = 20
 PING_SECONDS = 15
 
@@ -81,13 +80,8 @@ async def list_events(
     For the next page, send the value of `next` as `before`; it is null on the last page.
     """
     events = context.events.before(before, limit + 1, _kinds(kind))
-    more = len(events) > limit
-    return as_json(
-        {
-            "events": [event_body(event) for event in events[:limit]],
-            "next": events[limit - 1].id if more else None,
-        }
-    )
+    following = events[limit - 1].id if len(events) > limit else None
+    return as_json({"events": [event_body(event) for event in events[:limit]], "next": following})
 
 
 @router.get("/decisions", responses=documented(ok(list[DecisionBody]), 400))
@@ -136,9 +130,7 @@ async def follow(log: EventLog, start: int, kinds: list[Kind]) -> AsyncIterator[
     news = asyncio.Event()
 
     def tell() -> None:
-        with contextlib.suppress(
-            RuntimeError
-        ):  # the event loop is closed: there is no reader any more
+        with contextlib.suppress(RuntimeError):  # the event loop is closed: there is no reader
             loop.call_soon_threadsafe(news.set)
 
     end = log.listen(tell)

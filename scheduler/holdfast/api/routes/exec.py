@@ -6,7 +6,7 @@ from typing import Any
 from fastapi import HTTPException
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
-from holdfast.api.answers import as_json, need, new_router
+from holdfast.api.answers import as_json, look_up, new_router
 from holdfast.api.context import Current, Unanswered
 from holdfast.api.routes.pod_bodies import need_instance
 from holdfast.api.server.sessions import NoSession, relay
@@ -64,8 +64,7 @@ def _running(view: View, name: str, task: str | None) -> tuple[Pod, Task]:
     if pod is None or not live:
         raise HTTPException(409, f"{name} does not run: `holdfast explain {name}` says why.")
     chosen = next(iter(live)) if task is None else task.removeprefix(f"{name}-")
-    need("running task", chosen, live.keys())
-    return pod, live[chosen]
+    return pod, look_up("running task", chosen, live)
 
 
 def _program(first: str) -> str:

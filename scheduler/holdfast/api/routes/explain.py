@@ -6,7 +6,7 @@ from typing import Annotated
 from fastapi import Response
 from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, as_json, documented, new_router, ok
+from holdfast.api.answers import Example, as_json, documented, example_of, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes.health import failing
 from holdfast.api.routes.pod_bodies import (
@@ -24,25 +24,14 @@ from holdfast.core.view import View
 
 router = new_router("pods")
 
+_OVER = Example({**example_of(CauseBody), "over": True})
+
 
 class RecoveredBody(TypedDict):
     """A pod instance that serves again, and why it did not within the last day."""
 
     name: Annotated[str, Example("hello-0")]
-    cause: Annotated[
-        CauseBody,
-        Example(
-            {
-                "task": "server",
-                "kind": "crashed",
-                "text": 'exit code 1: FATAL: password authentication failed for user "app"',
-                "at": 1700000000.0,
-                "times": 3,
-                "first": 1699999000.0,
-                "over": True,
-            }
-        ),
-    ]
+    cause: Annotated[CauseBody, _OVER]
 
 
 class ExplanationBody(TypedDict):
@@ -52,20 +41,7 @@ class ExplanationBody(TypedDict):
 
     name: Annotated[str, Example("hello-2")]
     reason: Annotated[str | None, Example("it waits until an offer fits")]
-    cause: Annotated[
-        CauseBody | None,
-        Example(
-            {
-                "task": "server",
-                "kind": "crashed",
-                "text": 'exit code 1: FATAL: password authentication failed for user "app"',
-                "at": 1700000000.0,
-                "times": 3,
-                "first": 1699999000.0,
-                "over": True,
-            }
-        ),
-    ]
+    cause: Annotated[CauseBody | None, _OVER]
     agents: Annotated[
         dict[str, str],
         Example({"10.0.0.7": "hostname: UNIQUE, taken by hello-0", "10.0.0.9": "cpus: needs 0.5"}),

@@ -37,19 +37,19 @@ router = new_router("volumes")
 OrphanBody = TypedDict(
     "OrphanBody",
     {
-        "name": str,
-        "kind": str,
-        "resource": str | None,
-        "class": str,
-        "agent": str,
-        "agent_id": str,
-        "size": float | None,
-        "age": float | None,
-        "labels": dict[str, str],
+        "name": Annotated[str, Example("c0a1/cpus@5d8b-S3")],
+        "kind": Annotated[str, Example("reservation")],
+        "resource": Annotated[str | None, Example("cpus")],
+        "class": Annotated[str, Example("forgotten")],
+        "agent": Annotated[str, Example("10.0.0.9")],
+        "agent_id": Annotated[str, Example("5d8b-S3")],
+        "size": Annotated[float | None, Example(0.5)],
+        "age": Annotated[float | None, Example(60.0)],
+        "labels": Annotated[dict[str, str], Example({"pod": "hello-0"})],
         "owner": NotRequired[str],
-        "pod": str | None,
-        "applicable": bool,
-        "hint": str,
+        "pod": Annotated[str | None, Example("hello-0")],
+        "applicable": Annotated[bool, Example(True)],
+        "hint": Annotated[str, Example("`holdfast orphans --apply` with its name")],
     },
 )
 
@@ -57,27 +57,7 @@ OrphanBody = TypedDict(
 class OrphansBody(TypedDict):
     """`silent` has the agents whose resources the master does not know at the moment."""
 
-    items: Annotated[
-        list[OrphanBody],
-        Example(
-            [
-                {
-                    "name": "c0a1/cpus@5d8b-S3",
-                    "kind": "reservation",
-                    "resource": "cpus",
-                    "class": "forgotten",
-                    "agent": "10.0.0.9",
-                    "agent_id": "5d8b-S3",
-                    "size": 0.5,
-                    "age": 60.0,
-                    "labels": {"pod": "hello-0"},
-                    "pod": "hello-0",
-                    "applicable": True,
-                    "hint": "`holdfast orphans --apply` with its name",
-                }
-            ]
-        ),
-    ]
+    items: list[OrphanBody]
     silent: Annotated[list[str], Example(["10.0.0.12"])]
 
 
@@ -155,13 +135,9 @@ async def apply(context: Current, request: Request) -> Response:
             raise HTTPException(409, f"{text}. {known[name]['hint']}. Nothing was changed.")
     answers = []
     for name in names:
-        item = known[name]
-        is_task = item["kind"] == "task"
-        command = (
-            ev.KillOrphan(name, item["agent_id"])
-            if is_task
-            else ev.DestroyVolume(name, owner or None)
-        )
+        command: ev.Command = ev.DestroyVolume(name, owner or None)
+        if known[name]["kind"] == "task":
+            command = ev.KillOrphan(name, known[name]["agent_id"])
         answer = await context.ask(command, _whose(context.views, name))
         if answer.status != 200:
             return as_json(answer.body, answer.status)

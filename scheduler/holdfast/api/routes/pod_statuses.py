@@ -63,10 +63,8 @@ class PodStatuses:
         reasons = {name: known.reason for name, known in view.explanations.items()}
         instances: dict[str, tuple[_Basis, orjson.Fragment]] = {}
         for name in self._names(view):
-            basis = (
-                *(pods.get(name), launched(view, name)),
-                *(reasons.get(name), verdicts.get(name), paused.get(name)),
-            )
+            pod, last = pods.get(name), launched(view, name)
+            basis = (pod, last, reasons.get(name), verdicts.get(name), paused.get(name))
             known = before.get(name)
             # Most inputs are the same objects, which need no comparison of values.
             if known is None or known[0] != basis:

@@ -157,9 +157,7 @@ async def show_uninstall(context: Current) -> Response:
 async def show_failures(context: Current) -> Response:
     """Of each service, what becomes of its failed pod instances, and whether there is a
     disaster."""
-    return as_json(
-        [pod_bodies.failures_body(view) for view in context.source.view.services.values()]
-    )
+    return as_json([pod_bodies.failures_body(view) for view in context.views.values()])
 
 
 _STATUSES = {
@@ -180,7 +178,7 @@ async def show_health(context: Current) -> Response:
 
     While the framework is uninstalled, the code of its plan.
     """
-    bodies = [health(view) for view in context.source.view.services.values()]
+    bodies = [health(view) for view in context.views.values()]
     code = 200
     ending = context.source.view.uninstall
     if any(code >= 500 and body["status"] == "error" for code, body in bodies):

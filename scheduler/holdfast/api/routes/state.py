@@ -15,7 +15,7 @@ from holdfast.api.answers import (
     as_text,
     commanded,
     documented,
-    need,
+    look_up,
     new_router,
     ok,
     ok_text,
@@ -98,9 +98,7 @@ async def list_properties(context: Current) -> Response:
 )
 async def show_property(context: Current, key: PropertyName) -> Response:
     """Show the value of a property."""
-    known = properties(context.view)
-    need("property", key, known.keys())
-    value = known[key]
+    value = look_up("property", key, properties(context.view))
     return as_json(status_message(*value) if isinstance(value, tuple) else value)
 
 
@@ -135,8 +133,7 @@ async def list_files(context: Current, request: Request) -> Response:
 )
 async def show_file(context: Current, name: FileName) -> Response:
     """Show the content of a file."""
-    need("file", name, context.view.files.keys())
-    return as_text(context.view.files[name])
+    return as_text(look_up("file", name, context.view.files))
 
 
 @router.put(
@@ -166,9 +163,7 @@ _ZONE = documented(ok_text("The zone", "us-west-2a"), 404)
 @router.get("/state/zone/tasks/{task}", responses=_ZONE)
 async def show_zone(context: Current, task: TaskName) -> Response:
     """Show the zone of a task."""
-    known = zones(context.view)
-    need("task in a zone", task, known.keys())
-    return as_text(known[task])
+    return as_text(look_up("task in a zone", task, zones(context.view)))
 
 
 @router.get("/state/zone/{pod_type}/{ip}", responses=_ZONE)
@@ -179,8 +174,7 @@ async def show_zone_of_address(context: Current, pod_type: PodType, ip: Address)
         for pod in context.view.pods.values()
         if pod.type == pod_type and pod.reservation and pod.reservation.zone
     }
-    need(f"instance of {pod_type} in a zone at address", ip, known.keys())
-    return as_text(known[ip])
+    return as_text(look_up(f"instance of {pod_type} in a zone at address", ip, known))
 
 
 def properties(view: View) -> dict[str, Any]:

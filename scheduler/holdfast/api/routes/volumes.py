@@ -11,7 +11,17 @@ import structlog
 from fastapi import HTTPException, Query, Response
 from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, as_json, commanded, documented, need, new_router, ok, said
+from holdfast.api.answers import (
+    Example,
+    as_json,
+    commanded,
+    documented,
+    look_up,
+    need,
+    new_router,
+    ok,
+    said,
+)
 from holdfast.api.context import Context, Current
 from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import events as ev
@@ -111,8 +121,9 @@ VolumePath = Annotated[
 ]
 
 
-def _by_id(context: Context) -> dict[str, VolumeBody]:
-    return {volume["id"]: volume for volume in volumes_body(context.view, time.time())}
+def _volume(context: Context, id: str) -> VolumeBody:
+    """Return the volume with that id. Raises Unknown."""
+    return look_up("volume", id, {v["id"]: v for v in volumes_body(context.view, time.time())})
 
 
 @router.get("/volumes", responses={200: ok(list[VolumeBody])})
@@ -124,9 +135,7 @@ async def list_volumes(context: Current) -> Response:
 @router.get("/volumes/{id:path}", responses=documented(ok(VolumeBody), 404))
 async def show_volume(context: Current, id: VolumeId) -> Response:
     """Show one volume, as in `/v1/volumes`."""
-    found = _by_id(context)
-    need("volume", id, found.keys())
-    return as_json(found[id])
+    return as_json(_volume(context, id))
 
 
 @router.delete(
@@ -142,7 +151,7 @@ async def destroy_volume(context: Current, id: VolumeId, owner: ForeignOwner = N
 
     A volume that belongs to another service also needs its name in `owner`.
     """
-    need("volume", id, _by_id(context).keys())
+    _volume(context, id)
     await refuse_held(context, id)
     return await context.execute(ev.DestroyVolume(id, owner or None))
 
@@ -163,9 +172,8 @@ async def restore_volume(context: Current, id: VolumeId, force: Force = False) -
     offered the volume. Refused if more than `max-unavailable` instances would be down, or if
     the disruption check of the pod does not allow it, unless `force` is true.
     """
-    command = ev.RestoreVolume(id, force=force)
-    need("volume", id, _by_id(context).keys())
-    return await context.execute(command)
+    _volume(context, id)
+    return await context.execute(ev.RestoreVolume(id, force=force))
 
 
 _GROWN = commanded(
