@@ -3,11 +3,16 @@
 Import the fixture `restic` to run a test with both. With the current one it is marked `slow`.
 """
 
+import base64
+import hashlib
+import json
 import os
 import shutil
 from pathlib import Path
 
 import pytest
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.poly1305 import Poly1305
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
 CURRENT = CACHE / "holdfast/conda-forge/bin"
@@ -27,3 +32,32 @@ def restic(request, monkeypatch):
     if request.param == "current":
         monkeypatch.setenv("PATH", f"{Path(current('restic')).parent}:{os.environ['PATH']}")
     return shutil.which("restic") or pytest.skip("needs restic")
+
+
+def quick_init(folder, password):
+    """Do what `restic init` does, with a key that each call opens at once and not in half a second.
+
+    https://restic.readthedocs.io/en/stable/100_references.html#keys-encryption-and-mac
+    """
+    for name in ("data", "index", "keys", "locks", "snapshots"):
+        (folder / name).mkdir(parents=True)
+    master, salt = os.urandom(64), os.urandom(64)
+    keys = {"encrypt": master[:32], "mac": {"k": master[32:48], "r": master[48:]}}
+    opener = hashlib.scrypt(password.encode(), salt=salt, n=16, r=1, p=1, dklen=64)
+    key = _json(
+        {"kdf": "scrypt", "N": 16, "r": 1, "p": 1, "salt": salt, "data": _sealed(opener, keys)}
+    )
+    (folder / "keys" / hashlib.sha256(key).hexdigest()).write_bytes(key)
+    config = {"version": 2, "id": os.urandom(32).hex(), "chunker_polynomial": "25b468838dcb75"}
+    (folder / "config").write_bytes(_sealed(master, config))
+
+
+def _json(value):
+    return json.dumps(value, default=lambda data: base64.b64encode(data).decode()).encode()
+
+
+def _sealed(key, value):
+    nonce = os.urandom(16)
+    text = Cipher(algorithms.AES(key[:32]), modes.CTR(nonce)).encryptor().update(_json(value))
+    mask = Cipher(algorithms.AES(key[32:48]), modes.ECB()).encryptor().update(nonce)
+    return nonce + text + Poly1305.generate_tag(key[48:] + mask, text)

@@ -22,7 +22,7 @@ from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Seque
 
 from holdfast.backup.agent import restic_failures as failures
 from holdfast.backup.agent.restic_call import BLOCK, Broke, Call, Ended, Limits
-from holdfast.core.repository.contents import Snapshot, seconds
+from holdfast.core.repository.contents import Snapshot, backups_in, seconds
 from holdfast.core.repository.trouble import Failed, Trouble
 
 URL = "RESTIC_REPOSITORY"
@@ -41,6 +41,9 @@ SAME_PLACE = 64 << 20
 
 SET_ASIDE = "damaged"
 """The folder for files of blocks that are not what was saved."""
+
+_CHECK = ("check", "--no-lock", "--no-cache")
+"""With a lock it would keep backups out, also after it was killed."""
 
 
 class Options(NamedTuple):
@@ -98,6 +101,22 @@ class Restic:
         self._urls = urls_of(environment[URL], folder)
         self._listing: list[Snapshot] | None = None
         self._unreadable_locks: set[str] = set()
+        self._early: tuple[Sequence[str], Call] | None = None
+        self._with_blocks: set[str] | None = None
+
+    def begin_check(self) -> None:
+        """Start what `is_whole` will ask for, beside other calls."""
+        self._begin(_CHECK)
+
+    def begin_read(self, snapshot: str, file: str) -> None:
+        """Start what `read` will ask for, beside other calls."""
+        self._begin(_dump(snapshot, file))
+
+    def close(self) -> None:
+        """End what was begun and not asked for."""
+        if self._early is not None:
+            self._early[1].close()
+            self._early = None
 
     def snapshots(self) -> Sequence[Snapshot] | None:
         while self._listing is None:
@@ -115,17 +134,18 @@ class Restic:
         return self._listing
 
     def create(self) -> None:
+        self._changes()
         ended = self._try("init", url=self._url(), stall=OPEN_SECONDS)
         if ended.code != 0:
             raise self._failure(ended, Trouble.UNREACHABLE)
         self._listing = []
 
     def is_whole(self) -> bool:
-        return self._passes("check", "--no-lock", "--no-cache")
+        return self._passes(*_CHECK)
 
     def read_part(self, part: int, parts: int) -> bool:
         subset = f"--read-data-subset={part}/{parts}"
-        ended = self._try("check", "--no-lock", "--no-cache", subset, url=self._url())
+        ended = self._try(*_CHECK, subset, url=self._url())
         if ended.code != 0:
             self._must_answer(ended)
             self._drop_corrupt(ended.errors + ended.output.decode("utf-8", "replace"))
@@ -135,14 +155,24 @@ class Restic:
         self.run("rebuild-index", "--no-cache", alone=True)
 
     def has_blocks(self, snapshot: str) -> bool:
-        words = ("stats", "--no-lock", "--no-cache", "--mode", "raw-data", snapshot)
-        return self._passes(*words) or self._passes(*words)  # one failure may be the network's
+        words = ("stats", "--no-lock", "--no-cache", "--mode", "raw-data")
+        if self._with_blocks is None:  # mostly, one call tells it of all that are not marked
+            listing = self.snapshots() or ()
+            marked = {each.id for each in backups_in(self.folder, listing) if each.damaged}
+            others = [each["id"] for each in listing if each["id"] not in marked]
+            self._with_blocks = set(others if marked and self._passes(*words, *others) else ())
+        if snapshot in self._with_blocks:
+            return True
+        return any(self._passes(*words, snapshot) for _ in range(2))  # once may be the network
+
+    def length(self, snapshot: str) -> int:
+        return int(json_in(self.run("stats", "--json", "--no-lock", snapshot))["total_size"])
 
     def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
         words = ["backup", "--json", "--quiet", "--stdin", "--stdin-filename", file]
         words += ["--host", self._options.host, *(f"--tag={tag}" for tag in tags)]
         url, rest = self._url(), iter(blocks)
-        self._listing = None
+        self._changes()
         begun = time.monotonic()
         first: list[bytes] = []  # what the pipe took, to send it again if a lock was in the way
         while True:
@@ -166,7 +196,7 @@ class Restic:
             self._wait_for_locks(ended, begun, alone=False)
 
     def read(self, snapshot: str, file: str) -> Iterator[bytes]:
-        words, length = ("dump", "--no-lock", snapshot, f"/{file}"), 0
+        words, length = _dump(snapshot, file), 0
         with self._call(words, self._url()) as call:
             for block in call.blocks():
                 length += len(block)
@@ -186,19 +216,31 @@ class Restic:
 
     def prune(self) -> None:
         listing = self._listing
-        self.run("prune", alone=True)
+        try:
+            self.run("prune", alone=True)
+        except Failed as error:
+            if error.trouble is not Trouble.OTHER or self.is_whole():
+                raise
+            raise Failed(
+                "a backup lacks blocks. `holdfast backup delete` removes it now, `keep` in a week",
+                Trouble.DAMAGED,
+            ) from error
         self._listing = listing
 
-    def run(self, *words: str, alone: bool = False, cwd: str | None = None) -> bytes:
+    def run(
+        self, *words: str, alone: bool = False, input: bytes = b"", cwd: str | None = None
+    ) -> bytes:
         """Return the output of any command. `alone`: it locks the repository for itself."""
         url, begun = self._url(), time.monotonic()
         if "--no-lock" not in words:
-            self._listing = None
+            self._changes()
         while True:
             with self._call(words, url, cwd=cwd) as call:
                 if alone:
                     with open(self._options.note, "w") as file:
                         file.write(str(call.pid))
+                with suppress(Broke):  # its end says why
+                    call.write(input)
                 ended = call.end()
             if ended.code == 0:
                 return ended.output
@@ -207,14 +249,31 @@ class Restic:
                 raise self._failure(ended, Trouble.OTHER)
             self._wait_for_locks(ended, begun, alone)
 
+    def _changes(self) -> None:
+        """Drop what is known of the repository."""
+        self._listing = self._with_blocks = None
+        self.close()
+
+    def _begin(self, words: Sequence[str]) -> None:
+        if len(self._urls) == 1:
+            self._early = (words, self._call(words, self._urls[0], quiet=words == _CHECK))
+
     def _url(self) -> str:
         if len(self._urls) > 1:
             self.snapshots()
         return self._urls[0]
 
     def _call(
-        self, words: Sequence[str], url: str, stall: float = STALL_SECONDS, cwd: str | None = None
+        self,
+        words: Sequence[str],
+        url: str,
+        stall: float = STALL_SECONDS,
+        cwd: str | None = None,
+        quiet: bool = False,
     ) -> Call:
+        if self._early is not None and self._early[0] == words:
+            call, self._early = self._early[1], None
+            return call
         options = self._options
         cache = f"--cache-dir={options.cache}" if options.cache else "--no-cache"
         try:
@@ -222,14 +281,15 @@ class Restic:
                 [self._program, *words, cache, *options.flags],
                 {**self._environment, URL: url},
                 Limits(options.limit, min(stall, options.stall)),
-                options.show,
+                None if quiet else options.show,
                 cwd,
             )
         except OSError as error:
             raise Failed(f"restic could not be started: {error}") from error
 
     def _try(self, *words: str, url: str = "", stall: float = STALL_SECONDS) -> Ended:
-        with self._call(words, url or self._urls[0], stall) as call:
+        """Return what came of a command whose failure may be an answer, and is not shown."""
+        with self._call(words, url or self._urls[0], stall, quiet=True) as call:
             return call.end()
 
     def _passes(self, *words: str) -> bool:
@@ -348,6 +408,10 @@ class Restic:
     def _version(self) -> tuple[int, ...]:
         found = re.search(rb"(\d+)\.(\d+)", self._try("version").output)
         return tuple(map(int, found.groups())) if found else ()
+
+
+def _dump(snapshot: str, file: str) -> tuple[str, ...]:
+    return ("dump", "--no-lock", snapshot[:8], f"/{file}")
 
 
 def must_be_shared(path: str) -> None:

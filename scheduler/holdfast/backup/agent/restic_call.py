@@ -17,6 +17,7 @@ from collections import deque
 from contextlib import suppress
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
+from holdfast.backup.agent import ending
 from holdfast.backup.agent.commands import die_with_parent
 
 BLOCK = 1 << 20
@@ -73,6 +74,7 @@ class Call:
         show: Callable[[bytes], object] | None = None,
         cwd: str | None = None,
     ) -> None:
+        ending.must_go_on()
         pipe = subprocess.PIPE
         self._process = process = subprocess.Popen(
             words,
@@ -100,6 +102,9 @@ class Call:
         return self
 
     def __exit__(self, *_: Any) -> None:
+        self.close()
+
+    def close(self) -> None:
         """End it before its input ends, so that nothing is saved of a part."""
         try:
             for number in (signal.SIGINT, signal.SIGKILL):
@@ -113,7 +118,7 @@ class Call:
 
     def write(self, block: bytes) -> None:
         """Hand it a block. Raises Broke."""
-        if not self._is_fed:
+        if block and not self._is_fed:
             widen(self._input.fileno())
             self._is_fed = True
         left = memoryview(block)
@@ -126,6 +131,7 @@ class Call:
 
     def blocks(self) -> Iterator[bytes]:
         """End its input, and yield its output. `end` tells whether that was all."""
+        ending.must_go_on()
         self._input.close()
         widen(self._output.fileno())
         with suppress(Broke):

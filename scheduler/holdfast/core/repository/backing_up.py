@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Iterable, Iterator, Sequence
 
-from holdfast.core.repository import contents, manifest, retention, upkeep
+from holdfast.core.repository import contents, damage, manifest, retention, upkeep
 from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository
 from holdfast.core.repository.stream import Meter
@@ -15,38 +15,61 @@ from holdfast.core.repository.work import Work
 KEPT = "BACKUPS_KEPT"
 """The variable for `prune`: the backups that are left, as JSON."""
 
+MOST_KEPT_BYTES = 120_000
+"""Linux starts no command with a variable of 128 KB."""
+
 
 def check_backup(work: Work, instance: Instance) -> str:
-    """Prove that the repository takes a backup, before the server stops for one."""
-    repository, _ = _opened(work, instance)
-    if not repository.is_whole():
-        repository.repair()
+    """Prove that the repository takes a backup, before the server stops for one. The regular check
+    is made here, too, while the server runs."""
+    _must_be_whole(instance)
+    repository, is_new = _opened(work, instance)
+    if not is_new:
+        damage.make_safe(work, instance, repository, reads=True)
+        damage.note_again(work, instance, repository)
     return f"the repository answers, and {work.instance} may stop for its backup"
 
 
 def back_up(work: Work, instance: Instance) -> str:
-    """Return the last line. That of a backup that was made is a protocol: the executors of every
-    release pass it on, and the scheduler finds the id in it. Only the details may be reworded."""
-    if instance.is_half_restored():
-        raise Failed("no backup was made: the volumes are half restored", Trouble.HALF_RESTORED)
-    if work.commands.member and instance.ask(work.commands.member, {})[0] != 0:
-        return f"{work.instance} leaves this backup to another instance"
+    """Return the last line."""
     try:
+        _must_be_whole(instance)
+        if work.commands.member and instance.ask(work.commands.member, {})[0] != 0:
+            return f"{work.instance} leaves this backup to another instance"
         repository, is_new = _opened(work, instance)
-        whole = is_new or repository.is_whole()
-        if not whole:
-            repository.repair()
+        whole = is_new or damage.make_safe(work, instance, repository, work.snapshot != "stop")
         made = _save(work, instance, repository)
     except Failed as error:
         raise error.within("no backup was made") from error
+    # The new one is good whatever fails from here on, and the next run tries again.
     details = [f"{made.length} bytes"]
     try:
-        if not whole and (lost := _report_damaged(repository, instance)):
-            details.append(f"The repository has lost blocks of {', '.join(lost)}")
-        details += _apply_keep(work, instance, repository, made.snapshot)
-    except Failed as error:  # the new one is good all the same, and the next run tries again
+        if not whole:
+            if lost := damage.mark(repository, instance.installation):
+                details.append(f"The repository has lost blocks of {', '.join(lost)}")
+            damage.renew_reports(repository)
+    except Failed as error:
+        details.append(f"Older backups may be damaged: {error}")
+    try:
+        _apply_keep(work, instance, repository, made.snapshot, details)
+    except Failed as error:
         details.append(f"Old backups were not removed: {error}")
-    return f"backup {made.snapshot[:8]} of {work.instance}: {'. '.join(details)}"
+    return made_line(made.snapshot, work.instance, ". ".join(details))
+
+
+def made_line(snapshot: str, instance: str, details: str) -> str:
+    """Return the last line of a backup that was made. Its form is a protocol: the executors of
+    every release pass it on, and the scheduler finds the id in it. Only details may be reworded."""
+    return f"backup {snapshot[:8]} of {instance}: {details}"
+
+
+def _must_be_whole(instance: Instance) -> None:
+    if instance.is_half_restored():
+        raise Failed(
+            "the volumes are half restored. Repeat `holdfast restore`, or give the former ones back"
+            " with `holdfast volumes restore`",
+            Trouble.HALF_RESTORED,
+        )
 
 
 def _opened(work: Work, instance: Instance) -> tuple[Repository, bool]:
@@ -100,52 +123,63 @@ def _not_empty(blocks: Iterable[bytes]) -> Iterator[bytes]:
         raise Failed("`command` wrote nothing to its output", Trouble.COMMAND_FAILED)
 
 
-def _report_damaged(repository: Repository, instance: Instance) -> list[str]:
-    """Mark the backups that lack blocks, and return their ids. A new backup may have stored some
-    of the lost blocks again."""
-    suspects = [each for each in upkeep.listed(repository) if not each.damaged]
-    lost = [each for each in suspects if not repository.has_blocks(each.id)]
-    for each in lost:
-        upkeep.report(repository, each, instance.installation, contents.FAILED, contents.DAMAGED)
-    return [each.short_id for each in lost]
-
-
-def _apply_keep(work: Work, instance: Instance, own: Repository, made: str) -> list[str]:
-    """Remove old backups, and then let the service remove what only they needed."""
-    if not work.keep:
-        return []
+def _apply_keep(
+    work: Work, instance: Instance, own: Repository, made: str, details: list[str]
+) -> None:
+    """Remove old backups, and then let the service remove what only they needed. What came of it
+    is added to `details`."""
+    if not work.keep and not work.commands.prune:
+        return
     places = [own, *map(instance.repository, work.others)]
     backups = [each for place in places for each in upkeep.listed(place)]
-    _must_be_last([each for each in backups if instance.installation in each.tags], made)
-    going = retention.to_remove(backups, work.keep, instance.installation)
-    for place in places:
-        if here := [each for each in going if each.folder == place.folder]:
-            upkeep.remove(place, here)
-    ids = sorted(each.short_id for each in going)
-    details = [f"Removed, as `keep` says: {', '.join(ids)}"] if ids else []
+    _must_be_last([b for b in backups if b.complete and instance.installation in b.tags], made)
+    going = {
+        each.id: each for each in retention.to_remove(backups, work.keep, instance.installation)
+    }
+    if work.keep:
+        going.update({b.id: b for place in places for b in damage.given_up(place, instance)})
+    thinned = [place for place in places if any(b.folder == place.folder for b in going.values())]
+    for place in thinned:
+        upkeep.forget(place, [each for each in going.values() if each.folder == place.folder])
+    for place in thinned:
+        try:
+            place.prune()
+        except Failed as error:
+            details.append(f"No room was freed: {error}")
     if work.commands.prune:
-        left = [each for each in backups if each.short_id not in ids]
-        code, words = instance.ask(work.commands.prune, {KEPT: _described(left, work)})
-        if code != 0:
-            details.append(f"`prune` ended with exit code {code}: {words}")
-    return details
+        details += _let_prune(work, instance, [each for each in backups if each.id not in going])
+    if going:
+        ids = sorted(each.short_id for each in going.values())
+        details.append(f"Removed, as `keep` says: {', '.join(ids)}")
+
+
+def _let_prune(work: Work, instance: Instance, left: Sequence[Stored]) -> list[str]:
+    """Run `prune`, and return what went wrong. With a part of the list it would remove too much."""
+    kept = _described(left, work)
+    if len(kept) > MOST_KEPT_BYTES:
+        return [f"`prune` did not run: {len(left)} backups do not fit into ${KEPT}. Keep fewer"]
+    code, words = instance.ask(work.commands.prune, {KEPT: kept})
+    return [f"`prune` ended with exit code {code}: {words}"] if code != 0 else []
 
 
 def _must_be_last(backups: Sequence[Stored], made: str) -> None:
     """Raise Failed if a backup seems to be newer than the one just made: by these times, the wrong
     ones would be removed."""
     last = max(backups, key=lambda each: each.at, default=None)
-    if last is not None and last.id != made:
+    if last is None or not any(each.id.startswith(made) for each in backups):
+        raise Failed("the storage does not list the new backup yet")
+    if not last.id.startswith(made):
         raise Failed(
-            f"backup {last.short_id} seems to be newer. Set the clocks of the agents right, and type"
-            f" `holdfast backup delete {last.short_id}`"
+            f"backup {last.short_id} seems to be newer. Set the clocks of the agents right, and"
+            f" type `holdfast backup delete {last.short_id}`"
         )
 
 
 def _described(backups: Sequence[Stored], work: Work) -> str:
     """Return them for `prune`, the oldest first. `by_keep` is false for those that `keep` does not
     ask for, such as the last backup of a replaced volume."""
-    asked = {each.id for each in retention.by_policy([b for b in backups if b.good], work.keep)}
+    good = [each for each in backups if each.good]
+    asked = {each.id for each in (retention.by_policy(good, work.keep) if work.keep else good)}
     return json.dumps(
         [
             {
@@ -155,5 +189,6 @@ def _described(backups: Sequence[Stored], work: Work) -> str:
                 "notes": each.manifest.notes if each.manifest else None,
             }
             for each in sorted(backups, key=lambda each: each.at)
-        ]
+        ],
+        separators=(",", ":"),
     )

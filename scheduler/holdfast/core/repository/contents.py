@@ -1,7 +1,7 @@
 """Reads the snapshots of one folder of a repository as backups, and makes the tags of new ones.
 
-Besides data there are manifests, and reports on test restores and on lost blocks. Both have the tag
-REPORT, so that earlier releases do not list them.
+Besides data there are manifests, and reports on test restores, lost blocks and checks. All have the
+tag REPORT, so that earlier releases do not list them.
 """
 
 from __future__ import annotations
@@ -22,6 +22,9 @@ REPORT, VERIFIED, FAILED, DAMAGED = "trial__report", "verified", "failed", "bloc
 RUN, FORMAT_TAG, REQUIRES_TAG, MANIFEST_TAG = "run=", "format=", "requires=", "manifest="
 """The beginnings of tags with a value."""
 
+READ_UNTIL = "read__until="
+"""The beginning of the tag of a note on how far the regular check has got."""
+
 NEEDS_MANIFEST = "manifest__follows"
 """The tag of data that is complete only with its manifest. Releases before 0.4.0 wrote none."""
 
@@ -34,7 +37,7 @@ class Stored(NamedTuple):
 
     `verified` is the result of its last test restore, None without one; it is False, too, if it is
     `damaged`. `unsupported` says why this release must neither read nor remove it. `attached` are
-    the ids of its manifest and its reports.
+    the ids of its manifest and its reports, of which the last was made at `reported`.
     """
 
     id: str
@@ -46,6 +49,7 @@ class Stored(NamedTuple):
     damaged: bool
     unsupported: str
     attached: tuple[str, ...]
+    reported: float = 0.0
 
     @property
     def short_id(self) -> str:
@@ -77,12 +81,20 @@ class Stored(NamedTuple):
         return tuple(sorted(_values(self.tags, REQUIRES_TAG)))
 
 
+class Reading(NamedTuple):
+    """A note, made `at` that time, that the parts of all blocks were read that were due `until`."""
+
+    id: str
+    at: float
+    until: float
+
+
 def backups_in(folder: str, snapshots: Sequence[Snapshot]) -> list[Stored]:
     """Return the backups among the snapshots of a folder, also incomplete ones, the oldest
     first."""
     ordered = sorted(snapshots, key=lambda each: seconds(each["time"]))
     manifests: dict[str, Manifest | Unreadable] = {}
-    reports: dict[str, tuple[str, ...]] = {}
+    reports: dict[str, Snapshot] = {}
     attached: dict[str, list[str]] = {}
     for snapshot in ordered:
         tags = _tags(snapshot)
@@ -93,7 +105,7 @@ def backups_in(folder: str, snapshots: Sequence[Snapshot]) -> list[Stored]:
             manifests[about[0]] = found[0]
         else:
             about = list(tags)
-            reports.update(dict.fromkeys(about, tags))
+            reports.update(dict.fromkeys(about, snapshot))
         for short_id in about:
             attached.setdefault(short_id, []).append(snapshot["id"])
     return [
@@ -108,7 +120,7 @@ def _backup(
     folder: str,
     snapshot: Snapshot,
     manifest: Manifest | Unreadable | None,
-    report: Sequence[str] | None,
+    report: Snapshot | None,
     attached: Sequence[str],
 ) -> Stored:
     backup = Stored(
@@ -117,10 +129,11 @@ def _backup(
         at=seconds(snapshot["time"]),
         tags=_tags(snapshot),
         manifest=manifest if isinstance(manifest, Manifest) else None,
-        verified=None if report is None else VERIFIED in report,
-        damaged=report is not None and DAMAGED in report,
+        verified=None if report is None else VERIFIED in _tags(report),
+        damaged=report is not None and DAMAGED in _tags(report),
         unsupported="",
         attached=tuple(attached),
+        reported=0.0 if report is None else seconds(report["time"]),
     )
     if unknown := [name for name in backup.requires if name not in FEATURES]:
         what = f"requires {', '.join(unknown)}"
@@ -134,6 +147,30 @@ def _backup(
         unsupported=f"backup {backup.short_id} {what}, which this release of Holdfast does not"
         " know. Use the release that made it, or another backup"
     )
+
+
+def readings_in(snapshots: Sequence[Snapshot]) -> list[Reading]:
+    """Return the notes of the regular check, the oldest first."""
+    found = [
+        Reading(each["id"], seconds(each["time"]), float(until))
+        for each in snapshots
+        for until in _values(_tags(each), READ_UNTIL)
+        if until.isdecimal()
+    ]
+    return sorted(found, key=lambda each: each.at)
+
+
+def valid_reports(snapshots: Sequence[Snapshot]) -> set[str]:
+    """Return the ids of all manifests, and of the reports and notes that no later one replaces."""
+    valid = {each["id"] for each in snapshots if _values(_tags(each), MANIFEST_TAG)}
+    for backup in backups_in("", snapshots):
+        valid.update([id_ for id_ in backup.attached if id_ not in valid][-1:])
+    return valid | {each.id for each in readings_in(snapshots)[-1:]}
+
+
+def reading_tags(until: float) -> list[str]:
+    """Return the tags of a note of the regular check."""
+    return [REPORT, f"{READ_UNTIL}{int(until)}"]
 
 
 def data_tags(name: str, installation: str, run: int, requires: Sequence[str]) -> list[str]:

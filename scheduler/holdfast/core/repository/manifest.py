@@ -30,8 +30,9 @@ class SavedVolume(NamedTuple):
 
 
 class Manifest(NamedTuple):
-    """`snapshot` is restic's full id of the data, `installation` the id of the framework, `name`
-    that of the section in `backups`, and `count` the number of instances of the `pod` type.
+    """`snapshot` is restic's id of the data, or its beginning. `installation` is the id of the
+    framework, `name` that of the section in `backups`, and `count` the number of instances of the
+    `pod` type.
 
     `data` names the volumes whose data this is: those of all instances if it is `for_all`.
     `unpacks` says that no `restore` of svc.yml was needed. `notes` are what the service has noted,
@@ -100,6 +101,6 @@ def decode(text: str) -> Manifest | Unreadable:
             SavedVolume(str(each["id"]), str(each["path"]), float(each["size_mb"]))
             for each in found["volumes"]
         )
-    except (ValueError, KeyError, TypeError, RecursionError) as error:
+    except (ValueError, KeyError, TypeError, OverflowError, RecursionError) as error:
         return Unreadable(snapshot, f"has a damaged manifest ({error!r})")
     return Manifest(**fields)

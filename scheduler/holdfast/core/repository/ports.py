@@ -21,8 +21,8 @@ class Repository(Protocol):
         """Return whether all blocks that its index or a snapshot names exist. It reads none."""
 
     def read_part(self, part: int, parts: int) -> bool:
-        """Read one of so many parts of all blocks, and return whether they are as they were saved.
-        Those that are not count as gone afterwards."""
+        """Read one of so many parts of all blocks, from 1 on. Return False if one is not as it was
+        saved: it counts as gone afterwards."""
 
     def repair(self) -> None:
         """Take blocks that are gone out of the index, so that a backup stores them again."""
@@ -31,7 +31,11 @@ class Repository(Protocol):
         """Return whether the index has all blocks of the snapshot."""
 
     def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
-        """Store a snapshot with one file, and return its id. If `blocks` raises, none is stored."""
+        """Store a snapshot with one file, and return its id, or the first eight characters of it.
+        If `blocks` raises, none is stored."""
+
+    def length(self, snapshot: str) -> int:
+        """Return the bytes of its file, as restic has counted them."""
 
     def read(self, snapshot: str, file: str) -> Iterator[bytes]:
         """Yield the content of the file. An end without an error proves nothing."""

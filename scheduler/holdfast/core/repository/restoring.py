@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
-from typing import Iterator
+from contextlib import closing
+from itertools import chain
+from typing import Generator, Iterator
 
-from holdfast.core.repository import contents, manifest, upkeep
+from holdfast.core.repository import contents, method, upkeep
 from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository, Target
 from holdfast.core.repository.stream import Meter
@@ -20,14 +22,19 @@ OF_THE_BACKUP = (Trouble.DAMAGED, Trouble.COMMAND_FAILED)
 
 
 def check_restore(work: Work, instance: Instance) -> str:
-    """Prove that the backup is there and fits, before the server stops for its restore."""
+    """Prove that the backup is there and fits, before the server stops for its restore.
+
+    It changes nothing: the folder may be another service's, or a backup be running there.
+    """
     repository = instance.repository(work.folder)
     backup = _found(repository, work.backup_id)
-    restore_command(backup, work.commands.restore, bool(work.commands.command))
-    if not repository.is_whole():
-        repository.repair()
-        if not repository.has_blocks(backup.id):
-            raise Failed(f"the repository has lost blocks of {backup.short_id}", Trouble.DAMAGED)
+    with closing(_proven(repository, backup)) as blocks:
+        method.command_for(backup, work, b"".join(_beginning(backup, blocks)))
+        if backup.damaged or not repository.is_whole():
+            try:
+                _drain(blocks)  # only that tells whether what is lost belongs to this backup
+            except Failed as error:
+                raise error.within(f"backup {backup.short_id} cannot be read") from error
     if work.commands.restore_check:
         code, words = instance.ask(work.commands.restore_check, _variables(backup))
         if code != 0:
@@ -64,7 +71,7 @@ def verify(work: Work, instance: Instance) -> str:
         backup = _last(work, instance)
         repository = instance.repository(backup.folder)
     try:
-        with instance.testing(backup.manifest.length if backup.manifest else 0) as target:
+        with instance.testing(_length(repository, backup)) as target:
             _fill(work, repository, backup, target)
             if work.commands.verify:
                 target.run("verify", work.commands.verify, _variables(backup))
@@ -72,58 +79,72 @@ def verify(work: Work, instance: Instance) -> str:
         if error.trouble not in OF_THE_BACKUP:
             raise error.within(f"backup {backup.short_id} was not verified") from error
         damaged = [contents.DAMAGED] if error.trouble is Trouble.DAMAGED else []
-        upkeep.report(repository, backup, instance.installation, contents.FAILED, *damaged)
+        try:
+            upkeep.report(repository, backup, instance.installation, contents.FAILED, *damaged)
+        except Failed as other:
+            instance.say(f"The backup list does not show this result: {other}")
         raise error.within(f"backup {backup.short_id} is not good") from error
     upkeep.report(repository, backup, instance.installation, contents.VERIFIED)
     return f"backup {backup.short_id} was restored on trial, and is good"
 
 
-def restore_command(backup: Stored, restore: str, by_command: bool) -> str:
-    """Return the command that reads the backup; "" to unpack it. Raises Failed if there is none.
-
-    `restore` and `by_command` are what svc.yml has today, which may not be how the backup was made.
-    """
-    made = backup.manifest
-    if made is None or (made.method == manifest.COMMAND) == by_command:
-        return restore
-    if made.unpacks:
-        return ""
-    how = "a `command`" if made.method == manifest.COMMAND else "`snapshot` and its own `restore`"
-    raise Failed(
-        f"backup {backup.short_id} was made with {how}, and svc.yml no longer says how to read that."
-        f" Give backups.{made.name} its former keys, then repeat the command",
-        Trouble.UNSUPPORTED,
-    )
-
-
 def _fill(work: Work, repository: Repository, backup: Stored, target: Target) -> None:
-    command = restore_command(backup, work.commands.restore, bool(work.commands.command))
-    blocks = _proven(repository, backup, work.name)
-    target.fill(command, blocks, _variables(backup))
-    for _ in blocks:  # tar, for one, stops reading before the end
-        pass
+    with closing(_proven(repository, backup)) as blocks:
+        first = _beginning(backup, blocks)
+        command = method.command_for(backup, work, b"".join(first))
+        target.fill(command, chain(first, blocks), _variables(backup))
+        _drain(blocks)  # tar, for one, stops reading before the end
 
 
-def _proven(repository: Repository, backup: Stored, file: str) -> Iterator[bytes]:
+def _proven(repository: Repository, backup: Stored) -> Generator[bytes, None, None]:
     """Yield the data, and raise Failed in place of its end unless it is what was saved."""
     meter, made = Meter(), backup.manifest
-    yield from meter.through(repository.read(backup.id, file))
-    if made is not None and (meter.length, meter.digest) != (made.length, made.digest):
-        raise Failed(
-            f"what was read is not what was saved: {meter.length} of {made.length} bytes, with"
-            " another digest",
-            Trouble.DAMAGED,
-        )
+    length = _length(repository, backup)
+    yield from meter.through(repository.read(backup.id, file_in(backup.folder)))
+    if meter.length != length:
+        why = f"{meter.length} of {length} bytes were read"
+    elif made is not None and meter.digest != made.digest:
+        why = "what was read has another digest than what was saved"
+    else:
+        return
+    raise Failed(f"{why}. Try again, or use another backup", Trouble.DAMAGED)
+
+
+def file_in(folder: str) -> str:
+    """Return the name of the file that the backups in a folder have: that of their section."""
+    return folder.rpartition("/")[2]
+
+
+def _length(repository: Repository, backup: Stored) -> int:
+    return backup.manifest.length if backup.manifest else repository.length(backup.id)
+
+
+def _beginning(backup: Stored, blocks: Iterator[bytes]) -> list[bytes]:
+    """Take the blocks by which a backup without a manifest is known."""
+    taken = []
+    for block in () if backup.manifest else blocks:
+        taken.append(block)
+        if sum(map(len, taken)) >= method.HEADER:
+            break
+    return taken
+
+
+def _drain(blocks: Iterator[bytes]) -> None:
+    for _ in blocks:
+        pass
 
 
 def _found(repository: Repository, id_: str) -> Stored:
     for backup in upkeep.listed(repository):
-        if backup.id.startswith(id_):
+        if id_ and backup.id.startswith(id_):
             if backup.unsupported:
                 raise Failed(backup.unsupported, Trouble.UNSUPPORTED)
             if backup.complete:
                 return backup
-    raise Failed(f"the repository has no complete backup {id_[:8]}", Trouble.NO_SUCH_BACKUP)
+    raise Failed(
+        f"the repository has no complete backup {id_[:8]}. See `holdfast backup list`",
+        Trouble.NO_SUCH_BACKUP,
+    )
 
 
 def _last(work: Work, instance: Instance) -> Stored:

@@ -27,8 +27,15 @@ def last_of_their_data(backups: Sequence[Stored]) -> list[Stored]:
     A later one has it only if it was made of the same volumes. New volumes may have begun empty, or
     with an older backup. Backups without a manifest count as of volumes that no other has.
     """
-    good = _newest_first([each for each in backups if each.good])
-    return [each for at, each in enumerate(good) if not any(_covers(b, each) for b in good[:at])]
+    return _uncovered([each for each in backups if each.good])
+
+
+def _uncovered(backups: Sequence[Stored]) -> list[Stored]:
+    found: list[Stored] = []
+    for each in _newest_first(backups):
+        if not any(_covers(later, each) for later in found):
+            found.append(each)
+    return found
 
 
 def _covers(later: Stored, earlier: Stored) -> bool:
@@ -69,6 +76,7 @@ def to_remove(
         *by_policy([each for each in complete if not each.damaged], keep),
         *_newest_first([each for each in complete if each.verified])[:1],
         *last_of_their_data(complete),
+        *_uncovered([each for each in complete if not each.damaged]),  # `verify` may be wrong
     ]
     staying = {each.id for each in kept}
     going = [each for each in complete if each.id not in staying]

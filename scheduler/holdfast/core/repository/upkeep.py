@@ -21,8 +21,14 @@ def report(repository: Repository, backup: Stored, installation: str, *results: 
 
 
 def remove(repository: Repository, backups: Sequence[Stored]) -> None:
-    """Remove backups. Their manifests and their blocks go only when they are seen to be gone:
-    restic 0.17 and 0.18 succeed also if they could not remove a snapshot."""
+    """Remove backups, and then the blocks that only they had."""
+    forget(repository, backups)
+    repository.prune()
+
+
+def forget(repository: Repository, backups: Sequence[Stored]) -> None:
+    """Remove backups, but no blocks. Raises Failed unless they are seen to be gone: restic 0.17
+    and 0.18 succeed also if they could not remove a snapshot."""
     ids = [each.id for each in backups]
     repository.forget(ids)
     if left := [each.short_id for each in listed(repository) if each.id in ids]:
@@ -32,4 +38,3 @@ def remove(repository: Repository, backups: Sequence[Stored]) -> None:
         )
     if attached := [id_ for each in backups for id_ in each.attached]:
         repository.forget(attached)
-    repository.prune()

@@ -46,7 +46,8 @@ class Work(NamedTuple):
 
     `backup_id` is what is restored, checked or verified; a test restore without one takes the last.
     `source_service` made it, and `time` is the point in time, in ISO 8601. `timeout` is the seconds
-    that are left, 0 for no limit. All data of the folder is read once in `check_every` seconds.
+    that are left, 0 for no limit. All data of the folder is read once in `check_every` seconds:
+    0 means the default, and less than that never.
     """
 
     mode: Mode
