@@ -22,7 +22,7 @@ REQUIRES = "requires"
 class Feature(NamedTuple):
     """Something that the readers of earlier formats do not know.
 
-    `keys` are the fields and enum members of `service/model.py` that a stored definition may use
+    `keys` are the fields and enum members of `service/model` that a stored definition may use
     only with this feature, as `Class.name`. With `in_backups`, the backups of a pod that uses one
     of them require the feature, too.
     """

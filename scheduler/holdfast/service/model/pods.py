@@ -1,0 +1,341 @@
+"""A pod, with its placement, hooks and container."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from enum import StrEnum
+from functools import cached_property
+from typing import Final
+
+from holdfast.service.disruption_model import DisruptionCheck
+from holdfast.service.failure_model import ReplacementPolicy
+from holdfast.service.model.resources import (
+    ResourceSetSpec,
+    VolumeKind,
+    VolumeSpec,
+    implicit_set_id,
+)
+from holdfast.service.model.tasks import Goal, IpcMode, TaskSpec
+
+
+class Operator(StrEnum):
+    """An operator of Marathon's placement constraints."""
+
+    UNIQUE = "UNIQUE"
+    CLUSTER = "CLUSTER"
+    IS = "IS"
+    IS_NOT = "IS_NOT"
+    LIKE = "LIKE"
+    UNLIKE = "UNLIKE"
+    GROUP_BY = "GROUP_BY"
+    MAX_PER = "MAX_PER"
+
+
+@dataclass(frozen=True, slots=True)
+class Constraint:
+    """One placement constraint. `field` is `hostname`, `@zone`, `@region` or an agent attribute.
+
+    `parameter` is "" for UNIQUE; a whole number for MAX_PER and GROUP_BY ("" for GROUP_BY if the
+    number of values is unknown); a value for IS, IS_NOT and CLUSTER; for LIKE and UNLIKE a regular
+    expression that must match the whole value.
+    """
+
+    field: str
+    operator: Operator
+    parameter: str = ""
+
+    def __str__(self) -> str:
+        return ":".join(part for part in (self.field, self.operator, self.parameter) if part)
+
+    @property
+    def limit(self) -> int:
+        """Return how many pod instances may share one value of the field (UNIQUE and MAX_PER)."""
+        return 1 if self.operator is Operator.UNIQUE else int(self.parameter)
+
+
+@dataclass(frozen=True, slots=True)
+class RLimitSpec:
+    """A POSIX resource limit; None for both values means unlimited."""
+
+    name: str
+    soft: int | None
+    hard: int | None
+
+
+@dataclass(frozen=True, slots=True)
+class HookSpec:
+    """A command that runs in a new pod instance, on its new volumes, before the tasks start.
+
+    It must be idempotent: it runs again if the instance fails before its tasks run. `timeout` is in
+    seconds.
+    """
+
+    cmd: str
+    timeout: float
+
+
+@dataclass(frozen=True, slots=True)
+class HooksSpec:
+    """`create` runs in a new instance, `replace` in one that replaces a lost instance."""
+
+    create: HookSpec | None = None
+    replace: HookSpec | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class NetworkSpec:
+    """A CNI network that the pod joins. `host_ports[i]` of the agent leads to `container_ports[i]`.
+
+    If the network maps ports, ports of tasks that are not listed have the same number on the agent.
+    """
+
+    name: str
+    host_ports: tuple[int, ...] = ()
+    container_ports: tuple[int, ...] = ()
+    labels: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def maps_ports(self) -> bool:
+        """Return True if ports of the agent lead into the network; else its containers have their
+        own IP addresses.
+        """
+        return self.name == "mesos-bridge"
+
+
+@dataclass(frozen=True, slots=True)
+class SecretSpec:
+    """A secret at path `secret` of the secret store, given to the tasks in a variable, a file, or
+    both.
+    """
+
+    name: str
+    secret: str
+    env_key: str | None = None
+    file: str | None = None
+
+
+class AccessMode(StrEnum):
+    """Whether tasks can write to a volume."""
+
+    RW = "RW"
+    RO = "RO"
+
+
+@dataclass(frozen=True, slots=True)
+class HostVolumeSpec:
+    """A path of the agent that tasks see. It is neither reserved nor kept for the pod."""
+
+    name: str
+    host_path: str
+    container_path: str
+    mode: AccessMode = AccessMode.RW
+
+
+@dataclass(frozen=True, slots=True)
+class ExternalVolumeSpec:
+    """A volume of a Docker volume driver. It is kept if the agent is lost.
+
+    `fenced` if the driver cuts off the former host before it mounts the volume on another one.
+    """
+
+    name: str
+    driver_name: str
+    container_path: str
+    volume_name: str | None = None
+    mode: AccessMode | None = None
+    driver_options: Mapping[str, str] = field(default_factory=dict)
+    fenced: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class SeccompSpec:
+    """The system calls that a container may make: all (`unconfined`), or those in a named
+    profile.
+    """
+
+    unconfined: bool = False
+    profile: str | None = None
+
+
+ANY_ROLE: Final = "*"
+
+
+@dataclass(frozen=True, slots=True)
+class AfterReplaceSpec:
+    """After an instance is replaced, restart all other instances of type `restart`.
+
+    With `index_below`, only if the index of the replaced instance is lower than that.
+    """
+
+    restart: str
+    index_below: int | None = None
+
+    def concerns(self, index: int) -> bool:
+        """Return True if replacing this instance triggers the restart."""
+        return self.index_below is None or index < self.index_below
+
+
+MIN_READY_SECS: Final = 15
+
+
+class ReadBy(StrEnum):
+    """A release that read svc.yml differently; see `holdfast.service.earlier_reading`."""
+
+    FIRST_RELEASE = "0.1.0"
+    FIRST_RELEASE_MULTI = "0.1.0 --multi"
+
+
+@dataclass(frozen=True)  # without slots, because of its cached properties
+class PodSpec:
+    """A pod type and the number of its instances.
+
+    `shared_volumes` are volumes of the pod, which all its tasks see. `pre_reserved_role` is the
+    role for which the agents' operator reserved the resources. The scheduler stops at most
+    `max_unavailable` instances at a time on purpose; a restarted one counts as stopped until it was
+    ready for `min_ready_secs`. With `min_serving_copies` the instances replicate their data, and
+    one may start with an empty volume while that many others serve. Without `replacement` failed
+    instances wait for an operator. `disruption_check` is asked before the scheduler stops an
+    instance on purpose. Clients are not led to it any more `shutdown_delay` seconds before it is
+    stopped. `read_by` is set if the pod is as an earlier release read it.
+    """
+
+    type: str
+    count: int
+    tasks: tuple[TaskSpec, ...]
+    placement: tuple[Constraint, ...] = ()
+    uris: tuple[str, ...] = ()
+    rlimits: tuple[RLimitSpec, ...] = ()
+    hooks: HooksSpec = HooksSpec()
+    allow_decommission: bool = False
+    max_unavailable: int = 1
+    min_serving_copies: int | None = None
+    image: str | None = None
+    networks: tuple[NetworkSpec, ...] = ()
+    shared_volumes: tuple[VolumeSpec, ...] = ()
+    resource_sets: tuple[ResourceSetSpec, ...] = ()
+    pre_reserved_role: str = ANY_ROLE
+    secrets: tuple[SecretSpec, ...] = ()
+    host_volumes: tuple[HostVolumeSpec, ...] = ()
+    external_volumes: tuple[ExternalVolumeSpec, ...] = ()
+    share_pid_namespace: bool = False
+    seccomp: SeccompSpec = SeccompSpec()
+    ipc_mode: IpcMode | None = None
+    shm_size_mb: int | None = None
+    after_replace: tuple[AfterReplaceSpec, ...] = ()
+    replacement: ReplacementPolicy | None = None
+    disruption_check: DisruptionCheck | None = None
+    min_ready_secs: int = MIN_READY_SECS
+    shutdown_delay: int = 0
+    read_by: ReadBy | None = None
+
+    @property
+    def uses_host_ports(self) -> bool:
+        """Return True if the pod uses ports of the agent, which must be reserved."""
+        return not self.networks or any(network.maps_ports for network in self.networks)
+
+    @cached_property
+    def ipc(self) -> tuple[IpcMode | None, int | None]:
+        """Return the IPC mode and the size of /dev/shm (MB) of the pod's container.
+
+        Without an image the tasks share this container. Then a single task determines both;
+        several tasks get the sum of all sizes.
+        """
+        asking = [task for task in self.tasks if task.has_own_ipc]
+        if self.image is not None or not asking:
+            return self.ipc_mode, self.shm_size_mb
+        if len(self.tasks) == 1:
+            return asking[0].ipc_mode, asking[0].shm_size_mb
+        sizes = [self.shm_size_mb, *(task.shm_size_mb for task in asking)]
+        known = [size for size in sizes if size is not None]
+        return IpcMode.PRIVATE, sum(known) if known else None
+
+    @cached_property
+    def volumes(self) -> tuple[VolumeSpec, ...]:
+        """Return all volumes of the pod and its tasks, each path once."""
+        found = {volume.path: volume for volume in self.shared_volumes}
+        for resources in self.reserved_sets:
+            found |= {volume.path: volume for volume in resources.volumes}
+        return tuple(found.values())
+
+    @property
+    def keeps_data(self) -> bool:
+        """Return True if data of the tasks can remain after they stop."""
+        return bool(self.volumes or self.external_volumes or self.host_volumes)
+
+    @cached_property
+    def reserved_sets(self) -> tuple[ResourceSetSpec, ...]:
+        """Return the resource sets to reserve, in the order of the tasks, each once.
+
+        The volumes of the pod itself and the resources of the executor are not included.
+        """
+        sets = (self.resources(task) for task in self.tasks)
+        return tuple({resources.id: resources for resources in sets}.values())
+
+    def with_volumes(self, change: Callable[[VolumeSpec], VolumeSpec]) -> "PodSpec":
+        """Return the pod with each volume as `change` returns it."""
+
+        def changed(volumes: tuple[VolumeSpec, ...]) -> tuple[VolumeSpec, ...]:
+            return tuple(map(change, volumes))
+
+        return replace(
+            self,
+            shared_volumes=changed(self.shared_volumes),
+            tasks=tuple(replace(task, volumes=changed(task.volumes)) for task in self.tasks),
+            resource_sets=tuple(
+                replace(each, volumes=changed(each.volumes)) for each in self.resource_sets
+            ),
+        )
+
+    def at_least(self, sizes: Mapping[str, int]) -> "PodSpec":
+        """Return the pod with no volume smaller than in `sizes` (MB by path); whole disks stay."""
+
+        def larger(volume: VolumeSpec) -> VolumeSpec:
+            size = max(volume.size_mb, sizes.get(volume.path, 0))
+            return volume if volume.kind is VolumeKind.MOUNT else replace(volume, size_mb=size)
+
+        if all(sizes.get(volume.path, 0) <= volume.size_mb for volume in self.volumes):
+            return self
+        return self.with_volumes(larger)
+
+    def resources(self, task: TaskSpec) -> ResourceSetSpec:
+        """Return the resources of `task`. Raises KeyError if the pod lacks its resource set."""
+        if task.resource_set is None:
+            return ResourceSetSpec(
+                id=implicit_set_id(task.name),
+                cpus=task.cpus,
+                gpus=task.gpus,
+                memory_mb=task.memory_mb,
+                ports=task.ports,
+                volumes=task.volumes,
+                limits=task.limits,
+            )
+        for resources in self.resource_sets:
+            if resources.id == task.resource_set:
+                return resources
+        raise KeyError(task.resource_set)
+
+    def ends(self, name: str) -> bool:
+        """Return True if the pod has a task of that name that ends by itself."""
+        return any(task.name == name and task.goal is not Goal.RUNNING for task in self.tasks)
+
+    def first_fills_others(self, backup: str) -> bool:
+        """Return True if the first instance alone is restored from a backup of that name, and the
+        others get their data from it."""
+        has_all = (
+            task.backup is not None and task.backup.name == backup and task.backup.member != ""
+            for task in self.tasks
+        )
+        return self.min_serving_copies is not None and any(has_all)
+
+    def stops_for(self, name: str) -> bool:
+        """Return True if that task is a backup for which all others are stopped."""
+        return any(
+            task.name == name and task.backup is not None and task.backup.stops
+            for task in self.tasks
+        )
+
+    def task(self, name: str) -> TaskSpec:
+        """Return the task. Raises KeyError if there is none."""
+        for task in self.tasks:
+            if task.name == name:
+                return task
+        raise KeyError(name)

@@ -1,0 +1,158 @@
+"""A whole service, with its plans."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import cached_property
+from typing import NamedTuple
+
+from holdfast.service.extra_model import EndpointSpec, RuleSpec
+from holdfast.service.failure_model import USUAL_DISASTER, DisasterSpec
+from holdfast.service.model.backups import BackupSpec
+from holdfast.service.model.pods import PodSpec
+
+
+class Strategy(StrEnum):
+    """The order in which the steps of a phase, or the phases of a plan, start."""
+
+    SERIAL = "serial"
+    PARALLEL = "parallel"
+    SERIAL_CANARY = "serial-canary"
+    PARALLEL_CANARY = "parallel-canary"
+
+
+class InstanceSteps(NamedTuple):
+    """The steps of one pod `instance` in their order; None stands for all instances not listed.
+
+    A step has the names of the tasks that start together. Without steps the instance is not
+    touched.
+    """
+
+    instance: int | None
+    steps: tuple[tuple[str, ...], ...]
+
+
+@dataclass(frozen=True, slots=True)
+class PhaseSpec:
+    """A phase of a plan: instances of one pod type, in their order.
+
+    Without `steps` each instance is one step that starts all its tasks except backups. `reverse`
+    begins with the highest index. If it `passes` failing instances, the others do not wait.
+    """
+
+    name: str
+    pod: str
+    strategy: Strategy = Strategy.SERIAL
+    steps: tuple[InstanceSteps, ...] = ()
+    reverse: bool = False
+    passes: bool = False
+
+    def indexes(self, pod: PodSpec) -> Sequence[int]:
+        """Return the indexes of the instances, in the order of the phase."""
+        return range(pod.count)[::-1] if self.reverse else range(pod.count)
+
+    def steps_of(self, pod: PodSpec, index: int) -> tuple[tuple[str, ...], ...]:
+        """Return the tasks that each step starts in the instance `index`; can be empty."""
+        if not self.steps:
+            return (tuple(task.name for task in pod.tasks if task.backup is None),)
+        listed = {entry.instance: entry.steps for entry in self.steps}
+        return listed.get(index, listed.get(None, ()))
+
+
+@dataclass(frozen=True, slots=True)
+class PlanSpec:
+    """A plan of svc.yml; `strategy` is the order of its phases.
+
+    `parameters` are allowed in addition to those that its tasks mention.
+    """
+
+    name: str
+    phases: tuple[PhaseSpec, ...]
+    strategy: Strategy = Strategy.SERIAL
+    parameters: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class ServiceSpec:
+    """A whole service: svc.yml after rendering and validation.
+
+    `plans` are all plans except `deploy`, in the order of the file. The phases of `replace` and
+    `decommission` apply to single instances: what to run in a replacement, and what to run in an
+    instance before it is removed.
+
+    `region` and `group_role` come from the scheduler's environment: the region for pods that name
+    none (None: the master's region), and the role that the service shares with others, if it does
+    not have its own.
+    """
+
+    name: str
+    user: str
+    principal: str
+    zookeeper: str
+    pods: tuple[PodSpec, ...]
+    deploy: PlanSpec
+    web_url: str | None = None
+    plans: tuple[PlanSpec, ...] = ()
+    endpoints: tuple[EndpointSpec, ...] = ()
+    validation: tuple[RuleSpec, ...] = ()
+    disaster: DisasterSpec = USUAL_DISASTER
+    region: str | None = None
+    group_role: str | None = None
+
+    def plan(self, name: str) -> PlanSpec:
+        """Return the plan, also `deploy`. Raises KeyError if there is none."""
+        for plan in (self.deploy, *self.plans):
+            if plan.name == name:
+                return plan
+        raise KeyError(name)
+
+    @property
+    def updating_plan(self) -> PlanSpec:
+        """Return the plan that carries out updates after the first deployment: `update`, if it
+        exists.
+        """
+        return next((plan for plan in self.plans if plan.name == "update"), self.deploy)
+
+    @cached_property
+    def backups(self) -> "Mapping[str, tuple[PodSpec, BackupSpec]]":
+        """Return the backups and their pods, by the names of their plans."""
+        return {
+            task.name: (pod, task.backup)
+            for pod in self.pods
+            for task in pod.tasks
+            if task.backup is not None
+        }
+
+    def steps_in(self, plan: str, type_: str, index: int) -> tuple[tuple[str, ...], ...]:
+        """What a plan launches in a pod instance, step by step; nothing without such a plan."""
+        plans = (self.deploy, *self.plans)
+        phases = next((each.phases for each in plans if each.name == plan), ())
+        pod = next((each for each in self.pods if each.type == type_), None)
+        if pod is None:
+            return ()
+        return tuple(
+            step for phase in phases if phase.pod == type_ for step in phase.steps_of(pod, index)
+        )
+
+    def pod(self, type_: str) -> PodSpec:
+        """Return the pod of that type. Raises KeyError if there is none."""
+        for pod in self.pods:
+            if pod.type == type_:
+                return pod
+        raise KeyError(type_)
+
+    def instances(self) -> Iterator[tuple[PodSpec, int]]:
+        """Return the names of all pod instances, in the order of the file."""
+        for pod in self.pods:
+            for index in range(pod.count):
+                yield pod, index
+
+    @cached_property
+    def role(self) -> str:
+        """Return the Mesos role: the group's, or else the service's own.
+
+        With its own role no other framework gets offers with the service's data.
+        """
+        if self.group_role is not None:
+            return self.group_role
+        return f"{self.name.strip('/').replace('/', '__')}-role"

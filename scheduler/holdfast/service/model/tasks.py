@@ -1,0 +1,153 @@
+"""A task, with its checks and files."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+from holdfast.service.model.backups import BackupSpec
+from holdfast.service.model.resources import (
+    NO_LIMITS,
+    LimitsSpec,
+    PortSpec,
+    VolumeSpec,
+)
+
+
+class Goal(StrEnum):
+    """The goal of a task: RUNNING (keeps running), FINISH (ends, once per configuration) or ONCE
+    (ends, never runs again).
+    """
+
+    RUNNING = "RUNNING"
+    FINISH = "FINISH"
+    ONCE = "ONCE"
+
+
+@dataclass(frozen=True, slots=True)
+class HealthCheckSpec:
+    """A command that must keep succeeding, or the task is killed (a Mesos health check)."""
+
+    cmd: str
+    interval: float
+    grace_period: float
+    max_consecutive_failures: int
+    delay: float
+    timeout: float
+
+
+@dataclass(frozen=True, slots=True)
+class ReadinessCheckSpec:
+    """A command that must succeed once before a plan continues (a Mesos check)."""
+
+    cmd: str
+    interval: float
+    delay: float
+    timeout: float
+
+
+@dataclass(frozen=True, slots=True)
+class ConfigSpec:
+    """A config file in the sandbox: the text of its template, its path, and whether to fill in
+    variables.
+    """
+
+    name: str
+    template: str
+    dest: str
+    content: str
+    render: bool = True
+
+
+class Visibility(StrEnum):
+    """Who can discover a task: its framework, the cluster, or everyone (mesos.proto)."""
+
+    FRAMEWORK = "FRAMEWORK"
+    CLUSTER = "CLUSTER"
+    EXTERNAL = "EXTERNAL"
+
+
+@dataclass(frozen=True, slots=True)
+class DiscoverySpec:
+    """The name under which a task is discovered: `<prefix>-<index>`."""
+
+    prefix: str
+    visibility: Visibility = Visibility.CLUSTER
+
+
+class EncryptionType(StrEnum):
+    """The format of a task's key and certificate: PEM files or Java key stores."""
+
+    TLS = "TLS"
+    KEYSTORE = "KEYSTORE"
+
+
+@dataclass(frozen=True, slots=True)
+class TransportEncryptionSpec:
+    """A key and certificate for the task, in files named after `name`."""
+
+    name: str
+    type: EncryptionType
+
+    @property
+    def files(self) -> tuple[str, ...]:
+        """Return the names of its files in the sandbox."""
+        keystore = self.type is EncryptionType.KEYSTORE
+        endings = ("keystore", "truststore") if keystore else ("crt", "key", "ca")
+        return tuple(f"{self.name}.{ending}" for ending in endings)
+
+
+class IpcMode(StrEnum):
+    """Whether a container has its own System V IPC and /dev/shm, or shares its parent's."""
+
+    PRIVATE = "PRIVATE"
+    SHARE_PARENT = "SHARE_PARENT"
+
+
+class KillSignal(StrEnum):
+    """The signal that asks a task to end; SIGKILL follows after its grace period."""
+
+    SIGTERM = "SIGTERM"
+    SIGINT = "SIGINT"
+    SIGQUIT = "SIGQUIT"
+    SIGHUP = "SIGHUP"
+    SIGUSR1 = "SIGUSR1"
+    SIGUSR2 = "SIGUSR2"
+    SIGWINCH = "SIGWINCH"
+
+
+@dataclass(frozen=True, slots=True)
+class TaskSpec:
+    """One task of a pod.
+
+    If `resource_set` names its resources, cpus, memory and so on are empty here; use
+    `PodSpec.resources` to read them. If an `essential` task fails, the whole pod restarts.
+    """
+
+    name: str
+    goal: Goal
+    cmd: str
+    cpus: float
+    memory_mb: int
+    env: Mapping[str, str] = field(default_factory=dict)
+    ports: tuple[PortSpec, ...] = ()
+    volumes: tuple[VolumeSpec, ...] = ()
+    configs: tuple[ConfigSpec, ...] = ()
+    health_check: HealthCheckSpec | None = None
+    readiness_check: ReadinessCheckSpec | None = None
+    kill_grace_period: int = 0
+    essential: bool = True
+    labels: Mapping[str, str] = field(default_factory=dict)
+    gpus: float = 0.0
+    limits: LimitsSpec = NO_LIMITS
+    resource_set: str | None = None
+    discovery: DiscoverySpec | None = None
+    transport_encryption: tuple[TransportEncryptionSpec, ...] = ()
+    ipc_mode: IpcMode | None = None
+    shm_size_mb: int | None = None
+    kill_signal: KillSignal = KillSignal.SIGTERM
+    backup: BackupSpec | None = None
+
+    @property
+    def has_own_ipc(self) -> bool:
+        """Return True if the task asks for its own System V IPC or /dev/shm."""
+        return self.ipc_mode is IpcMode.PRIVATE or self.shm_size_mb is not None
