@@ -14,7 +14,8 @@ from holdfast.api.answers import as_json, look_up
 from holdfast.api.auth.access import caller
 from holdfast.api.server.sessions import NO_EXECUTORS, Executors
 from holdfast.backup.choice import FindBackups
-from holdfast.backup.restic import no_backups
+from holdfast.backup.listing import Lister
+from holdfast.backup.store import BackupStore
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
 from holdfast.core.events import Command, Order
@@ -114,7 +115,8 @@ class Context:
     agents: Agents = NO_AGENTS
     executors: Executors = NO_EXECUTORS
     vitals: Callable[[], Vitals] = Vitals
-    find_backups: FindBackups = no_backups
+    find_backups: FindBackups = Lister().find
+    backup_store: BackupStore = field(default_factory=BackupStore)
     leaders: Leaders = NO_LEADERS
     streams: set[object] = field(default_factory=set)
     """The open streams of events."""

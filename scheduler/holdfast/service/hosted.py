@@ -81,6 +81,11 @@ def index_folder(service: str) -> str:
     return f"{service_key(service)}/index"
 
 
+def records_folder(framework: str) -> str:
+    """Return the folder with the copies of the scheduler's own records."""
+    return f"{service_key(framework)}/records"
+
+
 def witness_folders(service: ServiceSpec, repository: str, new: str) -> tuple[str, ...]:
     """Return the folders of a repository of which the first that exists must accept the password,
     before the folder `new` is created with it."""

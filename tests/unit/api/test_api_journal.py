@@ -7,9 +7,10 @@ import pytest
 
 from holdfast.api.app import OF_FRAMEWORK, OF_SERVICE
 from holdfast.api.auth.access import READS
-from holdfast.api.routes import backups
-from holdfast.backup.restic import Found, Unavailable
+from holdfast.backup import restic
 from holdfast.core.events import Verb
+from holdfast.core.records.catalog import Found
+from holdfast.core.repository.trouble import Failed
 from tests.unit.api.pictures import Source, answered
 from tests.unit.api.test_backup_routes import NIGHTLY, client_of
 
@@ -44,7 +45,7 @@ def test_every_changing_route_sends_a_command():
 @pytest.fixture
 def removed(monkeypatch):
     found = []
-    monkeypatch.setattr(backups, "remove", lambda *given: found.append(given[-1]))
+    monkeypatch.setattr(restic, "remove", lambda *given: found.append(given[-1]))
     return found
 
 
@@ -54,6 +55,7 @@ def test_a_backup_is_deleted_with_a_command(removed):
     assert [(each.verb, each.target) for each in source.commands] == [
         (Verb.BACKUP_DELETE, NIGHTLY.id)
     ]
+    assert (source.commands[0].last, source.commands[0].found) == ("etcd-0", Found((NIGHTLY,)))
     assert removed == [NIGHTLY]
 
 
@@ -68,9 +70,9 @@ def test_no_backup_is_deleted_before_the_command_is_stored(removed):
 
 def test_a_deletion_that_fails_is_in_the_journal_too(monkeypatch):
     def refuse(*_):
-        raise Unavailable("it is locked")
+        raise Failed("it is locked")
 
-    monkeypatch.setattr(backups, "remove", refuse)
+    monkeypatch.setattr(restic, "remove", refuse)
     source = Source()
     assert client_of(source, Found((NIGHTLY,))).delete(DELETE).status_code == 409
     assert "was not deleted: it is locked" in source.commands[1].failure

@@ -1,16 +1,16 @@
-"""Routes that list, show, restore, verify and delete backups."""
+"""Routes that restore and verify backups."""
 
 import time
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import Annotated
 
 from fastapi import HTTPException, Query, Response
 from starlette.concurrency import run_in_threadpool
-from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
-from holdfast.api.context import Answer, Context, Current, Unanswered
-from holdfast.api.server.parameters import Force, in_path
+from holdfast.api.answers import as_json, commanded, new_router
+from holdfast.api.context import Current
+from holdfast.api.routes.backup_list import BackupId, find
+from holdfast.api.server.parameters import Force
 from holdfast.backup.choice import (
     CannotRestore,
     backups_of_all,
@@ -19,55 +19,15 @@ from holdfast.backup.choice import (
     of_other_runs,
     parse_time,
 )
-from holdfast.backup.restic import Backup, Found, Unavailable, measure, remove
 from holdfast.core import events as ev
+from holdfast.core.backups.deletion import not_listed
+from holdfast.core.records.catalog import Backup, Found
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.model import BackupSpec, PodSpec, ServiceSpec
 
 router = new_router("backups")
 
 
-class BackupBody(TypedDict):
-    """`name` is the name in `backups` of svc.yml. `at` is its start, in seconds since the epoch.
-    `verified` tells whether it could be restored on trial, null if nobody has tried. `run` is the
-    same for the backups of all instances that one run of the plan has made. A reader must know its
-    `format` (null if its mark is damaged) and the features that it `requires`. `unsupported` says
-    why this scheduler cannot restore it, and is empty if it can.
-    """
-
-    id: Annotated[str, Example("00853ee9")]
-    name: Annotated[str, Example("nightly")]
-    instance: Annotated[str, Example("hello-0")]
-    at: Annotated[float, Example(1700000000.0)]
-    repository: Annotated[str, Example("archive")]
-    verified: Annotated[bool | None, Example(True)]
-    run: Annotated[int, Example(12)]
-    format: Annotated[int | None, Example(3)]
-    requires: Annotated[list[str], Example([])]
-    unsupported: Annotated[str, Example("")]
-
-
-class SizedBackupBody(BackupBody):
-    """`size` are the bytes of the data, `stored` those that the backup has in the repository;
-    blocks that other backups have, too, count for each.
-    """
-
-    size: Annotated[int, Example(52428800)]
-    stored: Annotated[int, Example(10485760)]
-
-
-class BackupsBody(TypedDict):
-    """`unreadable` has the repositories that cannot be read, each with the reason."""
-
-    backups: list[BackupBody]
-    unreadable: Annotated[dict[str, str], Example({"second": "wrong password or no key found"})]
-
-
-BackupId = Annotated[str, in_path("A backup from `/v1/backups`.", "00853ee9")]
-Last = Annotated[
-    str | None,
-    Query(description="The pod instance. Required to delete the last good backup of its data."),
-]
 All = Annotated[
     str | None,
     Query(
@@ -84,16 +44,6 @@ PointInTime = Annotated[
         examples=["2026-11-24T07:30:00Z"],
     ),
 ]
-
-
-@router.get("/backups", responses={200: ok(BackupsBody)})
-async def list_backups(context: Current) -> Response:
-    """List the complete backups in all repositories, newest first.
-
-    `unreadable` names the repositories that cannot be read, with the reason.
-    """
-    found = await _find(context)
-    return as_json({"backups": found.backups, "unreadable": found.unreadable})
 
 
 @router.post(
@@ -119,7 +69,7 @@ async def restore(
     before; if one backs up for all (`member`), the first is restored, and the others get their
     data from it.
     """
-    found = await _find(context)
+    found = await find(context)
     backup = pick_supported(found, id)
     pod, spec = _must_fit(context.view.service, backup)
     command = ev.RestorePod(backup.instance, backup.name, backup.id, force=force)
@@ -151,19 +101,6 @@ async def restore(
     return as_json(answer.body, answer.status)
 
 
-@router.get("/backups/{id}", responses=documented(ok(SizedBackupBody), 404, 503))
-async def show_backup(context: Current, id: BackupId) -> Response:
-    """Show one backup, with its size in bytes."""
-    service = context.view.service
-    found = await _find(context)
-    backup = pick(found, id)
-    try:
-        size = await run_in_threadpool(measure, found, service.name, backup)
-    except Unavailable as error:
-        raise HTTPException(503, f"{backup.repository} cannot be read: {error}") from None
-    return as_json({**asdict(backup), "size": size.data, "stored": size.stored})
-
-
 @router.post(
     "/backups/{id}/verify",
     responses=commanded("Stored; it will happen", "db-0 restores backup 00853ee9 on trial", 404),
@@ -173,68 +110,9 @@ async def verify_backup(context: Current, id: BackupId) -> Response:
 
     The plan `verify-NAME` shows the progress, and `/v1/backups` the result.
     """
-    backup = pick_supported(await _find(context), id)
+    backup = pick_supported(await find(context), id)
     command = ev.VerifyBackup(backup.instance, backup.name, backup.id)
     return await context.execute(command)
-
-
-async def _journal(context: Context, command: ev.DeleteBackup, unanswered: str) -> Answer:
-    try:
-        return await context.ask(command)
-    except Unanswered:  # its own words say that the command is carried out later
-        raise Unanswered(unanswered) from None
-
-
-@router.delete(
-    "/backups/{id}", responses=commanded("Deleted", "Backup 00853ee9 of db-0 was deleted.", 404)
-)
-async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Response:
-    """Delete a backup from its repository. This cannot be undone."""
-    service = context.view.service
-    found = await _find(context)
-    backup = pick(found, id)
-    if last != backup.instance and is_last_good(service, backup, found):
-        raise HTTPException(
-            409,
-            f"{id} is the last good backup of {backup.instance}. Nothing was deleted. To delete"
-            f" it all the same, type `holdfast backup delete {id} --yes-last"
-            f" {backup.instance}` (over HTTP: ?last={backup.instance}).",
-        )
-    stored = await _journal(
-        context,
-        ev.DeleteBackup(id, backup.instance),
-        f"Backup {id} was not deleted, because the scheduler could not store the command in"
-        " time. The journal may show it later. Repeat the command when ZooKeeper is available.",
-    )
-    if stored.status != 200:
-        return as_json(stored.body, stored.status)
-    try:
-        await run_in_threadpool(remove, found, service.name, backup)
-    except Unavailable as error:
-        why = (
-            f"Backup {id} was not deleted: {error}. If a backup is being made now, repeat the"
-            " command when it is complete."
-        )
-        await _journal(context, ev.DeleteBackup(id, failure=why), why)
-        raise HTTPException(409, why) from None
-    return as_json({"message": f"Backup {id} of {backup.instance} was deleted."})
-
-
-def is_last_good(service: ServiceSpec, backup: Backup, found: Found) -> bool:
-    """Return whether there is no other readable backup of the data that did not fail on trial."""
-    shared = any(each.member and each.name == backup.name for _, each in service.backups.values())
-    return backup.verified is not False and not any(
-        each.verified is not False and not each.unsupported
-        for each in found.backups
-        if each.id != backup.id
-        and each.name == backup.name
-        and (shared or each.instance == backup.instance)
-    )
-
-
-async def _find(context: Context) -> Found:
-    """Read the repositories, which can take some seconds."""
-    return await run_in_threadpool(context.find_backups, context.view.service, "")
 
 
 def _all_or_one(pod: PodSpec, backup: Backup) -> str:
@@ -257,9 +135,7 @@ def pick(found: Found, id: str) -> Backup:
     for backup in found.backups:
         if backup.id == id:
             return backup
-    told = [f" {name} cannot be read: {why}." for name, why in found.unreadable.items()]
-    text = f"There is no backup {id}. `holdfast backup list` shows all.{''.join(told)}"
-    raise HTTPException(404, text)
+    raise HTTPException(404, not_listed(found, id))
 
 
 def pick_supported(found: Found, id: str) -> Backup:

@@ -27,6 +27,9 @@ from holdfast.core.repository.trouble import Failed, Trouble
 
 URL = "RESTIC_REPOSITORY"
 
+PASSWORD, FORMER_PASSWORD = "RESTIC_PASSWORD", "FORMER_RESTIC_PASSWORD"
+"""The second one is tried, too. It is there while the password is changed."""
+
 SHARED = "holdfast-backups"
 """The file that tells a repository's folder from one where its disk is not mounted."""
 
@@ -51,8 +54,8 @@ class Options(NamedTuple):
     a lock is waited for. `host` is the name that snapshots get. `cache` is restic's folder for
     that; "" for none. `flags` are added to each call.
 
-    `own`: only this caller saves here, one thing at a time. The file `note` has the id of its last
-    process that locked the repository for itself. By both, locks of killed runs are known.
+    `own`: only this caller saves here, one thing at a time. The file `note` has the ids of its
+    processes that may have left a lock. By both, locks of killed runs are known.
 
     `masked` removes credentials from errors, and `show` gets restic's errors as they come.
     """
@@ -99,6 +102,7 @@ class Restic:
         self.folder = folder
         self._program, self._environment, self._options = program, environment, options
         self._urls = urls_of(environment[URL], folder)
+        self._former = environment.get(FORMER_PASSWORD, "")
         self._listing: list[Snapshot] | None = None
         self._unreadable_locks: set[str] = set()
         self._early: tuple[Sequence[str], Call] | None = None
@@ -124,6 +128,9 @@ class Restic:
             if ended.code == 0:
                 self._listing = json_in(ended.output) or []
                 del self._urls[1:]
+                self._former = ""
+            elif self._former and failures.trouble_of(ended) is Trouble.WRONG_PASSWORD:
+                self._environment, self._former = {**self._environment, PASSWORD: self._former}, ""
             elif not failures.is_missing(ended):
                 raise self._failure(ended, Trouble.UNREACHABLE)
             elif len(self._urls) > 1:
@@ -236,13 +243,15 @@ class Restic:
             self._changes()
         while True:
             with self._call(words, url, cwd=cwd) as call:
-                if alone:
-                    with open(self._options.note, "w") as file:
-                        file.write(str(call.pid))
+                if "--no-lock" not in words:
+                    with open(self._options.note, "a") as file:
+                        file.write(f" {call.pid}")
                 with suppress(Broke):  # its end says why
                     call.write(input)
                 ended = call.end()
             if ended.code == 0:
+                if alone:  # so no lock of an earlier one is left
+                    open(self._options.note, "w").close()
                 return ended.output
             if "--no-lock" in words:
                 self._must_answer(ended)
@@ -255,11 +264,11 @@ class Restic:
         self.close()
 
     def _begin(self, words: Sequence[str]) -> None:
-        if len(self._urls) == 1:
+        if len(self._urls) == 1 and not self._former:
             self._early = (words, self._call(words, self._urls[0], quiet=words == _CHECK))
 
     def _url(self) -> str:
-        if len(self._urls) > 1:
+        if len(self._urls) > 1 or self._former:
             self.snapshots()
         return self._urls[0]
 
@@ -439,10 +448,10 @@ def is_left_behind(lock: Mapping[str, Any], options: Options) -> bool:
         return True
     if lock["hostname"] != socket.gethostname():
         return False
-    if not lock["exclusive"]:
-        return options.own
+    if options.own and not lock["exclusive"]:
+        return True
     with suppress(FileNotFoundError), open(options.note) as file:
-        return file.read() == str(lock["pid"])
+        return str(lock["pid"]) in file.read().split()
     return False
 
 

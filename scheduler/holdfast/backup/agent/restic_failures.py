@@ -21,8 +21,8 @@ FAILURE, NO_REPOSITORY, IS_LOCKED, BAD_PASSWORD = 1, 10, 11, 12
 
 ADVICE = {
     Trouble.UNREACHABLE: "the repository cannot be reached. Check its `url` and `env-file`",
-    Trouble.WRONG_PASSWORD: "wrong password for the repository. Put the former RESTIC_PASSWORD"
-    " back into `env-file`, and restart the scheduler",
+    Trouble.WRONG_PASSWORD: "wrong password for the repository. Put the right RESTIC_PASSWORD"
+    " into `env-file`",
     Trouble.LOCKED: "another restic has locked the repository. Try later: a lock that nobody renews"
     " is removed after 30 minutes",
     Trouble.FULL: "the repository is full. Give it more room, or use `holdfast backup delete`",

@@ -40,8 +40,9 @@ def not_listed(found: Found, id_: str) -> str:
 
 def restored_into(ledger: Ledger, id_: str) -> str:
     """Return an instance whose restore needs the backup; "" if none does."""
-    pods = ledger.pods.values()
-    return next((pod.name for pod in pods if pod.source and pod.source.snapshot == id_), "")
+    sources = [(pod.name, pod.source) for pod in ledger.pods.values()]
+    sources += [(name, turn.source) for name, its in ledger.turns.items() for turn in its.values()]
+    return next((name for name, source in sources if source and source.snapshot == id_), "")
 
 
 def being_restored(id_: str, instance: str) -> str:

@@ -8,34 +8,27 @@ from holdfast.core.errors import Conflict
 from holdfast.core.events import ChangePassword, RepositoriesChecked
 from holdfast.core.records.backups import BackupOf, BackupRecord
 from holdfast.core.records.catalog import Found, Place, Unread
-from holdfast.core.repository.trouble import Trouble
+from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.service.hosted import backup_folder
 from holdfast.service.model import ServiceSpec
 
 PASSWORD, FORMER_PASSWORD = "RESTIC_PASSWORD", "FORMER_RESTIC_PASSWORD"
 """Variables of `env-file`. The second one is there while the password is changed."""
 
-WAYS_OUT = {
-    Trouble.UNREACHABLE: "Check that the storage runs, its `url`, and the credentials in its"
-    " env-file",
-    Trouble.WRONG_PASSWORD: f"Put the right {PASSWORD} into its env-file. To change the password,"
-    f" or if there are two, add the other one as {FORMER_PASSWORD}, and type `holdfast backup"
-    " change-password {repository}`",
-    Trouble.NOT_SHARED: "Mount its disk on the scheduler's machine and on all agents",
-    Trouble.LOCKED: "Another program works on it. Try again when that has ended; the lock of one"
-    " that was killed ends after 30 minutes",
-    Trouble.FULL: "Enlarge the storage. Or free a few MB on it, and then delete old backups with"
-    " `holdfast backup delete`",
-    Trouble.DAMAGED: "Copy the missing files back if the storage has a copy, and type `holdfast"
-    " backup now`",
-}
-"""By trouble. Each follows a sentence on the cause."""
 
-
-def with_way_out(cause: str, trouble: Trouble, repository: str) -> str:
-    """Return the cause of a trouble of the repository, and what to do about it."""
-    way_out = WAYS_OUT.get(trouble, "").format(repository=repository)
-    return ". ".join(filter(None, (cause.rstrip(". "), way_out)))
+def why_unread(error: Failed, repository: str, index: str = "") -> str:
+    """Return the words of a failure, with the ways out that only the scheduler has. `index` is the
+    folder if it is that of the index."""
+    text = str(error).rstrip(". ")
+    if error.trouble is Trouble.WRONG_PASSWORD:
+        return (
+            f"{text}. To change the password, or if its folders have two, write the other one as"
+            f" {FORMER_PASSWORD} into `env-file`, and type `holdfast backup change-password"
+            f" {repository}`"
+        )
+    if index and error.trouble in (Trouble.OTHER, Trouble.DAMAGED):
+        return f"{text}. {index} has no backups: move it away, and the scheduler makes it again"
+    return text
 
 
 def recorded(service: ServiceSpec, records: Mapping[str, BackupRecord]) -> set[Place]:

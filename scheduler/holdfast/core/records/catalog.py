@@ -9,6 +9,9 @@ from holdfast.core.repository.manifest import Manifest
 from holdfast.core.repository.trouble import Trouble
 from holdfast.service.instance_names import type_of
 
+NAMED = 10
+"""So many instances are named for one cause."""
+
 
 @dataclass(frozen=True, slots=True, order=True)
 class Place:
@@ -151,4 +154,7 @@ def listing(
 
 
 def _of_instances(instances: Sequence[str], why: str) -> str:
-    return f"{', '.join(dict.fromkeys(instances))}: {why}" if all(instances) else why
+    names = [name for name in dict.fromkeys(instances) if name]
+    if len(names) > NAMED:
+        names[NAMED - 1 :] = [f"and {len(names) - NAMED + 1} more"]
+    return f"{', '.join(names)}: {why}" if names else why

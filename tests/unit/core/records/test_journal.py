@@ -7,10 +7,12 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
+from holdfast.core.records.catalog import Found
 from holdfast.core.records.journal import KEPT, TEXT_LENGTH, Journal, journal_path
 from holdfast.state.memory import MemoryStore
 from tests.commands import COMMAND_TYPES, reply_with
 from tests.unit.core.commands.test_state import new_core
+from tests.unit.made_up_backups import backup_of
 
 
 def given(number):
@@ -31,6 +33,12 @@ STORED = {
     "backup verify a with backup, snapshot": ev.VerifyBackup("a", "b", "s"),
     "backup delete s with instance": ev.DeleteBackup("s", instance="a"),
     "backup delete s with failure": ev.DeleteBackup("s", failure="locked"),
+    "backup delete s with instance, last": ev.DeleteBackup(
+        "s", "a", last="a", found=Found((backup_of("s"),))
+    ),
+    "backup change-password r": ev.ChangePassword("r"),
+    "backup change-password r with result": ev.ChangePassword("r", result="done"),
+    "backup change-password r with failure": ev.ChangePassword("r", failure="locked"),
     "pod pause a": ev.PausePod("a"),
     "pod pause a with y, x, --force": ev.PausePod("a", ("y", "x", "y"), force=True),
     "pod resume a with x": ev.ResumePod("a", ("x", "x")),

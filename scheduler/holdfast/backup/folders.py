@@ -1,0 +1,93 @@
+"""Works on a repository that is a folder. Its disk may not be mounted, or not answer."""
+
+import os
+from pathlib import Path
+
+from holdfast.backup.agent.restic import SHARED, must_be_shared
+from holdfast.core.repository.trouble import Failed, Trouble
+
+FSTAB = Path("/etc/fstab")
+LEAST_FREE = 1 << 20
+"""With fewer bytes left, a disk counts as full."""
+
+
+def is_marked(root: Path) -> bool:
+    return os.path.exists(root / SHARED)
+
+
+def mark(root: Path) -> None:
+    """Make the folder, with the file by which agents know that they have the same disk."""
+    try:
+        if point := _unmounted(root):
+            raise Failed(
+                f"{point} is in {FSTAB}, but not mounted. Mount it on the scheduler's machine",
+                Trouble.NOT_SHARED,
+            )
+        root.mkdir(parents=True, exist_ok=True)
+        (root / SHARED).touch()
+    except OSError as error:
+        raise Failed(
+            f"agents make no backups until {root} has a file {SHARED}, and the scheduler cannot"
+            f" make it ({error.strerror}). Mount the disk, and let its user write there",
+            Trouble.NOT_SHARED,
+        ) from error
+
+
+def _unmounted(root: Path) -> Path | None:
+    """Return a folder above it on which this machine should have a disk, and has none."""
+    try:
+        lines = [line.split() for line in FSTAB.read_text(errors="replace").splitlines()]
+        mounts = Path("/proc/self/mounts").read_text(errors="replace").splitlines()
+    except FileNotFoundError:
+        return None
+    wanted = {words[1] for words in lines if words[1:] and not words[0].startswith("#")}
+    mounted = {line.split()[1] for line in mounts}
+    missing = {Path(each) for each in wanted} - {Path(each) for each in mounted}
+    real = root.resolve()
+    return next((each for each in (real, *real.parents[:-1]) if each in missing), None)
+
+
+def folders_of(root: Path, key: str) -> list[str]:
+    """Return the folders of the service's instances. Raises Failed."""
+    try:
+        if not (root / key).is_dir():
+            must_be_shared(str(root))
+            return []
+        instances = [each for each in (root / key).iterdir() if _is_instance(each)]
+        return [
+            str(each.relative_to(root))
+            for instance in instances
+            for each in instance.iterdir()
+            if each.is_dir()
+        ]
+    except OSError as error:
+        raise Failed(
+            f"the scheduler cannot read {error.filename} ({error.strerror}). Check its disk, and"
+            " let the scheduler's user read it",
+            Trouble.UNREACHABLE,
+        ) from error
+
+
+def _is_instance(path: Path) -> bool:
+    pod, _, index = path.name.rpartition("-")
+    return bool(pod) and index.isdecimal() and path.is_dir()
+
+
+def fingerprint(folder: Path) -> object | None:
+    """Return what is equal as long as restic would list the same; None if that is not known."""
+    try:
+        files = [folder / "config", *(folder / "keys").iterdir(), *(folder / "snapshots").iterdir()]
+        found = {each.name: each.stat() for each in files}
+    except OSError:  # restic tells why
+        return None
+    return {name: (each.st_size, each.st_ctime_ns) for name, each in found.items()}
+
+
+def is_full(root: Path) -> bool:
+    """Return whether its disk is known to have no room or no inodes left."""
+    try:
+        disk = os.statvfs(root)
+    except OSError:  # reading it tells why
+        return False
+    no_room = disk.f_blocks > 0 and disk.f_bfree * disk.f_frsize < LEAST_FREE
+    return no_room or (disk.f_files > 0 and disk.f_ffree == 0)
