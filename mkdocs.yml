@@ -66,6 +66,7 @@ nav:
       - Planned maintenance: maintenance.md
       - Volumes: volumes.md
       - Backups: backups.md
+      - Restoring: restoring.md
       - Repositories of backups: backup-repositories.md
       - Notifications: notifications.md
       - Load balancers and monitoring: endpoints.md

@@ -1,16 +1,14 @@
-"""`holdfast backup` and `holdfast restore`: make, verify and restore backups."""
+"""`holdfast backup`: makes and verifies backups."""
 
-import time
 from dataclasses import replace
-from typing import Any
 
 import click
 
-from holdfast_cli import output, watched
+from holdfast_cli import watched
 from holdfast_cli.backup_list import delete_backup, list_backups, listed_backup, show_backup
 from holdfast_cli.backup_password import change_password
 from holdfast_cli.connection import Connection, Reply
-from holdfast_cli.errors import Failure, Refused
+from holdfast_cli.errors import Failure
 from holdfast_cli.plans import order
 
 
@@ -87,82 +85,3 @@ def verify(api: Connection, id: str | None) -> Reply:
     for name in others:
         order(api, f"verify-{name}", "start")
     return order(api, f"verify-{last}", "start")
-
-
-def _restored(api: Connection, id: str, **_options: object) -> watched.Watched:
-    found = listed_backup(api, id)
-    if _pod_of(api, found).get("min_serving_copies") is not None:
-        return watched.plan(api, watched.RECOVERY)
-    return watched.instance(api, found["instance"])
-
-
-def _pod_of(api: Connection, found: dict[str, Any]) -> dict[str, Any]:
-    """Return the definition of the pod that the backup is of; empty if svc.yml has none."""
-    pod_type = found["instance"].rpartition("-")[0]
-    pods = api.get("definitions", "target").data["pods"]
-    return next((pod for pod in pods if pod["type"] == pod_type), {})
-
-
-def _effect(pod: dict[str, Any], as_of: str) -> str:
-    """Return what an instance of the pod starts with, and what becomes of its data."""
-    parts = (*pod.get("tasks", ()), *pod.get("resource_sets", ()))
-    if pod.get("shared_volumes") or any(each["volumes"] for each in parts):
-        return (
-            f"with data {as_of}, without later writes. The current volumes are kept, so agents need"
-            " the same room again for the new ones. Addresses may change: see `holdfast endpoints`."
-        )
-    return (
-        f"after its command `restore` has written the data {as_of}. It has no persistent volume:"
-        " the documentation of the service says where the data goes."
-    )
-
-
-@click.command()
-@click.argument("id", metavar="BACKUP")
-@click.option(
-    "--time",
-    "moment",
-    metavar="TIME",
-    help="Return to this time after the backup, such as 2026-11-24T07:30:00Z (UTC).",
-)
-@click.option("--yes", is_flag=True, help="Do not ask.")
-@click.option(
-    "--yes-all",
-    metavar="TYPE",
-    help="Do not ask. Repeat the pod type to confirm that all its instances are restored.",
-)
-@click.option(
-    "--force",
-    is_flag=True,
-    help="Ignore max-unavailable, the disruption check, and a lack of disk.",
-)
-@click.pass_obj
-@watched.orders(_restored)
-def restore(
-    api: Connection, id: str, moment: str | None, yes: bool, yes_all: str | None, force: bool
-) -> Reply:
-    """Restore the data of a pod instance from BACKUP.
-
-    Instances that hold copies of each other's data are restored together. The current volumes are
-    kept; `holdfast volumes restore` returns to them.
-    """
-    if yes_all is None and not yes:
-        found = listed_backup(api, id)
-        if found.get("unsupported"):
-            raise Refused(f"Nothing was changed: {found['unsupported']}.")
-        spec = _pod_of(api, found)
-        as_of = f"as of {moment}" if moment else f"from {output.age(time.time() - found['at'])} ago"
-        data = _effect(spec, as_of)
-        if spec.get("min_serving_copies") is not None:
-            together = spec["type"]
-            text = f"ALL instances of {together} stop, and start {data}"
-            question = f"Type {together} to restore all of them"
-            output.confirm_by_name(text, question, "type", together, f"--yes-all {together}")
-            yes_all = together
-        else:
-            pod = found["instance"]
-            text = f"{pod} stops, and starts {data}"
-            output.confirm(text, f"Restore {pod}?", "--yes")
-    given = {"time": moment, "all": yes_all, "force": "true" if force else None}
-    query = {name: value for name, value in given.items() if value is not None}
-    return api.post("backups", id, "restore", query=query or None)

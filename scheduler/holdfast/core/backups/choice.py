@@ -13,7 +13,7 @@ from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.records.pods import BackupSource
 from holdfast.core.repository.manifest import FILES
-from holdfast.core.repository.restoring import restore_command
+from holdfast.core.repository.method import restore_command
 from holdfast.core.repository.trouble import Failed
 from holdfast.service.backup_section import UNPACK
 from holdfast.service.instance_names import service_key, type_of

@@ -86,7 +86,7 @@ def _fill_from_first(
     ledger: Ledger, pod: Pod, reason: Cause, new_id: Callable[[], str], now: float
 ) -> None:
     """Have the instance begin with empty volumes, also if it was to get a backup of its own."""
-    home = home_of(ledger, pod)
+    home = home_of(pod)
     if pod.reservation is not None:
         replace_pod(ledger, pod.name, new_id, now, reason)
         pod = ledger.pods[pod.name]

@@ -93,7 +93,7 @@ class _Trial:
     def place(self, name: str, at_home: bool) -> bool:
         """Give the instance a place on its former agent, or on any; return whether it has one."""
         ledger, pod = self._ledger, self._ledger.pods.get(name)
-        home = home_of(ledger, pod) if pod is not None else None
+        home = home_of(pod) if pod is not None else None
         held = self._held.get(name)
         for pool in self._pools:
             if at_home and (home is None or home.hostname != pool.hostname):

@@ -158,7 +158,7 @@ class CommandHandler:
         Nothing when it must be tried again: nothing of it was done yet, and nobody answered.
         """
         effects: list[Effect] = []
-        body: dict[str, str | bool] = {}
+        body: dict[str, str] = {}
         try:
             outcome, body["message"] = self._do(command, now)
         except _Deferred:
@@ -166,7 +166,7 @@ class CommandHandler:
         except CommandRefused as refusal:
             outcome, body["message"] = refusal.outcome, str(refusal)
             if isinstance(refusal, NotYet):
-                body["repeat"] = True
+                body["waits_for"] = refusal.waits_for
         else:
             target = command.instance if isinstance(command, ev.RestorePod) else command.target
             effects.append(Log(f"operator: {command.verb} {target}"))
@@ -267,17 +267,15 @@ class CommandHandler:
         try:
             restore = self._restore_orders.chosen(command, now)
             notes = self._may_restore(command, restore, now)
+            if now >= command.until:  # whoever gave it is about to stop waiting
+                raise Waits("the scheduler has not decided in time")
         except CannotRestore as refusal:
             raise Conflict(f"Nothing was changed: {refusal}.") from None
         except Waits as waits:
             if now < command.until:
                 raise _Deferred from None
-            raise NotYet(
-                f"Nothing was changed, and the restore will not begin by itself: {waits}. Repeat"
-                " the command, or add --force."
-            ) from None
-        if now >= command.until:  # whoever gave it has stopped waiting
-            raise NotYet("Nothing was changed: the restore was not decided in time. Repeat it.")
+            text = f"Nothing was changed, and the restore will not begin by itself: {waits}."
+            raise NotYet(f"{text} Repeat the command.", str(waits)) from None
         self._restore_orders.forget(restore)
         if restore.together:
             text = restore_all(ledger, command.all, restore.sources, self._new_id, now)

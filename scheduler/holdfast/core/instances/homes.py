@@ -3,24 +3,23 @@
 from collections.abc import Container, Iterable
 
 from holdfast.core.records.causes import CauseCode
-from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Home, Pod, Retired
 from holdfast.mesos.messages import TaskState
 
 
-def home_of(ledger: Ledger, pod: Pod) -> Home | None:
+def home_of(pod: Pod) -> Home | None:
     """Return where the instance served last; None if it has no place, and had none."""
     held = pod.reservation
     if pod.home is not None or held is None:
         return pod.home
     lost = any(task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks)
-    return Home(held.hostname, ledger.address_of(pod) or "", held.ports, awaited=not lost)
+    own = [task.ip for task in sorted(pod.tasks, key=lambda task: task.launched) if task.ip]
+    return Home(held.hostname, own[-1] if own else held.ip, held.ports, awaited=not lost)
 
 
 def addresses(home: Home) -> list[str]:
     """Return `IP:PORT` for each port, or the IP address alone."""
-    host = home.ip or home.hostname
-    host = f"[{host}]" if ":" in host else host
+    host = f"[{home.ip}]" if ":" in home.ip else home.ip
     return [f"{host}:{number}" for number in sorted({p.number for p in home.ports})] or [host]
 
 

@@ -129,7 +129,7 @@ def begin_with(
             pod.type,
             pod.index,
             deployed=pod.deployed,
-            replaced=Predecessor(*place, source, home_of(ledger, pod)),
+            replaced=Predecessor(*place, source, home_of(pod)),
             spared={**pod.spared, **ledger.finished(pod)},
         )
     )

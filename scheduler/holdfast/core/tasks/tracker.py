@@ -237,7 +237,7 @@ class TaskTracker:
         if taken_over:
             new = replace(new, replaced=None)
         ledger.put_pod(new)
-        if taken_over and old.home is not None and (here := home_of(ledger, new)) is not None:
+        if taken_over and old.home is not None and (here := home_of(new)) is not None:
             moved = addresses(old.home) != addresses(here)
             log(restored_words(new.name, old.home, here), warning=moved)
         if taken_over:

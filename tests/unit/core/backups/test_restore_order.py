@@ -115,7 +115,7 @@ def test_a_slow_check_never_begins_the_restore_later_but_serves_the_next_command
     world = deployed()
     give(world, seconds=5)
     assert "still being checked" in refused(world)
-    assert world.replied["r"].body["repeat"] is True
+    assert "agent of db-0" in world.replied["r"].body["waits_for"]
     world.end(TASK, TaskState.FINISHED)
     world.settle(5)
     assert (world.killed, is_restored(world)) == ([], True)
