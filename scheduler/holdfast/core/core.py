@@ -100,7 +100,10 @@ class Core:
         self._backup_checks = BackupChecks(ledger, self._out, new_id)
         self._inspections = Inspections(self._out)
         self._headroom = Headroom(ledger, settings.executor, self._inspections)
-        self._gate = Gate(ledger, checks, self._headroom.refusal, partial(recovery_pause, ledger))
+        paused = partial(recovery_pause, ledger)
+        self._gate = Gate(
+            ledger, checks, self._headroom.refusal, paused, self._backup_checks.refusal
+        )
         self._stopper = TaskStopper(ledger, self._out, new_id, self._gate)
         self._tasks = TaskTracker(
             *(ledger, self._out, self._reconciler, self._readiness, self._failed_calls),
@@ -138,7 +141,7 @@ class Core:
             self._errors,
         )
         self._schedule = BackupSchedule(
-            ledger, self._coordinator, self._commands.carry_out, conduct.repositories
+            ledger, self._backup_checks, self._commands.carry_out, conduct.repositories
         )
         self._repositories = RepositoryTroubles()
         self._update_fails = False
@@ -197,6 +200,8 @@ class Core:
             former_ids=ledger.framework.former,
             notes=tuple(ledger.unrecorded.notes),
             backups=dict(ledger.backups),
+            runs=ledger.runs,
+            results=ledger.results,
             used=ledger.used,
             sizes=ledger.sizes,
             upkeep=Upkeep(
@@ -210,6 +215,8 @@ class Core:
             return replace(view, plans=(self._uninstall.plan(now),))
         plans, explanations = self._explained(view, now)
         faults = self._schedule.faults | self._repositories.faults(ledger.service)
+        failures = self._schedule.failures
+        notes = (*failures.values(), *faults.values(), *self._schedule.remarks)
         return replace(
             view,
             plans=plans,
@@ -219,7 +226,8 @@ class Core:
             starting=self._waits.starting(),
             growth=self._growth.proposed,
             backup_faults=faults,
-            notes=(*view.notes, *faults.values(), *self._repositories.notes(ledger.service)),
+            backup_failures=failures,
+            notes=(*view.notes, *notes, *self._repositories.notes(ledger.service)),
         )
 
     def impossible_backups(self) -> Iterable[str]:
@@ -302,7 +310,9 @@ class Core:
         for event in taken:
             if not isinstance(event, ev.Command):
                 self._take(event, now)
-        self._backup_checks.step(now)
+        if not self._uninstall.begun:
+            self._schedule.observe(now)
+            self._backup_checks.step(now)
         for event in taken:
             if isinstance(event, ev.Command):
                 self._take(event, now)
@@ -436,7 +446,7 @@ class Core:
         if self._connected:
             self._renewal.step(now)
             self._growth.step(now)
-            self._out.send(*self._schedule.step(now))
+        self._out.send(*self._schedule.step(self._connected, now))
         going = self._inverse_offers.going(now) | self._unreachable.silent
         if self._coordinator.update(going, now):
             self._demand.sweep(now)
@@ -448,6 +458,7 @@ class Core:
             self._out.log("the service is deployed")
         for name, outcome in self._coordinator.moves(now).items():
             self._waits.note(name, outcome, now)
+        self._schedule.observe(now)  # the deadline of a server that stops is stored with its stop
         self._inverse_offers.answer(now)
 
     def _tell_of_update(self) -> None:

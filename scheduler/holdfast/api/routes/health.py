@@ -39,7 +39,8 @@ def health(view: View) -> tuple[int, HealthBody]:
     """Return the HTTP status and body. The first condition that applies wins.
 
     500 a plan has errors; 503 not subscribed to a master; 207 a disaster, or an endpoint, instance
-    or command waits for an operator; 208 waits after failures; 207 waits for an operator; 208 an
+    or command waits for an operator; 208 waits after failures, or a backup has failed;
+    207 waits for an operator; 208 an
     instance has not started for long; 202 deploying or uninstalling; 203 recovering or
     decommissioning; 200 running, or uninstalled (also without a subscription). (204 and 205 of
     dcos-commons cannot have a body; 202 and 203 replace them.)
@@ -50,7 +51,7 @@ def health(view: View) -> tuple[int, HealthBody]:
     asked = claims + [str(each) for each in view.verdicts.values() if each.choice is Choice.ASK]
     clashes = list(dict.fromkeys(view.clashes.values()))
     asked += (*map(str, view.growth), *commands, *clashes)
-    errors = [error for plan in view.plans for error in plan.errors]
+    errors = [error for plan in view.plans if not plan.has_runs for error in plan.errors]
     left = unfinished(view)
     fails = next(iter(failing(view).values()), "") or _names(left, Status.DELAYED)
     built_in = [plan for plan in left if plan.name in BUILT_IN]
@@ -71,6 +72,8 @@ def health(view: View) -> tuple[int, HealthBody]:
         message = f"disaster: {view.disaster}" if view.disaster else asked[0]
     elif stopped := next((plan.stopped for plan in left if plan.stopped), ""):
         code, status, message = 208, "delayed", stopped
+    elif (failed := _failed_backup(view, left)) and not (failing(view) or built_in):
+        code, status, message = 208, "delayed", failed
     elif fails:
         code, status, message = 208, "delayed", f"retries after failures: {fails}"
     elif waiting := _names(left, Status.WAITING):
@@ -116,21 +119,24 @@ def unfinished(view: View) -> list[Plan]:
 
 
 def failing(view: View) -> dict[str, str]:
-    """Return by instance how a task of it fails again and again.
-
-    A backup that another instance has made for all is not missed.
-    """
-    complete = {plan.name for plan in view.plans if plan.status is Status.COMPLETE}
+    """Return by instance how a task of it fails again and again."""
     found: dict[str, str] = {}
     for pod in view.pods.values():
         for task in pod.tasks:
-            is_done = task.name in complete and task.run.startswith(f"{task.name}/")
-            if task.failures < 2 or is_done:  # the first failure is tried again at once
+            if task.failures < 2:  # the first failure is tried again at once
                 continue
             known = {each.name: each for each in view.launched_as(pod, task).tasks}
             if task.name in known and keeps_failing(known[task.name], task):
                 found.setdefault(pod.name, f"{pod.name}: {how_failed(task)}")
     return found
+
+
+def _failed_backup(view: View, left: list[Plan]) -> str:
+    """Return how a backup or a test restore has failed, unless its plan was stopped or paused."""
+    active = {plan.name for plan in view.plans if not plan.interrupted}
+    told = [text for what, text in view.backup_failures.items() if what.plan in active]
+    told += [f"{plan.name} has failed: {plan.errors[0]}" for plan in left if plan.errors]
+    return next(iter(told), "")
 
 
 def _stalled(view: View) -> str:

@@ -24,7 +24,7 @@ from typing import NamedTuple
 from holdfast.core.backups.tasks import end_task, forgive, task_of
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource
+from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.turns import Turn, check_run, is_check
 from holdfast.core.repository.trouble import Trouble
@@ -37,9 +37,6 @@ LIMIT_SECONDS = 300.0
 
 VALID_SECONDS = 60.0
 """An answer is forgotten so long after the end of that time."""
-
-REPORT_SECONDS = 3.0
-"""The task is told to end so much earlier, because it knows better why there is no answer."""
 
 
 class Verdict(Enum):
@@ -106,15 +103,24 @@ class BackupChecks:
             self._follow(question, now)
         return self._asked[question].answer
 
+    def refusal(self, pod: Pod, task: str, now: float) -> str | None:
+        """Return why the instance must not stop for the backup of that task yet, for the gate."""
+        answer = self.answer(pod.name, self._ledger.service.backups[task][1].name, now)
+        if answer.verdict is Verdict.YES:
+            return None
+        return answer.words or "its repository is checked before it stops for its backup"
+
     def known(self, name: str, backup: str) -> Answer | None:
         """Return the answer on a backup without asking; None if nobody has asked."""
         asked = self._asked.get(_Question(name, backup_task(backup), None))
         return asked.answer if asked is not None else None
 
-    def forget(self, name: str) -> None:
-        """Forget the answers on the instance. What is pending goes on: others may wait for it."""
+    def forget(self, name: str, of_restores: bool = True) -> None:
+        """Forget the answers on restores of the instance, or else on its backups. What is pending
+        goes on: others may wait for it."""
         for question, asked in list(self._asked.items()):
-            if question.name == name and asked.answer is not PENDING:
+            meant = question.name == name and (question.source is not None) == of_restores
+            if meant and asked.answer is not PENDING:
                 del self._asked[question]
 
     def step(self, now: float) -> None:
@@ -153,8 +159,8 @@ class BackupChecks:
             self._end(question, Answer(Verdict.NO, Trouble.UNDECIDED, words))
         elif turn is None and self._is_free(question):
             mode = Mode.CHECK_RESTORE if question.source else Mode.CHECK_BACKUP
-            run, deadline = check_run(mode, self._new_id()), asked.deadline - REPORT_SECONDS
-            asked.turn = Turn(question.task, run, deadline, source=question.source)
+            run = check_run(mode, self._new_id())
+            asked.turn = Turn(question.task, run, asked.deadline, source=question.source)
             forgive(ledger, name, question.task)
             ledger.set_turn(name, f"check {question.task}", asked.turn)
 

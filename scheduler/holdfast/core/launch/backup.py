@@ -10,7 +10,7 @@ from typing import Any
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod
-from holdfast.core.records.turns import RunId, mode_of
+from holdfast.core.records.turns import RunId, Turn, mode_of
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast.service.backup_section import UNPACK
@@ -31,6 +31,9 @@ MOST_VOLUMES = 50
 """A longer list of volumes is replaced by its digest."""
 
 WITNESSES = 3
+
+REPORT_SECONDS = 3.0
+"""The task is told to end so long before its deadline: it knows better what has hindered it."""
 
 _PYTHON = ("exec", "python3", "-IS", "-c")
 _FACTS = "facts of the backup"
@@ -67,11 +70,16 @@ def backup_parameters(
             count=next((s.count for s in ledger.service.pods if s.type == pod.type), spec.count),
             data=_data(ledger, spec, pod, for_all=bool(task.backup.member)),
             witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
-            timeout=max(1.0, turn.deadline - now) if turn else 0.0,
+            timeout=_seconds_left(turn, now) if turn else 0.0,
             source=asdict(turn.source) if turn and turn.source else None,
         )
         found[_FACTS] = json.dumps(asdict(facts))
     return found
+
+
+def _seconds_left(turn: Turn, now: float) -> float:
+    left = turn.deadline - now if turn.deadline else turn.seconds
+    return max(1.0, left - REPORT_SECONDS)
 
 
 def _data(ledger: Ledger, spec: PodSpec, pod: Pod, for_all: bool) -> list[str]:

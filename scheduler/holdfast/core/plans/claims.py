@@ -18,6 +18,7 @@ from holdfast.core.plans.derive import (
     step_name,
 )
 from holdfast.core.plans.progress import Share
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import AT_WORK, Phase, Plan, Status, Step
@@ -56,6 +57,8 @@ class Job:
             return Action.DECOMMISSION_STEP
         if self.work.recovers:
             return Action.PENDING_RESTART if self.work.restarts_by(stop) else Action.RECOVERY
+        if stop.reason.code is CauseCode.FOR_BACKUP:
+            return Action.BACKUP
         return Action.PLAN if self.work.aim.run else Action.UPDATE
 
     def wanted(self, name: str, start: Start) -> Requirement:

@@ -136,6 +136,8 @@ class PlanCoordinator:
             now=now,
             sought=sought or {},
             finished=self._finished,
+            runs=ledger.runs,
+            results=ledger.results,
         )
 
     def renew_orders(self, now: float) -> None:

@@ -16,6 +16,14 @@ from holdfast.core.records.journal import ENTRY, Journal, journal_path
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
+from holdfast.core.records.runs import (
+    INSTANCE_RESULTS,
+    RUN_LOG,
+    RUNS,
+    InstanceResults,
+    RunLog,
+    results_path,
+)
 from holdfast.core.records.sizes import (
     SIZES_PATH,
     OrderedSize,
@@ -114,6 +122,8 @@ class Ledger:
         self.starts: dict[str, SchedulerStart] = {}
         """The last start of each scheduler that may update the service by starting."""
         self.backups: dict[str, BackupRecord] = {}
+        self.runs: Map[str, RunLog] = Map()
+        self.results: Map[tuple[str, str], InstanceResults] = Map()
         self.turns: dict[str, dict[str, Turn]] = {}
         """What the tasks of backups are to do, by instance and plan. It is not stored."""
         self.sizes: dict[str, OrderedSize] = {}
@@ -231,6 +241,22 @@ class Ledger:
     def drop_backup(self, plan: str) -> None:
         del self.backups[plan]
         self._write(backup_path(plan), None)
+
+    def put_runs(self, log: RunLog) -> None:
+        self.runs = self.runs.set(log.plan, log)
+        self._write(f"{RUNS}{log.plan}", RUN_LOG.to_json(log))
+
+    def drop_runs(self, plan: str) -> None:
+        self.runs = self.runs.delete(plan)
+        self._write(f"{RUNS}{plan}", None)
+
+    def put_results(self, known: InstanceResults) -> None:
+        self.results = self.results.set((known.plan, known.instance), known)
+        self._write(results_path(known.plan, known.instance), INSTANCE_RESULTS.to_json(known))
+
+    def drop_results(self, plan: str, instance: str) -> None:
+        self.results = self.results.delete((plan, instance))
+        self._write(results_path(plan, instance), None)
 
     def set_turn(self, name: str, plan: str, turn: Turn | None) -> None:
         """Give the instance a turn of that plan, or take it away."""

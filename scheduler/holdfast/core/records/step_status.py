@@ -191,9 +191,13 @@ def unwell(
 
 def is_stopped_for_backup(pod: Pod | None) -> bool:
     """Return whether an instance is stopped until its volumes are backed up."""
-    return pod is not None and any(
-        has_code(task.stopping, CauseCode.FOR_BACKUP) for task in pod.tasks
-    )
+    tasks = pod.tasks if pod is not None else ()
+    stopped = [task for task in tasks if has_code(task.stopping, CauseCode.FOR_BACKUP)]
+    if not stopped or not all(task.dead for task in stopped):
+        return bool(stopped)
+    # A task that ends by itself is not launched again, and keeps the reason.
+    last = max(task.since for task in stopped)
+    return not any(task.launched > last and not task.run for task in tasks)
 
 
 def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> Status:

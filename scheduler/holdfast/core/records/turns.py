@@ -18,7 +18,8 @@ from holdfast.service.model import BackupSpec, backup_task, trial_plan
 class Turn:
     """The `task` is launched once, as of that `run`, with these `parameters` in its environment.
 
-    It ends at the `deadline`, in seconds since the epoch. `source` is what a check is about.
+    It ends at the `deadline`, in seconds since the epoch; without one, so many `seconds` after its
+    launch. `source` is what a check is about.
     """
 
     task: str
@@ -26,6 +27,7 @@ class Turn:
     deadline: float
     parameters: Mapping[str, str] = field(default_factory=dict)
     source: BackupSource | None = None
+    seconds: float = 0.0
 
     @property
     def plan(self) -> str:

@@ -192,7 +192,7 @@ def test_a_backup_that_fails_is_tried_again_and_does_not_hold_up_the_next(world:
     world.settle(20, after=60.0)
     assert starts(world) > 1
     world.behaviour["nightly"] = ENDS
-    world.settle(20, after=60.0)
+    world.settle(20, after=600.0)
     assert starts(world) == 1
     world.now += DAY
     world.settle()
