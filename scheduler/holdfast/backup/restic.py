@@ -75,7 +75,7 @@ def _note_of(url: str) -> str:
 @dataclass(frozen=True, slots=True)
 class Size:
     """The bytes of a backup: as its command wrote them, and in the repository. Blocks that other
-    backups have, too, count for each. None for what lost blocks keep from being measured."""
+    backups have, too, count for each. None for what could not be measured."""
 
     data: int | None
     stored: int | None
@@ -83,19 +83,18 @@ class Size:
 
 def measure(repositories: Repositories, backup: Backup) -> Size:
     """Return the size of a backup. Raises Failed."""
-    folder = open_folder(repositories, backup.repository, backup.stored.folder)
-
-    def total(mode: str) -> int | None:
-        try:
-            told = folder.run("stats", "--json", "--no-lock", "--mode", mode, backup.stored.id)
-        except Failed as error:
-            if error.trouble is not Trouble.OTHER:
-                raise
-            return None  # the repository answers, so it is the backup that cannot be read
-        return int(json_in(told)["total_size"])
-
-    made = backup.manifest
-    return Size(made.length if made else total("restore-size"), total("raw-data"))
+    place, made = backup.place, backup.manifest
+    data = made.length if made else None
+    if backup.stored.damaged:
+        return Size(data, None)
+    folder = open_folder(repositories, place.repository, place.folder)
+    try:
+        data = folder.length(backup.stored.id) if data is None else data
+        told = folder.run("stats", "--json", "--no-lock", "--mode", "raw-data", backup.stored.id)
+    except Failed:  # if the repository answers, it is the backup that cannot be read
+        open_folder(repositories, place.repository, place.folder, limit=SECONDS / 3).snapshots()
+        return Size(data, None)
+    return Size(data, int(json_in(told)["total_size"]))
 
 
 def remove(repositories: Repositories, backup: Backup) -> str:

@@ -12,6 +12,7 @@ import pytest
 from holdfast.backup import folders, listing
 from holdfast.backup.agent.restic import SHARED, Restic
 from holdfast.backup.repositories import BadRepositories
+from holdfast.backup.restic import Size
 from holdfast.core.records.backups import BackupRecord
 from holdfast.core.repository.trouble import Failed, Trouble
 from tests.restics import restic  # noqa: F401
@@ -180,7 +181,7 @@ def test_a_revoked_key_or_a_missing_program_is_no_empty_repository(tmp_path, mon
     assert "rclone" in no_rclone.unreadable["archive"]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("restic")
 def test_backups_of_a_folder_are_listed_measured_and_deleted_without_a_home(tmp_path, monkeypatch):
     for name in ("HOME", "XDG_CACHE_HOME"):
@@ -196,7 +197,7 @@ def test_backups_of_a_folder_are_listed_measured_and_deleted_without_a_home(tmp_
 
     for pack in (shelf.root / "shop/gone-7/weekly/data").glob("*/*"):
         pack.unlink()
-    assert shelf.store.measure(found.with_id(old)).stored is None
+    assert shelf.store.measure(found.with_id(old)) == Size(None, None)
     for id_ in (old, broken):
         shelf.store.remove(found.with_id(id_))
     left = shelf.find()
