@@ -14,11 +14,12 @@ import structlog
 from holdfast.api.dcos.codahale import MetricsBody, metrics_body
 from holdfast.api.routes.version import version_body
 from holdfast.api.server.server import AddressError, ApiServer
-from holdfast.backup.choice import CannotRestore, first_sources
 from holdfast.backup.program import program_text
 from holdfast.backup.records import RecordsArchive, keep_copies, replacing
 from holdfast.backup.repositories import NONE
 from holdfast.core import effects as ef
+from holdfast.core.backups.choice import first_sources, maker_of
+from holdfast.core.errors import CannotRestore
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import MULTI_PATH, FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
@@ -212,15 +213,18 @@ class Leader:
         service = self.start.definition
         find = self.prepared.backup_store.lister.find
         try:
-            sources = first_sources(
-                service, options.from_backup, options.from_time or "", find, time.time()
+            found = find(service, maker_of(service, options.from_backup))
+            begins = first_sources(
+                service, options.from_backup, options.from_time or "", found, time.time()
             )
         except CannotRestore as error:
             text = f"--from-backup {options.from_backup}: {error}. Nothing was started"
             raise Fatal(text, EXIT_BAD_INPUT) from error
-        for name, source in sources.items():
+        for name, source in begins.sources.items():
             log.info(f"{name} begins with backup {source.snapshot}")
-        return sources
+        for note in begins.notes:
+            log.warning(note)
+        return begins.sources
 
     @property
     def _archive(self) -> RecordsArchive | None:

@@ -12,12 +12,12 @@ from holdfast.api.auth.access import caller
 from holdfast.api.context import Current, answered
 from holdfast.api.dcos import plans
 from holdfast.api.routes import pod_bodies
-from holdfast.api.routes.backups import PointInTime
 from holdfast.api.routes.definition_bodies import SERVICE_BODY, definition_in, shown_to_caller
 from holdfast.api.routes.endpoints import UNDECIDED, Format, all_with_ports, in_form
 from holdfast.api.routes.health import HealthBody, health
 from holdfast.api.routes.plans import SHOWN
 from holdfast.api.routes.pod_bodies import FailuresBody
+from holdfast.api.routes.restore import PointInTime
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
 from holdfast.core.backups.choice import first_sources, maker_of

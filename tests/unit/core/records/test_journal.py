@@ -11,6 +11,7 @@ from holdfast.core.records.catalog import Found
 from holdfast.core.records.journal import KEPT, TEXT_LENGTH, Journal, journal_path
 from holdfast.state.memory import MemoryStore
 from tests.commands import COMMAND_TYPES, reply_with
+from tests.unit.core.backups.saved import listed, saved
 from tests.unit.core.commands.test_state import new_core
 from tests.unit.made_up_backups import backup_of
 
@@ -26,9 +27,9 @@ STORED = {
     "pod replace a with empty, stopped, force": ev.ReplacePod("a", ("a",), ("a",), force=True),
     "recover all with seen": ev.Recover("all", ()),
     "recover all with seen, empty, stopped": ev.Recover("all", ("x",), ("a",), ("a",)),
-    "restore a with backup, snapshot": ev.RestorePod("a", "b", "s"),
-    "restore a with backup, snapshot, force, all, instance, own, time": ev.RestorePod(
-        "a", "b", "s", force=True, all="t", instance="i", own={"a": "s"}, time="0"
+    "restore db-0 with backup, snapshot": ev.RestorePod("s", listed(saved("s"))),
+    "restore t-0 with backup, snapshot, force, all, time": ev.RestorePod(
+        "s", listed(), force=True, all="t", time="0", until=1.0
     ),
     "backup verify a with backup, snapshot": ev.VerifyBackup("a", "b", "s"),
     "backup delete s with instance": ev.DeleteBackup("s", instance="a"),
