@@ -67,6 +67,7 @@ nav:
       - Volumes: volumes.md
       - Backups: backups.md
       - Restoring: restoring.md
+      - Checking and keeping backups: backup-retention.md
       - Repositories of backups: backup-repositories.md
       - Notifications: notifications.md
       - Load balancers and monitoring: endpoints.md

@@ -50,6 +50,14 @@ def quick_init(folder, password):
     (folder / "keys" / hashlib.sha256(key).hexdigest()).write_bytes(key)
     config = {"version": 2, "id": os.urandom(32).hex(), "chunker_polynomial": "25b468838dcb75"}
     (folder / "config").write_bytes(_sealed(master, config))
+    return master
+
+
+def write_snapshot(folder, key, time):
+    """Add a snapshot of that time that can only be listed. `key` is what `quick_init` returned."""
+    fields = {"time": time.isoformat(), "tree": "0" * 64, "paths": ["/file"], "hostname": "host"}
+    sealed = _sealed(key, fields)
+    (folder / "snapshots" / hashlib.sha256(sealed).hexdigest()).write_bytes(sealed)
 
 
 def _json(value):

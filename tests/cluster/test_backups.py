@@ -87,7 +87,7 @@ def programs(cluster: Cluster, backup: str) -> list[psutil.Process]:
         for process in psutil.process_iter(["name", "cmdline"])
         if process.info["name"].startswith("python")
         and "holdfast.backup.on_agent" in (words := " ".join(process.info["cmdline"] or ()))
-        and f'"backup": "{backup}"' in words
+        and f'"name": "{backup}"' in words
         and Path(process.cwd()).is_relative_to(cluster.directory)
     ]
 

@@ -20,7 +20,6 @@ from holdfast.backup.agent.commands import FOLDER
 from holdfast.backup.agent.container import variables_inside
 from holdfast.backup.agent.download import fetch
 from holdfast.backup.agent.instance import OnAgent
-from holdfast.backup.agent.restic import SHARED as SHARED
 from holdfast.backup.agent.restic import (
     STALL_SECONDS,
     URL,

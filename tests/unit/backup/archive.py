@@ -43,7 +43,7 @@ class Archive:
         (folder / "archive").mkdir()
         (folder / "archive" / SHARED).touch()
         if not is_new:
-            quick_init(self.place, PASSWORD)
+            self.key = quick_init(self.place, PASSWORD)
 
     def use(self, url, **settings):
         """Have another repository from now on."""
@@ -57,7 +57,7 @@ class Archive:
             mode, "demo", "nightly", "db", 0, 1, FOLDER, Commands(command=command, **commands)
         )
         work = work._replace(run=1, volumes=(SavedVolume("v1", "data", 50),), data=("v1",))
-        work = work._replace(snapshot=snapshot, memory_mb=256, **fields)
+        work = work._replace(snapshot=snapshot, **{"memory_mb": 256, **fields})
         restic = shutil.which("restic")
         digest = _digest(restic)
         told = {"environment": self.settings, "restic_url": f"file://{restic}"}

@@ -19,8 +19,7 @@ from typing import Any, Callable, Iterator, Mapping, Sequence
 
 from holdfast.backup.agent import ending
 from holdfast.backup.agent.container import CONTAINER, LAUNCH_MARK, enter, libc
-from holdfast.core.repository.trouble import Failed as Failed
-from holdfast.core.repository.trouble import Trouble
+from holdfast.core.repository.trouble import Failed, Trouble
 
 FOLDER = ".holdfast-backup"
 """In the sandbox: what is kept from one backup to the next."""

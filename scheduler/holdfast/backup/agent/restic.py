@@ -462,19 +462,3 @@ def json_in(output: bytes) -> Any:
             if line.startswith((b"{", b"[", b"null")):
                 return json.loads(line)
     raise Failed(f"restic has answered with something other than JSON: {output[-60:]!r}")
-
-
-MISSING = re.compile(r"[Nn]o such file|does(n't| not) exist|[Nn]ot found|NoSuch|\b404\b")
-"""Matches the words of restic for a repository that is not there. `Is there a repository` may also
-mean that it cannot reach one."""
-
-
-def repository_of(environment: Mapping[str, str], folder: str) -> dict[str, str]:
-    """Return what restic needs to work on one folder, which is a repository of its own."""
-    return {**environment, "RESTIC_REPOSITORY": f"{environment['RESTIC_REPOSITORY']}/{folder}"}
-
-
-def last_words(errors: bytes, code: int) -> str:
-    """Return what is worth telling of the errors of restic."""
-    lines: list[str] = [line for line in errors.decode("utf-8", "replace").splitlines() if line]
-    return " ".join(lines[-4:]) or f"exit code {code}"

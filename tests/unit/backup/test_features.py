@@ -1,0 +1,22 @@
+"""A backup names the features that its reader must know."""
+
+import pytest
+
+from holdfast import releases
+from holdfast.service.encode import backup_features
+from tests.unit.service.definitions import model
+
+SERVICE = model(
+    """\
+name: demo
+pods: {db: {count: 2, tasks: {server: {goal: RUNNING, cmd: serve, cpus: 1, kill-signal: SIGINT}}}}
+backups: {nightly: {pod: db, to: archive, command: dump, restore: load}}
+"""
+)
+
+
+@pytest.mark.parametrize("in_backups", [False, True])
+def test_a_backup_requires_the_features_that_are_declared_for_it(monkeypatch, in_backups):
+    feature = releases.Feature(4, ("TaskSpec.kill_signal",), in_backups)
+    monkeypatch.setattr(releases, "DECLARED", {"signal": feature})
+    assert backup_features(SERVICE.pod("db")) == ["signal"] * in_backups
