@@ -70,7 +70,10 @@ class Reading:
         away = not self.read and all(e.trouble is Trouble.UNREACHABLE for e in self.failed.values())
         for folder, error in self.failed.items():
             of_index = folder == index_folder(self.service)
-            why = why_unread(error, self.repository, folder if of_index else "")
+            is_broken = of_index and len(self.failed) == 1 and bool(self.existing)
+            is_broken |= of_index and error.trouble is Trouble.DAMAGED
+            is_broken &= error.trouble is not Trouble.TIMED_OUT
+            why = why_unread(error, self.repository, folder if is_broken else "")
             if error.trouble not in (Trouble.OTHER, Trouble.DAMAGED):
                 why = words.setdefault(error.trouble, why)
             whose = Place(self.repository, folder).instance if folder and not of_index else ""

@@ -59,6 +59,7 @@ def main(work: Work, environment: dict[str, str], masked: Callable[[str], str]) 
     memory.be_killed_first()
     ending.watch(work.timeout)
     told = json.loads(environment.pop(REPOSITORY))
+    work = work._replace(witnesses=(*work.witnesses, *told.get("witnesses", ())))
     path = path_of(told["environment"][URL])
     if path is not None:
         must_be_shared(path)

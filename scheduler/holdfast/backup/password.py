@@ -15,8 +15,8 @@ from holdfast.backup import index
 from holdfast.backup.agent.restic import Restic, json_in
 from holdfast.backup.listing import Lister
 from holdfast.backup.restic import open_folder
-from holdfast.core.backups.repositories import FORMER_PASSWORD, PASSWORD
 from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
 from holdfast.core.view import View
 from holdfast.service.hosted import backup_folders, index_folder, records_folder
 

@@ -10,10 +10,11 @@ from pathlib import Path
 
 from holdfast.backup.agent.restic import URL
 from holdfast.backup.urls import plain_url, why_refused
-from holdfast.core.backups.repositories import PASSWORD
+from holdfast.core.repository.work import PASSWORD
 from holdfast.secrets.delivery import RepositoryAccess
 from holdfast.service.document import Null, parse
 from holdfast.service.env_file import EnvFileError, read_env_file
+from holdfast.service.hosted import index_folder
 from holdfast.service.problems import Report, Stopped
 from holdfast.service.section import Entry, Keys, Section, open_section
 from holdfast_executor.contract.masking import Mask
@@ -83,10 +84,12 @@ class Repositories:
         """Return one of them. Raises KeyError."""
         return {each.name: each for each in self.repositories}[name]
 
-    def for_agents(self, artifacts: str, many: bool = False) -> Mapping[str, RepositoryAccess]:
+    def for_agents(self, artifacts: str, many: str = "") -> Mapping[str, RepositoryAccess]:
         """Return what the program on agents is told of each, by name; `artifacts` is the URL of the
-        folder where it finds restic. `many`: for a framework of many services."""
-        return _ForAgents(self, artifacts, self.allowed(many))
+        folder where it finds restic. `many` is the name of a framework of many services. Its
+        index vouches for the password with which a new service begins."""
+        witnesses = (index_folder(many),) if many else ()
+        return _ForAgents(self, artifacts, self.allowed(bool(many)), witnesses)
 
     def allowed(self, many: bool) -> dict[str, frozenset[str] | None]:
         """Return which services may use each, by name; None for all."""
@@ -103,6 +106,7 @@ class _ForAgents(Mapping[str, RepositoryAccess]):
     known: Repositories
     artifacts: str
     allowed: Mapping[str, frozenset[str] | None]
+    witnesses: tuple[str, ...]
 
     def __getitem__(self, name: str) -> RepositoryAccess:
         environment = self.known.named(name).environment
@@ -110,6 +114,7 @@ class _ForAgents(Mapping[str, RepositoryAccess]):
             "environment": dict(environment),
             "restic_url": f"{self.artifacts}/{self.known.artifact}",
             "restic_sha256": self.known.restic_sha256,
+            "witnesses": self.witnesses,
         }
         return RepositoryAccess(json.dumps(told).encode(), self.allowed[name], environment)
 

@@ -10,17 +10,20 @@ from pathlib import Path
 
 from holdfast.backup.agent.restic import STALL_SECONDS, URL, Options, Restic, json_in
 from holdfast.backup.repositories import Repositories
-from holdfast.core.backups.repositories import FORMER_PASSWORD, PASSWORD
 from holdfast.core.records.catalog import Backup as Backup
 from holdfast.core.records.catalog import Found as Found
 from holdfast.core.repository import upkeep
 from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
 
 SECONDS = 18.0
 """The time in which a repository must answer. The command line waits 30 s."""
 
 REMOVE_SECONDS = 600.0
 """The same for what removes data, and packs the rest anew."""
+
+LOCK_SECONDS = 15.0
+"""How long a deletion waits for a lock, or for restic to get further."""
 
 NOT_INHERITED = (
     *("RESTIC_REPOSITORY_FILE", "RESTIC_PASSWORD_FILE", "RESTIC_PASSWORD_COMMAND"),
@@ -102,7 +105,12 @@ def remove(repositories: Repositories, backup: Backup) -> str:
     seen to be gone."""
     place = backup.place
     folder = open_folder(
-        repositories, place.repository, place.folder, limit=REMOVE_SECONDS, stall=15, writes=True
+        repositories,
+        place.repository,
+        place.folder,
+        limit=REMOVE_SECONDS,
+        stall=LOCK_SECONDS,
+        writes=True,
     )
     try:
         upkeep.remove(folder, [backup.stored])

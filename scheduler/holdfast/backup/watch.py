@@ -13,10 +13,11 @@ from holdfast.backup.agent.restic import SHARED
 from holdfast.backup.agent.restic_failures import failure
 from holdfast.backup.listing import Lister, Reading, as_listing
 from holdfast.backup.restic import SECONDS, open_folder
-from holdfast.core.backups.repositories import FORMER_PASSWORD, recorded, why_unread, with_vanished
+from holdfast.core.backups.repositories import recorded, why_unread, with_vanished
 from holdfast.core.events import RepositoriesChecked
 from holdfast.core.records.catalog import Found, Unread
 from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import FORMER_PASSWORD
 from holdfast.core.view import View
 from holdfast.service.hosted import backup_folders, index_folder
 

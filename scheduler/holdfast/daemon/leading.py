@@ -268,7 +268,9 @@ class Leader:
             return self.options.secrets.delivery(
                 *(self.framework.name, stored, self.records, os.environ),
                 many=self.start is None,
-                repositories=known.for_agents(self._artifacts, many=self.start is None)
+                repositories=known.for_agents(
+                    self._artifacts, "" if self.start else self.framework.name
+                )
                 if known is not None
                 else {},
             )

@@ -86,14 +86,6 @@ def records_folder(framework: str) -> str:
     return f"{service_key(framework)}/records"
 
 
-def witness_folders(service: ServiceSpec, repository: str, new: str) -> tuple[str, ...]:
-    """Return the folders of a repository of which the first that exists must accept the password,
-    before the folder `new` is created with it."""
-    folders = backup_folders(service)
-    others = (folder for folder in folders if folders[folder] == repository and folder != new)
-    return (index_folder(service.name), *others)
-
-
 def record_path(name: str, path: str) -> str:
     """Return the path of a service's record in the store that all services share."""
     return f"{service_key(name)}:{path}"

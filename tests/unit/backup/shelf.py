@@ -1,18 +1,16 @@
 """Real repositories for tests of the scheduler's side, and a scheduler without a cluster."""
 
 import os
-import shutil
 import subprocess
 from dataclasses import replace
-from functools import cache
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from holdfast.backup.agent.restic import SHARED
 from holdfast.backup.repositories import read_repositories
 from holdfast.backup.restic import open_folder
 from holdfast.backup.store import BackupStore
 from holdfast.core.repository import contents
+from tests.restics import quick_init
 from tests.unit.api.pictures import well
 from tests.unit.made_up_backups import manifest_of
 from tests.unit.service.definitions import model
@@ -27,16 +25,6 @@ backups: {{{backup}: {{pod: {pod}, to: archive, command: dump, restore: load}}}}
 
 def service(count=1, name="shop", pod="db", backup="nightly"):
     return model(SVC_YML.format(name=name, pod=pod, count=count, backup=backup))
-
-
-@cache
-def _empty(password):
-    """An empty repository, to be copied: making one takes seconds."""
-    folder = TemporaryDirectory(prefix="holdfast-test-")
-    environment = {**os.environ, "RESTIC_PASSWORD": password}
-    words = ["restic", "init", "--no-cache", "--quiet", "--repo", folder.name]
-    subprocess.run(words, env=environment, check=True, capture_output=True)
-    return folder
 
 
 class Shelf:
@@ -70,18 +58,18 @@ class Shelf:
         self.views[spec.name] = view
 
     def create(self, folder, password=FIRST):
-        shutil.copytree(_empty(password).name, self.root / folder)
+        quick_init(self.root / folder, password)
 
-    def back_up(self, folder, manifest=True, complete=True, **changes):
+    def back_up(self, folder, manifest=True, complete=True, size=1000):
         """Return the id of a new backup; without a `manifest` it is as 0.2.0 made them."""
         if not (self.root / folder).exists():
             self.create(folder)
         opened = open_folder(self.store.repositories, "archive", folder, limit=None)
         _, instance, name = folder.split("/")
         tags = contents.data_tags(name, "framework-1", 1, ()) if manifest else [name]
-        id_ = opened.save(name, tags, [os.urandom(1000)])
+        id_ = opened.save(name, tags, [os.urandom(size)])
         if manifest and complete:
-            made = manifest_of(id_, instance, name, **changes)
+            made = manifest_of(id_, instance, name)
             opened.save("manifest.json", contents.manifest_tags(made), [b"{}"])
         return id_[:8]
 

@@ -1,5 +1,6 @@
 """One command changes the password of all folders, and can be repeated at any point."""
 
+import json
 import shutil
 import subprocess
 import time
@@ -16,6 +17,7 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.core.repository.trouble import Failed
 from holdfast.mesos.messages import TaskState
 from tests.restics import restic  # noqa: F401
+from tests.unit.backup.archive import PASSWORD, Archive
 from tests.unit.backup.shelf import FIRST, Shelf, service
 
 NEW = " second password "
@@ -132,6 +134,23 @@ def test_the_former_password_stays_while_a_backup_may_use_it(tmp_path, monkeypat
 
     assert "of db-0 may still need the former password" in change(shelf).message
     assert (shelf.opens(DB0, NEW), shelf.opens(DB0, FIRST)) == (True, True)
+
+
+@pytest.mark.slow
+def test_agents_back_up_and_restore_while_both_passwords_are_there(tmp_path):
+    archive = Archive(tmp_path)
+    both = {"RESTIC_PASSWORD": NEW, "FORMER_RESTIC_PASSWORD": PASSWORD}
+    archive.use(f"{tmp_path}/archive", **both)
+
+    assert archive.run("echo rows") == ""
+    assert archive.restore() == ""
+    assert (tmp_path / "back").read_text() == "rows\n"
+
+
+def test_a_new_service_of_many_needs_the_password_of_the_others(tmp_path):
+    told = Shelf(tmp_path).store.repositories.for_agents("http://scheduler", "/team/all")
+
+    assert json.loads(told["archive"].told)["witnesses"] == ["team__all/index"]
 
 
 def test_the_records_get_no_folder_with_a_password_that_opens_no_other(tmp_path):

@@ -24,11 +24,9 @@ from holdfast.backup.agent import restic_failures as failures
 from holdfast.backup.agent.restic_call import BLOCK, Broke, Call, Ended, Limits
 from holdfast.core.repository.contents import Snapshot, backups_in, seconds
 from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
 
 URL = "RESTIC_REPOSITORY"
-
-PASSWORD, FORMER_PASSWORD = "RESTIC_PASSWORD", "FORMER_RESTIC_PASSWORD"
-"""The second one is tried, too. It is there while the password is changed."""
 
 SHARED = "holdfast-backups"
 """The file that tells a repository's folder from one where its disk is not mounted."""

@@ -25,7 +25,8 @@ ADVICE = {
     " into `env-file`",
     Trouble.LOCKED: "another restic has locked the repository. Try later: a lock that nobody renews"
     " is removed after 30 minutes",
-    Trouble.FULL: "the repository is full. Give it more room, or use `holdfast backup delete`",
+    Trouble.FULL: "the repository is full. Enlarge it, or free a few MB and use"
+    " `holdfast backup delete`",
     Trouble.OUT_OF_MEMORY: "restic was killed, as if out of memory. Raise the backup's `memory`",
 }
 
@@ -44,7 +45,8 @@ _NO_CONFIG = re.compile(
 )
 _NO_KEY = re.compile(r"^Fatal: wrong password or no key found$", re.MULTILINE)
 _NO_ROOM = re.compile(
-    r"(Save\(<|unable to save|unable to create lock|create (repository|key)).*("
+    r"(Save\(<|unable to save|unable to create lock|create (repository|key)"
+    r"|/[0-9a-f]{64}-tmp-\d+: ).*("  # a file in a folder, for which 0.14 names no step
     r"no space left on device|disk quota exceeded|Insufficient Storage|SSH_FX_NO_SPACE"
     r"|minimum free (drive|disk) threshold|quota ?exceeded)",
     re.IGNORECASE,

@@ -9,16 +9,14 @@ from holdfast.core.events import ChangePassword, RepositoriesChecked
 from holdfast.core.records.backups import BackupOf, BackupRecord
 from holdfast.core.records.catalog import Found, Place, Unread
 from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import FORMER_PASSWORD
 from holdfast.service.hosted import backup_folder
 from holdfast.service.model import ServiceSpec
-
-PASSWORD, FORMER_PASSWORD = "RESTIC_PASSWORD", "FORMER_RESTIC_PASSWORD"
-"""Variables of `env-file`. The second one is there while the password is changed."""
 
 
 def why_unread(error: Failed, repository: str, index: str = "") -> str:
     """Return the words of a failure, with the ways out that only the scheduler has. `index` is the
-    folder if it is that of the index."""
+    folder of the index if that alone is concerned."""
     text = str(error).rstrip(". ")
     if error.trouble is Trouble.WRONG_PASSWORD:
         return (
@@ -26,8 +24,8 @@ def why_unread(error: Failed, repository: str, index: str = "") -> str:
             f" {FORMER_PASSWORD} into `env-file`, and type `holdfast backup change-password"
             f" {repository}`"
         )
-    if index and error.trouble in (Trouble.OTHER, Trouble.DAMAGED):
-        return f"{text}. {index} has no backups: move it away, and the scheduler makes it again"
+    if index:
+        return f"{text}. If that lasts, move {index} away: it has no backups, and is made again"
     return text
 
 

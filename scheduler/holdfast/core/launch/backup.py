@@ -15,7 +15,7 @@ from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast.service.backup_section import UNPACK
 from holdfast.service.external_volumes import writable_volumes
-from holdfast.service.hosted import backup_folder
+from holdfast.service.hosted import backup_folder, index_folder
 from holdfast.service.model import (
     ANY_MEMBER,
     RESTORE_FROM,
@@ -30,7 +30,7 @@ from holdfast_executor.contract.launch import TaskLaunch
 MOST_VOLUMES = 50
 """A longer list of volumes is replaced by its digest."""
 
-WITNESSES = 3
+WITNESSES = 4
 
 REPORT_SECONDS = 3.0
 """The task is told to end so long before its deadline: it knows better what has hindered it."""
@@ -112,7 +112,8 @@ def _folders(ledger: Ledger) -> Iterator[str]:
         for name in ledger.backups[plan].made
     )
     first = ((f"{pod.type}-0", backup.name) for pod, backup in service.backups.values())
-    return (backup_folder(service.name, name, backup) for name, backup in chain(made, first))
+    yield index_folder(service.name)
+    yield from (backup_folder(service.name, name, backup) for name, backup in chain(made, first))
 
 
 def _first(names: Iterable[str], most: int) -> list[str]:

@@ -8,6 +8,9 @@ from typing import Mapping, NamedTuple
 
 from holdfast.core.repository.manifest import SavedVolume
 
+PASSWORD, FORMER_PASSWORD = "RESTIC_PASSWORD", "FORMER_RESTIC_PASSWORD"
+"""Variables of `env-file`. The second one is tried, too; it is there while the password changes."""
+
 
 class Mode(str, Enum):
     """The kinds of work. The two checks change no data, and run beside the server before it

@@ -44,7 +44,7 @@ def test_a_run_has_who_started_it_and_the_id_of_each_backup():
     assert (work.mode, work.run, work.count) == (Mode.BACK_UP, 1, 2)
     assert work.data == tuple(volume.id for volume in world.volumes("db-0"))
     assert DAY - 10 < work.timeout < DAY
-    assert succeed(world, 1, "bbbbbbbb").witnesses == ("db/db-0/nightly",)
+    assert succeed(world, 1, "bbbbbbbb").witnesses == ("db/index", "db/db-0/nightly")
     world.start(model(service()))
     run = world.core.ledger.runs[PLAN].latest
     assert (run.number, run.by, run.ended > run.began) == (1, "ann", True)

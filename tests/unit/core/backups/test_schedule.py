@@ -4,10 +4,12 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.launch.backup import work_of
+from holdfast.core.records.catalog import Found
 from holdfast.core.records.plan import Status
 from holdfast.core.settings import CoreSettings
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.world import CRASHES, ENDS, FAILS, World
+from tests.unit.made_up_backups import backup_of
 from tests.unit.service.definitions import model
 
 SVC_YML = """\
@@ -205,7 +207,8 @@ def test_a_week_of_failures_does_not_end_in_many_backups_at_once() -> None:
 
 def test_the_deletion_of_a_backup_and_its_failure_are_in_the_journal() -> None:
     world = deployed(WEEKLY)
-    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", instance="db-1") == 200
+    found = Found((backup_of("1a2b3c4d", instance="db-1"),))
+    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", last="db-1", found=found) == 200
     assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", failure="locked") == 409
     told = [entry.text for entry in world.core.ledger.journal.entries][-2:]
     assert told == ["Backup 1a2b3c4d of db-1 is being deleted", "locked"]
