@@ -1,24 +1,23 @@
 """`holdfast backup`: makes and verifies backups."""
 
-from dataclasses import replace
-
 import click
 
 from holdfast_cli import watched
 from holdfast_cli.backup_list import delete_backup, list_backups, listed_backup, show_backup
 from holdfast_cli.backup_password import change_password
+from holdfast_cli.backup_runs import list_runs, watch_runs
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Failure
 from holdfast_cli.plans import order
 
 
-@click.group(commands=[list_backups, show_backup, delete_backup, change_password])
+@click.group(commands=[list_backups, list_runs, show_backup, delete_backup, change_password])
 def backup() -> None:
     """Make, list, verify and delete backups."""
 
 
 def _plan(api: Connection, name: str | None) -> watched.Watched:
-    return watched.plan(api, f"backup-{name or _only_name(api)}")
+    return watch_runs(api, [f"backup-{name or _only_name(api)}"])
 
 
 def _only_name(api: Connection) -> str:
@@ -36,7 +35,8 @@ def _only_name(api: Connection) -> str:
 def back_up(api: Connection, name: str | None) -> Reply:
     """Make the backup NAME from svc.yml now: of all its pod instances, one after the other.
 
-    You can leave out NAME if svc.yml has only one backup.
+    You can leave out NAME if svc.yml has only one backup. --watch prints the ids, and fails unless
+    every instance has a backup that began after this command.
     """
     return order(api, f"backup-{name or _only_name(api)}", "start")
 
@@ -44,19 +44,7 @@ def back_up(api: Connection, name: str | None) -> Reply:
 def _trial(api: Connection, id: str | None) -> watched.Watched:
     """Watch all restores on trial. It is an error if one fails."""
     names = [listed_backup(api, id)["name"]] if id else _names(api)
-    plans = [watched.plan(api, f"verify-{name}") for name in names]
-
-    def read() -> watched.Plan:
-        found = [plan.read() for plan in plans]
-        unfinished = [each for each in found if each["status"] != watched.COMPLETE]
-        faults = "errors" if unfinished else "notes"
-        return {
-            **(unfinished or found)[0],
-            "phases": [phase for each in found for phase in each["phases"]],
-            "errors": [text for each in found for text in each[faults]],
-        }
-
-    return replace(plans[0], read=read)
+    return watch_runs(api, [f"verify-{name}" for name in names], id)
 
 
 def _names(api: Connection) -> list[str]:

@@ -23,6 +23,7 @@ from holdfast.api.context import Context, Unanswered, context_of
 from holdfast.api.routes import (
     artifacts,
     backup_list,
+    backup_runs,
     backups,
     certificates,
     configurations,
@@ -87,6 +88,7 @@ OF_SERVICE = (
     certificates.router,
     volumes.router,
     backup_list.router,
+    backup_runs.router,
     restore.router,
     backups.router,
     uninstall.router,

@@ -59,7 +59,11 @@ def _levels(view: View) -> Iterator[tuple[Subject, Level]]:
         never_served = name not in view.upkeep.down
         if pod is None or (never_served and (not pod.tasks or _is_asked_about(view, name))):
             yield Subject(service, name), _level(view, name)
-    for plan, owner in (*view.backup_failures, *view.backup_faults):
+    for plan, owner in view.backup_failures:
+        is_told = view.upkeep.down.get(owner) is False and not _is_backed_up(view, owner)
+        level = Level.UNSETTLED if is_told else Level.FAILURE  # its instance is down itself
+        yield Subject(service, plan, SubjectKind.BACKUP, owner), level
+    for plan, owner in view.backup_faults:
         yield Subject(service, plan, SubjectKind.BACKUP, owner), Level.FAILURE
     for full in filling(view.pods, view.used):
         level = Level.FAILURE if full.surely else Level.UNSETTLED
