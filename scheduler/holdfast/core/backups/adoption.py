@@ -4,7 +4,7 @@ and those of what svc.yml no longer has."""
 from dataclasses import replace
 
 from holdfast.core.backups.run_book import RunBook
-from holdfast.core.backups.tasks import end_task, task_of
+from holdfast.core.backups.tasks import end_task, forgive, task_of
 from holdfast.core.plans.derive import step_name
 from holdfast.core.records.backups import BackupRecord
 from holdfast.core.records.ledger import Ledger
@@ -70,6 +70,9 @@ def _adopt(book: RunBook, now: float) -> None:
         if (result := _former_result(book, run, name, now)) is not None:
             book.put(book.known(name), result)
             enough = enough or (result.code.is_good and bool(book.backup.member))
+        task = task_of(book.ledger, name, book.task)
+        if task is not None and RunId.of(task).plan == book.plan:  # the result has its failure
+            forgive(book.ledger, name, book.task)
     if enough:
         book.close(run, ResultCode.LEFT, now)
 

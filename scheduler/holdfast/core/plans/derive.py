@@ -30,6 +30,7 @@ from holdfast.core.records.step_status import (
     turn_status,
     unwell,
 )
+from holdfast.core.records.turns import is_check
 from holdfast.core.tasks.cause import often
 from holdfast.service.model import Goal, PhaseSpec, PlanSpec, PodSpec, ServiceSpec, Strategy
 
@@ -226,6 +227,8 @@ def _open_step(
     if result.code is ResultCode.RUNNING and pod is not None and pod.tasks:
         status = turn_status(situation.spec_of(pod), pod, task, run_id(plan, result))
         reason = situation.reasons.get(name, "") if status is not Status.STARTED else ""
+        if (last := pod.task(task)) is not None and last.live and is_check(last.run):
+            reason = "its repository is checked first, while it serves"
         return Status.PREPARED if status is Status.PENDING else status, reason
     if known is not None and known.running is not None:
         return Status.PENDING, f"it is still busy with run {known.running.run}"
