@@ -29,7 +29,7 @@ class ResultBody(TypedDict):
     run: Annotated[int, Example(12)]
     result: Annotated[str, Example("made")]
     backup: Annotated[str | None, Example("00853ee9")]
-    trouble: Annotated[str | None, Example(None)]
+    trouble: Annotated[str | None, Example("unreachable")]
     message: Annotated[str, Example("backup 00853ee9")]
     tries: Annotated[int, Example(1)]
     began: Annotated[float | None, Example(1700000000.0)]
@@ -55,8 +55,8 @@ class RunBody(OutcomeBody):
     scheduled: Annotated[bool, Example(True)]
     began: Annotated[float, Example(1700000000.0)]
     ended: Annotated[float | None, Example(1700000060.0)]
-    only: Annotated[str | None, Example(None)]
-    backup: Annotated[str | None, Example(None)]
+    only: Annotated[str | None, Example("hello-0")]
+    backup: Annotated[str | None, Example("00853ee9")]
 
 
 class RunsBody(TypedDict):
