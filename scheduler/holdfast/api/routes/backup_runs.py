@@ -74,7 +74,7 @@ RunNumber = Annotated[str, in_path("A run from `/v1/backup-runs`.", "12")]
 async def list_runs(context: Current) -> Response:
     """List the last runs of each backup and of its test restores, newest first."""
     view = context.view
-    logs = [view.runs[plan] for plan in sorted(view.runs)]
+    logs = list(_logs(view).values())
     runs = [_run(view, log, run) for log in logs for run in log.runs]
     body: RunsBody = {
         "runs": sorted(runs, key=lambda each: (each["began"], each["run"]), reverse=True),
@@ -91,13 +91,19 @@ async def show_outcome(context: Current, plan: RunPlan, run: RunNumber) -> Respo
     its turn in that one.
     """
     view = context.view
-    log = look_up("plan with runs", plan, view.runs)
+    log = look_up("plan with runs", plan, _logs(view))
     number = int(run) if run.isdecimal() and len(run) < 10 else 0
     if log.latest is None or not 0 < number <= log.latest.number:
         raise HTTPException(404, f"{plan} has no such run. `holdfast backup runs` shows the last.")
     since = {name: result_since(log, view.results, number, name) for name in _names(view, plan)}
     results = {name: result for name, result in since.items() if result is not None}
     return as_json(_outcome(plan, number, _summed(view, plan, results)))
+
+
+def _logs(view: View) -> dict[str, RunLog]:
+    """Return those of the plans that svc.yml has: the core may not have dropped the others yet."""
+    names = {backup.name for _, backup in view.service.backups.values()}
+    return {plan: view.runs[plan] for plan in sorted(view.runs) if plan.partition("-")[2] in names}
 
 
 def _names(view: View, plan: str) -> list[str]:

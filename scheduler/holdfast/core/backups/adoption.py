@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.tasks import end_task, forgive, task_of
+from holdfast.core.backups.tries import cancel
 from holdfast.core.plans.derive import step_name
 from holdfast.core.records.backups import BackupRecord
 from holdfast.core.records.ledger import Ledger
@@ -49,7 +50,19 @@ def prepare(ledger: Ledger, now: float) -> list[RunBook]:
         if book.orders.run > (latest.number if latest is not None else 0):
             _adopt(book, now)
         _correct_times(book, now)
+        if not book.stops and not book.verifies:
+            _end_stops(book, now)
     return books
+
+
+def _end_stops(book: RunBook, now: float) -> None:
+    """End the backups of stopped servers: svc.yml has another method, so these start again."""
+    for name in book.names():
+        running, task = book.known(name).running, task_of(book.ledger, name, book.task)
+        if running is None or not is_stopped_for_backup(book.ledger.pods.get(name)):
+            continue
+        if task is None or not task.dead or RunId.of(task).number != running.run:
+            cancel(book, name, ResultCode.CANCELLED, "svc.yml no longer has `snapshot: stop`", now)
 
 
 def _adopt(book: RunBook, now: float) -> None:

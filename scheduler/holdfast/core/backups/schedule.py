@@ -76,7 +76,8 @@ class BackupSchedule:
             return
         self.observe(now)
         deployed = self._ledger.deployed is not None  # before, there is nothing to back up
-        for runner in self._runners if connected else ():
+        # Who has waited longest gets an instance first, so that no plan keeps another from it.
+        for runner in sorted(self._runners, key=_waits_since) if connected else ():
             runner.step(now)
             if deployed and self._is_due(runner.book, now) and runner.lets_next_start(now):
                 yield from self._start(runner.book, now)
@@ -129,6 +130,11 @@ class BackupSchedule:
         self.faults = backup_faults(ledger.service, summed, now) | self.impossible()
         self.failures = {key: text for book in books for key, text in failures(book, now)}
         self.remarks = tuple(dict.fromkeys(text for book in books for text in remarks(book, now)))
+
+
+def _waits_since(runner: Runner) -> float:
+    latest = runner.book.log.latest
+    return latest.began if latest is not None else 0.0
 
 
 def _with_results(record: BackupRecord, book: RunBook) -> BackupRecord:

@@ -215,7 +215,8 @@ def blame_for_memory(book: RunBook, name: str) -> None:
 
 
 def _took_memory(book: RunBook) -> str:
+    killed = "" if book.stops else ", and its server was killed"
     return (
-        f"the instance exceeded its memory limit while {book.plan} ran, and its server was killed:"
+        f"the instance exceeded its memory limit while {book.plan} ran{killed}:"
         f" raise `backups.{book.backup.name}.memory` in svc.yml"
     )

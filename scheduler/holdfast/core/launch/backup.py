@@ -1,12 +1,10 @@
 """Makes the launch of a task that backs up its pod instance, restores it, or checks before that."""
 
 import hashlib
-import json
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from itertools import chain, islice
-from typing import Any
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod
@@ -36,45 +34,43 @@ REPORT_SECONDS = 3.0
 """The task is told to end so long before its deadline: it knows better what has hindered it."""
 
 _PYTHON = ("exec", "python3", "-IS", "-c")
-_FACTS = "facts of the backup"
-"""The parameter that carries BackupFacts. It is no name of a variable, and reaches no task."""
 
 
 @dataclass(frozen=True, slots=True)
 class BackupFacts:
     """What the launch needs of other records than the instance's own; see `Work`.
 
-    `source` has the fields of the BackupSource that a check is about.
+    `source` is what a check is about.
     """
 
     count: int = 0
     data: Sequence[str] = ()
     witnesses: Sequence[str] = ()
     timeout: float = 0.0
-    source: Mapping[str, Any] | None = None
+    source: BackupSource | None = None
 
 
-def backup_parameters(
+NO_FACTS = BackupFacts()
+
+
+def backup_facts(
     ledger: Ledger, spec: PodSpec, pod: Pod, tasks: Iterable[str], now: float
-) -> dict[str, str]:
-    """Return what `as_backup` needs among the parameters of a launch of these tasks."""
-    found = {}
-    for task in map(spec.task, tasks):
-        if task.backup is None or task.name in ledger.paused.get(pod.name, ()):
-            continue
-        launched, turn = pod.task(task.name), ledger.turn_of(pod.name, task.name)
-        if turn is not None and (launched is None or launched.run != turn.run):
-            turn = None
-        own = backup_folder(ledger.service.name, pod.name, task.backup.name)
-        facts = BackupFacts(
-            count=next((s.count for s in ledger.service.pods if s.type == pod.type), spec.count),
-            data=_data(ledger, spec, pod, for_all=bool(task.backup.member)),
-            witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
-            timeout=_seconds_left(turn, now) if turn else 0.0,
-            source=asdict(turn.source) if turn and turn.source else None,
-        )
-        found[_FACTS] = json.dumps(asdict(facts))
-    return found
+) -> BackupFacts:
+    """Return the facts for a launch of these tasks, of which at most one is that of a backup."""
+    task = next((task for task in map(spec.task, tasks) if task.backup is not None), None)
+    if task is None or task.backup is None:
+        return NO_FACTS
+    launched, turn = pod.task(task.name), ledger.turn_of(pod.name, task.name)
+    if turn is not None and (launched is None or launched.run != turn.run):
+        turn = None
+    own = backup_folder(ledger.service.name, pod.name, task.backup.name)
+    return BackupFacts(
+        count=next((s.count for s in ledger.service.pods if s.type == pod.type), spec.count),
+        data=_data(ledger, spec, pod, for_all=bool(task.backup.member)),
+        witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
+        timeout=_seconds_left(turn, now) if turn else 0.0,
+        source=turn.source if turn else None,
+    )
 
 
 def _seconds_left(turn: Turn, now: float) -> float:
@@ -129,6 +125,7 @@ def as_backup(
     program: str,
     others: Iterable[str] = (),
     requires: Sequence[str] = (),
+    facts: BackupFacts = NO_FACTS,
 ) -> TaskLaunch:
     """Return the launch of a backup's task in an instance of the `service`: `program` runs, and is
     told what to do. `others` are the instances that have the same data, `requires` the features
@@ -139,7 +136,6 @@ def as_backup(
     backup, launched = task.backup, pod.task(task.name)
     assert backup is not None
     environment = {**servers, **launch.environment}
-    facts = BackupFacts(**json.loads(environment.pop(_FACTS, "{}")))
     mode = Mode.RESTORE if pod.source else Mode.BACK_UP
     if launched is not None:
         mode = mode_of(pod, launched, backup)
@@ -176,9 +172,7 @@ def as_backup(
         memory_mb=task.memory_mb,
         check_every=backup.check_every,
     )
-    source = pod.source if mode is Mode.RESTORE else None
-    if facts.source is not None:
-        source = BackupSource(**facts.source)
+    source = pod.source if mode is Mode.RESTORE else facts.source
     if source is not None:
         maker = source.service or service
         new_identity = backup.new_identity if source.service else ""

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from holdfast.core.instances.requirement import Requirement
-from holdfast.core.launch.backup import backup_parameters
+from holdfast.core.launch.backup import backup_facts
 from holdfast.core.launch.secrets import certified
 from holdfast.core.launch.task_info import Launch, LaunchSettings, executor_info, task_infos
 from holdfast.core.placement.difference import Json, Placement
@@ -74,10 +74,8 @@ class Launcher:
             tasks=tuple(task for task in spec.tasks if task.name in wanted.tasks),
             holding=placement.holding,
             peers=ledger.peers_of(pod),
-            parameters={
-                **wanted.parameters,
-                **backup_parameters(ledger, spec, pod, wanted.tasks, now),
-            },
+            parameters=wanted.parameters,
+            backup=backup_facts(ledger, spec, pod, wanted.tasks, now),
             paused=ledger.paused.get(name, frozenset()),
         )
         what = f"{', '.join(wanted.tasks)} of {name}" if wanted.join else name

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.core.launch import secrets as confidential
-from holdfast.core.launch.backup import as_backup
+from holdfast.core.launch.backup import NO_FACTS, BackupFacts, as_backup
 from holdfast.core.launch.containers import executor_container, task_container
 from holdfast.core.launch.executor_release import (
     RELEASE_0_2_0,
@@ -99,6 +99,7 @@ class Launch:
     peers: str
     parameters: Mapping[str, str]
     paused: frozenset[str] = frozenset()
+    backup: BackupFacts = NO_FACTS
 
     @property
     def reservation(self) -> Reservation:
@@ -321,7 +322,15 @@ def _data(
     others = [name for name in names if name != launch.pod.name] if spec.backup.member else []
     requires = backup_features(launch.spec)
     return as_backup(
-        made, spec, launch.service.name, launch.pod, servers, program, others, requires
+        made,
+        spec,
+        launch.service.name,
+        launch.pod,
+        servers,
+        program,
+        others,
+        requires,
+        launch.backup,
     )
 
 

@@ -159,6 +159,7 @@ def test_if_the_member_fails_another_one_backs_up_for_all():
     work = succeed(world, 0)
     assert (work.commands.member, work.for_all, work.run, len(work.data)) == ("", True, 1, 2)
     assert (world.status(PLAN), failures(world)) == (Status.COMPLETE, [])
+    assert health(world.core.view(world.now))[0] == 200
 
 
 @pytest.mark.parametrize("order", [(task(0), "db-0-server"), ("db-0-server", task(0))])
@@ -211,6 +212,19 @@ def test_a_test_restore_speaks_against_a_backup_only_by_its_code(trouble, is_bad
     succeed(world, 0)
     assert (world.status(VERIFY), failures(world)) == (Status.COMPLETE, [])
     assert world.core.ledger.backups[PLAN].made == {}
+
+
+def test_backups_that_follow_each_other_without_a_pause_let_a_test_restore_in():
+    world = deployed(service(EACH_MINUTE, count=1))
+    world.now += 60
+    started(world, 0)
+    world.order(ev.Verb.PLAN_START, VERIFY)
+    world.settle(4, after=60.0)
+    modes = []
+    for _ in range(3):
+        modes.append(succeed(world, 0).mode)
+        world.settle(4, after=60.0)
+    assert Mode.VERIFY in modes
 
 
 def test_the_test_of_one_named_backup_stands_for_no_other():

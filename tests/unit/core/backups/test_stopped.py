@@ -106,6 +106,14 @@ def test_a_new_scheduler_does_not_start_the_server_beside_the_backup():
     assert world.settle(5).running() == {task(0)}
 
 
+def test_an_update_to_another_method_ends_the_backup_before_the_server_starts():
+    world = stopped()
+    world.start(model(ALONE.replace("snapshot: stop", "snapshot: clone")))
+    for _ in range(8):
+        assert world.settle(1).running() != {SERVER, task(0)}
+    assert (world.running(), result(world, 0).code) == ({SERVER}, ResultCode.CANCELLED)
+
+
 def test_a_long_stop_is_told():
     world = stopped()
     assert failures(world.settle(2)) == []
