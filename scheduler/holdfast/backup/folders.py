@@ -68,6 +68,11 @@ def folders_of(root: Path, key: str) -> list[str]:
         ) from error
 
 
+def services_in(root: Path) -> set[str]:
+    """Return the folders of services, as far as they can be read."""
+    return {each.relative_to(root).parts[0] for each in root.glob("*/*-*/*/config")}
+
+
 def _is_instance(path: Path) -> bool:
     pod, _, index = path.name.rpartition("-")
     return bool(pod) and index.isdecimal() and path.is_dir()

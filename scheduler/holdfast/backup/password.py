@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
-from holdfast.backup import index
+from holdfast.backup import folders, index
 from holdfast.backup.agent.restic import Restic, json_in
 from holdfast.backup.listing import Lister
 from holdfast.backup.restic import open_folder
@@ -130,8 +130,20 @@ class Change:
             State.DONE,
             f"All {len(changed)} folders of {self._framework} in {self._name} open with the new"
             f" password, and none with the former. Delete the line {FORMER_PASSWORD} from the"
-            " env-file. If other schedulers use this repository, type the command for each first",
+            " env-file. If other schedulers use this repository, type the command for each first"
+            f"{self._untouched(changed)}",
         )
+
+    def _untouched(self, changed: Iterable[str]) -> str:
+        """Return a sentence on the other services, where folders can be listed."""
+        if self._lister.repositories.named(self._name).path is None:
+            return ""
+        try:
+            found = self._lister.of_disk(self._name, folders.services_in)
+        except Failed as error:
+            return f". It is not known whether there are any: {error}"
+        others = sorted(found - {each.partition("/")[0] for each in changed})
+        return f". These services keep their password: {', '.join(others)}" if others else ""
 
     def _failure(self, why: str) -> Progress:
         return Progress(
@@ -169,10 +181,10 @@ class Change:
             self._failed[records] = error
         return found
 
-    def _each(self, folders: Iterable[str], doing: str, step: Callable[[str], None]) -> list[str]:
+    def _each(self, wanted: Iterable[str], doing: str, step: Callable[[str], None]) -> list[str]:
         """Return the folders in which the step has succeeded."""
         done = []
-        for folder in folders:
+        for folder in wanted:
             self._say(f"{doing} {folder}")
             try:
                 step(folder)

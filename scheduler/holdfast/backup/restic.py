@@ -10,8 +10,7 @@ from pathlib import Path
 
 from holdfast.backup.agent.restic import STALL_SECONDS, URL, Options, Restic, json_in
 from holdfast.backup.repositories import Repositories
-from holdfast.core.records.catalog import Backup as Backup
-from holdfast.core.records.catalog import Found as Found
+from holdfast.core.records.catalog import Backup
 from holdfast.core.repository import upkeep
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD

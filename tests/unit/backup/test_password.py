@@ -66,6 +66,7 @@ def test_all_folders_of_all_services_get_it_and_those_of_others_do_not(tmp_path,
     result = change(shelf, "all", lines.append)
 
     assert (result.state, result.message[:13]) == (State.DONE, "All 7 folders")
+    assert result.message.endswith("keep their password: stranger")
     assert all(word not in str([lines, result]) for word in (FIRST, NEW.strip()))
     for folder in (*own, DB1):
         assert (shelf.opens(folder, NEW), shelf.opens(folder, FIRST)) == (True, False), folder
