@@ -179,9 +179,10 @@ def test_a_revoked_key_or_a_missing_program_is_no_empty_repository(tmp_path, mon
 
     assert "Check its `url` and `env-file`" in revoked.unreadable["archive"]
     assert "rclone" in no_rclone.unreadable["archive"]
+    assert "message_type" not in no_rclone.unreadable["archive"]
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.usefixtures("restic")
 def test_backups_of_a_folder_are_listed_measured_and_deleted_without_a_home(tmp_path, monkeypatch):
     for name in ("HOME", "XDG_CACHE_HOME"):

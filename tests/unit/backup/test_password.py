@@ -74,7 +74,7 @@ def test_all_folders_of_all_services_get_it_and_those_of_others_do_not(tmp_path,
     assert archive.load(LATEST) == {"framework": {"id": "f"}}
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.usefixtures("restic")
 def test_after_a_crash_all_is_readable_and_the_command_can_be_repeated(tmp_path, monkeypatch):
     shelf = Shelf(tmp_path)

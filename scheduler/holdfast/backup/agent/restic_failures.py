@@ -10,6 +10,7 @@ all it has.
 
 from __future__ import annotations
 
+import json
 import re
 import signal
 
@@ -85,9 +86,18 @@ def failure(trouble: Trouble, words: str) -> Failed:
     return Failed(f"{ADVICE[trouble]} ({words})" if trouble in ADVICE else words, trouble)
 
 
+def _plain(errors: str) -> str:
+    """Return them without the JSON that restic 0.18 puts around its last one."""
+    *before, last = errors.rstrip().split("\n")
+    try:
+        return "\n".join([*before, json.loads(last)["message"]])
+    except (ValueError, KeyError, TypeError):
+        return errors
+
+
 def last_words(ended: Ended) -> str:
     """Return the line of its errors that tells most."""
-    text = re.sub(r"(Is there a repository at .*)\n.*", r"\1", ended.errors)
+    text = re.sub(r"(Is there a repository at .*)\n.*", r"\1", _plain(ended.errors))
     lines = [line for line in text.splitlines() if line and not _NOISE.match(line)]
     line = next((each for each in reversed(lines) if each.startswith("Fatal: ")), "")
     line = line or (lines[-1] if lines else "")

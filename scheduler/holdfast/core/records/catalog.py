@@ -7,7 +7,7 @@ from holdfast.core.repository import retention
 from holdfast.core.repository.contents import Snapshot, Stored, backups_in
 from holdfast.core.repository.manifest import Manifest
 from holdfast.core.repository.trouble import Trouble
-from holdfast.service.instance_names import type_of
+from holdfast.service.instance_names import type_and_index, type_of
 
 NAMED = 10
 """So many instances are named for one cause."""
@@ -154,7 +154,7 @@ def listing(
 
 
 def _of_instances(instances: Sequence[str], why: str) -> str:
-    names = [name for name in dict.fromkeys(instances) if name]
+    names = sorted(set(filter(None, instances)), key=type_and_index)
     if len(names) > NAMED:
         names[NAMED - 1 :] = [f"and {len(names) - NAMED + 1} more"]
     return f"{', '.join(names)}: {why}" if names else why
