@@ -2,7 +2,7 @@
 
 import socket
 import struct
-from typing import BinaryIO, List, NamedTuple, Optional, Sequence, Tuple
+from typing import List, NamedTuple, Optional, Sequence, Tuple
 
 SECONDS = 5.0
 SESSION_MS = 30000
@@ -24,6 +24,11 @@ def servers(hosts: str) -> List[Tuple[str, int]]:
     return list(dict.fromkeys(found))
 
 
+def buffer(data: Optional[bytes]) -> bytes:
+    """Return the data as the protocol has it: after its length."""
+    return struct.pack(">i", -1 if data is None else len(data)) + (data or b"")
+
+
 class Node(NamedTuple):
     """`created` is a time in milliseconds. An ephemeral node ends with the session that made it."""
 
@@ -40,44 +45,41 @@ class ZooKeeper:
     EVERYONE = struct.pack(">ii", 1, 31)  # one entry: all permissions
 
     def __init__(self, hosts: str) -> None:
-        self._socket, self._stream = self._connect(hosts)
-
-    def _connect(self, hosts: str) -> Tuple[socket.socket, BinaryIO]:
         last: OSError = ConnectionError("no server is known")
         for server in servers(hosts):
             try:
-                connection = socket.create_connection(server, SECONDS)
-                stream = connection.makefile("rb")
-                hello = struct.pack(">iqiq", 0, 0, SESSION_MS, 0) + self._text(bytes(16))
-                connection.sendall(self._text(hello))
-                self._message(stream)
-                return connection, stream
+                self.begin(socket.create_connection(server, SECONDS))
+                return
             except OSError as error:
                 last = error
         raise last
 
-    @staticmethod
-    def _text(data: bytes) -> bytes:
-        return struct.pack(">i", len(data)) + data
+    def begin(self, connection: socket.socket) -> None:
+        """Begin a session on the connection."""
+        self._socket, self._stream = connection, connection.makefile("rb")
+        password, read_only = buffer(bytes(16)), b"\0"
+        self._exchange(struct.pack(">iqiq", 0, 0, SESSION_MS, 0) + password + read_only)
 
-    @staticmethod
-    def _message(stream: BinaryIO) -> bytes:
-        size = stream.read(4)
+    def request(self, kind: int, body: bytes, xid: int = 1) -> Tuple[int, bytes]:
+        """Return the code of ZooKeeper's error, 0 for none, and its answer."""
+        answer = self._exchange(struct.pack(">ii", xid, kind) + body)
+        return struct.unpack_from(">i", answer, 12)[0], answer[16:]
+
+    def _exchange(self, message: bytes) -> bytes:
+        self._socket.sendall(buffer(message))
+        size = self._stream.read(4)
         length = struct.unpack(">i", size)[0] if len(size) == 4 else 0
-        data = stream.read(length)
+        data = self._stream.read(length)
         if not data or len(data) < length:
             raise ConnectionError("ZooKeeper closed the connection")
         return data
 
     def _ask(self, kind: int, path: str, more: bytes, expected: Sequence[int] = ()) -> bytes:
         """Return the answer; empty if its error is one of `expected`."""
-        request = struct.pack(">ii", 1, kind) + self._text(path.encode()) + more
-        self._socket.sendall(self._text(request))
-        answer = self._message(self._stream)
-        (error,) = struct.unpack_from(">i", answer, 12)
+        error, answer = self.request(kind, buffer(path.encode()) + more)
         if error and error not in expected:
             raise OSError(f"ZooKeeper answers {error} for {path}")
-        return b"" if error else answer[16:]
+        return b"" if error else answer
 
     def close(self) -> None:
         """Close the connection. The session expires by itself."""
@@ -87,8 +89,8 @@ class ZooKeeper:
     def _create(self, path: str, data: bytes) -> bool:
         """Create a node, and those above it. Return False if it exists."""
         self.make(path.rpartition("/")[0])
-        rights = self.EVERYONE + self._text(b"world") + self._text(b"anyone")
-        more = self._text(data) + rights + struct.pack(">i", 0)
+        rights = self.EVERYONE + buffer(b"world") + buffer(b"anyone")
+        more = buffer(data) + rights + struct.pack(">i", 0)
         return bool(self._ask(self.CREATE, path, more, [self.EXISTS]))
 
     def make(self, path: str) -> None:
@@ -98,7 +100,7 @@ class ZooKeeper:
 
     def write(self, path: str, data: bytes) -> None:
         """Set the data of a node, which is created if there is none."""
-        any_version = self._text(data) + struct.pack(">i", -1)
+        any_version = buffer(data) + struct.pack(">i", -1)
         while not self._ask(self.SET, path, any_version, [self.NO_NODE]):
             if self._create(path, data):
                 return

@@ -31,10 +31,10 @@ import sys
 import tarfile
 from contextlib import suppress
 from pathlib import Path
-from types import TracebackType
-from typing import Dict, NamedTuple, Optional, Type
+from typing import Dict, NamedTuple
 
 import instance
+from zookeeper_client import ZooKeeper, buffer
 
 ID = instance.INDEX + 1
 DATA = Path("data/version-2")  # ZooKeeper's own
@@ -44,7 +44,7 @@ SETTINGS = Path("data/zoo.cfg")
 MEMBERS = Path("data/members")
 """The list of members that a hook has left for the first start."""
 
-GET_DATA, RECONFIGURE, AUTHENTICATE, CLOSE = 4, 16, 100, -11
+RECONFIGURE, AUTHENTICATE, CLOSE = 16, 100, -11
 CONFIGURATION = "/zookeeper/config"
 WORDS = "mntr"
 MOST_HEAP_MB = 4096
@@ -71,67 +71,35 @@ def monitor(host: str) -> Dict[str, str]:
     return told
 
 
-def text(value: Optional[str]) -> bytes:
-    data = (value or "").encode()
-    return struct.pack(">i", -1 if value is None else len(data)) + data
-
-
-class Session:
+class Session(ZooKeeper):
     """Reads and changes the list of members as the user `super`. Methods raise OSError."""
 
     def __init__(self, host: str) -> None:
         self._host = host
-        self._connection = connected(host)
-        self._stream = self._connection.makefile("rb")
+        self.begin(connected(host))
 
     def __enter__(self) -> "Session":
-        self._send(struct.pack(">iqiqi", 0, 0, 10000, 0, 16) + bytes(17))
-        self._receive()
-        login = f"super:{os.environ['SUPER_PASSWORD']}"
-        self._ask(AUTHENTICATE, struct.pack(">i", 0) + text("digest") + text(login), -4)
+        login = f"super:{os.environ['SUPER_PASSWORD']}".encode()
+        self._do(AUTHENTICATE, bytes(4) + buffer(b"digest") + buffer(login), xid=-4)
         return self
 
-    def __exit__(
-        self,
-        _kind: Optional[Type[BaseException]],
-        _error: Optional[BaseException],
-        _trace: Optional[TracebackType],
-    ) -> None:
+    def __exit__(self, *_raised: object) -> None:
         with suppress(OSError):  # it ends by itself, too, only later
-            self._send(struct.pack(">ii", 1, CLOSE))
-        self._connection.close()
+            self.request(CLOSE, b"")
+        self.close()
 
     def members(self) -> "Members":
-        return Members.read(self._ask(GET_DATA, text(CONFIGURATION) + b"\0"))
+        return Members.read(self.get(CONFIGURATION))
 
     def change(self, members: "Members") -> None:
         """Refused if the list has changed since it was read."""
         version = struct.pack(">q", members.version)
-        self._ask(RECONFIGURE, text(None) + text(None) + text(str(members)) + version)
+        self._do(RECONFIGURE, buffer(None) * 2 + buffer(str(members).encode()) + version)
 
-    def _ask(self, what: int, body: bytes, number: int = 1) -> str:
-        """Return the text that the answer begins with."""
-        self._send(struct.pack(">ii", number, what) + body)
-        while True:
-            answer = self._receive()
-            (answered, _, error) = struct.unpack_from(">iqi", answer)
-            if answered == number:
-                break
+    def _do(self, kind: int, body: bytes, xid: int = 1) -> None:
+        error, _ = self.request(kind, body, xid)
         if error:
             raise ConnectionError(f"{self._host} refused: error {error} of ZooKeeper")
-        if len(answer) < 20:
-            return ""
-        (length,) = struct.unpack_from(">i", answer, 16)
-        return answer[20 : 20 + length].decode()
-
-    def _send(self, body: bytes) -> None:
-        self._connection.sendall(struct.pack(">i", len(body)) + body)
-
-    def _receive(self) -> bytes:
-        size = self._stream.read(4)
-        if len(size) < 4:
-            raise ConnectionError(f"{self._host} closed the connection")
-        return self._stream.read(struct.unpack(">i", size)[0])
 
 
 class Members(NamedTuple):
