@@ -196,6 +196,7 @@ def test_an_executor_is_let_in_by_its_own_token_alone(client: TestClient) -> Non
         (basic("nobody:right"), "user name or the password is wrong"),
         (basic("ann"), "user name or the password is wrong"),
         ({"authorization": "Basic ???"}, "in base64"),
+        ({"authorization": "Basic \xe4".encode("latin-1")}, "in base64"),
         ({"authorization": "Digest x"}, "must be Bearer, Basic or token="),
         (bearer("t-unknown"), "The token is unknown"),
         (bearer("t-old"), "The token 'old' has expired"),

@@ -2,7 +2,6 @@
 
 import asyncio
 import base64
-import binascii
 import re
 import time
 from collections.abc import Collection
@@ -191,7 +190,7 @@ class Access:
     async def _user(self, value: str, known: Credentials, address: str) -> Caller:
         try:
             name, _, password = base64.b64decode(value, validate=True).decode().partition(":")
-        except (binascii.Error, UnicodeDecodeError):
+        except ValueError:
             raise Denied(401, "The Basic credentials are not name:password in base64.") from None
         try:
             right = await self._passwords.is_right(known, name, password, address)
