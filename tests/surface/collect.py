@@ -37,8 +37,9 @@ def surface(installation, schedulers=None):
 
 
 def _collect(source, schedulers_source=None, programs=PROGRAMS):
-    keys = declared.svc_yml_keys(schedulers_source or source)
-    has_min_ready = "svc.yml pods.*.min-ready-secs" in keys  # by default instances wait 15 s
+    # Read as text: this Python may be that of another release than the schedulers'.
+    vocabulary = (schedulers_source or source) / "scheduler/holdfast/service/vocabulary.py"
+    has_min_ready = "min-ready-secs" in vocabulary.read_text()  # by default instances wait 15 s
     with (
         tempfile.TemporaryDirectory() as folder,
         scheduler(
