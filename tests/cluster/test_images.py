@@ -145,7 +145,7 @@ def test_a_database_in_an_image(one_agent: Cluster, tmp_path: Path) -> None:
     settings = {"FETCHED": str(tmp_path / "fetched.txt"), "HOST": str(host)}
     with start(one_agent, tmp_path, DATABASE, COLOUR="blue", **settings) as service:
         wait_until("the API answers", service.answers)
-        wait_until("there is an instance", lambda: service.instances().get("db-0"))
+        wait_until("it has volumes", lambda: service.instances().get("db-0", {}).get("volumes"))
         data = volume(service, "db-0", "data")
         shared = volume(service, "db-0", "shared")
         wait_until("it has a readiness result", lambda: "readiness check" in log_of(one_agent))
