@@ -29,6 +29,7 @@ from holdfast.backup.agent.restic import (
     path_of,
 )
 from holdfast.core.repository import steps
+from holdfast.core.repository.contents import data_tags
 from holdfast.core.repository.restoring import file_in
 from holdfast.core.repository.trouble import Failed
 from holdfast.core.repository.work import Mode, Work
@@ -47,8 +48,8 @@ FOREIGN_OF_GO = ("GOMAXPROCS", "GOMEMLIMIT", "GOGC")
 STOPPED_STALL_SECONDS = 60.0
 """How long a repository may take no byte while the server is down for its backup."""
 
-TWO_AT_ONCE = 192 * memory.MB
-"""The free memory with which a second restic is started beside the first."""
+SEVERAL_AT_ONCE = 224 * memory.MB
+"""The free memory with which further processes of restic are started beside the first."""
 
 LONGEST_LINE = 200
 """Executors cut a longer line, and not always at its end."""
@@ -90,9 +91,9 @@ def main(work: Work, environment: dict[str, str], masked: Callable[[str], str]) 
     inside = variables_inside(environment)
     inside.pop(REPOSITORY, None)
     try:
-        if room is None or room > TWO_AT_ONCE:
-            _begin_early(work, repository(work.folder))
         instance = OnAgent(work, environment[FRAMEWORK], inside, repository, masked)
+        if room is None or room > SEVERAL_AT_ONCE:
+            _begin_early(work, instance.installation, repository(work.folder))
         return steps.carry_out(work, instance)
     finally:
         repository(work.folder).close()
@@ -102,12 +103,15 @@ def _is_foreign(name: str) -> bool:
     return name.startswith(FOREIGN) or name in FOREIGN_OF_GO
 
 
-def _begin_early(work: Work, restic: Restic) -> None:
-    """Start what the steps will ask for second, beside the listing that they ask for first."""
+def _begin_early(work: Work, installation: str, restic: Restic) -> None:
+    """Start what the steps will ask for later, beside the listing that they ask for first."""
     if work.mode is Mode.RESTORE:
         restic.begin_read(work.backup_id, file_in(work.folder))
     elif work.mode is Mode.BACK_UP and not work.commands.member:
         restic.begin_check()
+        if not work.commands.before:  # the time of a backup is when its restic starts
+            tags = data_tags(work.name, installation, work.run, work.requires)
+            restic.begin_save(work.name, tags)
 
 
 def _masking(environment: Mapping[str, str]) -> Callable[[str], str]:

@@ -172,7 +172,7 @@ def test_each_way_out_fits_into_the_line_of_an_executor():
 
 def test_a_wrong_password_is_told(archive):
     archive.settings["RESTIC_PASSWORD"] = "another"
-    assert "Put the former RESTIC_PASSWORD back" in archive.run("echo one")
+    assert "RESTIC_PASSWORD into `env-file`" in archive.run("echo one")
     assert archive.trouble is Trouble.WRONG_PASSWORD
 
 

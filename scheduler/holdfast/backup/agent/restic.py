@@ -40,6 +40,9 @@ LOCK_PAUSE, STALE_SECONDS = 3.0, 1800.0
 SAME_PLACE = 64 << 20
 """Two reads that break off within so many bytes have met the same block: restic reads ahead."""
 
+LARGE = 32 << 30
+"""With so many bytes, the index takes too much memory to be in several processes at once."""
+
 SET_ASIDE = "damaged"
 """The folder for files of blocks that are not what was saved."""
 
@@ -103,7 +106,7 @@ class Restic:
         self._former = environment.get(FORMER_PASSWORD, "")
         self._listing: list[Snapshot] | None = None
         self._unreadable_locks: set[str] = set()
-        self._early: tuple[Sequence[str], Call] | None = None
+        self._early: dict[tuple[str, ...], Call] = {}
         self._with_blocks: set[str] | None = None
 
     def begin_check(self) -> None:
@@ -114,11 +117,14 @@ class Restic:
         """Start what `read` will ask for, beside other calls."""
         self._begin(_dump(snapshot, file))
 
+    def begin_save(self, file: str, tags: Sequence[str]) -> None:
+        """Start what `save` will ask for, beside other calls. It stores nothing before that."""
+        self._begin(self._backup(file, tags))
+
     def close(self) -> None:
         """End what was begun and not asked for."""
-        if self._early is not None:
-            self._early[1].close()
-            self._early = None
+        while self._early:
+            self._early.popitem()[1].close()
 
     def snapshots(self) -> Sequence[Snapshot] | None:
         while self._listing is None:
@@ -126,6 +132,8 @@ class Restic:
             if ended.code == 0:
                 self._listing = json_in(ended.output) or []
                 del self._urls[1:]
+                if self._early and _may_be_large(self._listing):
+                    self.close()
                 self._former = ""
             elif self._former and failures.trouble_of(ended) is Trouble.WRONG_PASSWORD:
                 self._environment, self._former = {**self._environment, PASSWORD: self._former}, ""
@@ -174,10 +182,10 @@ class Restic:
         return int(json_in(self.run("stats", "--json", "--no-lock", snapshot))["total_size"])
 
     def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
-        words = ["backup", "--json", "--quiet", "--stdin", "--stdin-filename", file]
-        words += ["--host", self._options.host, *(f"--tag={tag}" for tag in tags)]
-        url, rest = self._url(), iter(blocks)
+        words, url, rest = self._backup(file, tags), self._url(), iter(blocks)
+        early = {words: self._early.pop(words)} if words in self._early else {}
         self._changes()
+        self._early = early
         begun = time.monotonic()
         first: list[bytes] = []  # what the pipe took, to send it again if a lock was in the way
         while True:
@@ -261,9 +269,13 @@ class Restic:
         self._listing = self._with_blocks = None
         self.close()
 
-    def _begin(self, words: Sequence[str]) -> None:
+    def _backup(self, file: str, tags: Sequence[str]) -> tuple[str, ...]:
+        words = ("backup", "--json", "--quiet", "--stdin", "--stdin-filename", file)
+        return (*words, "--host", self._options.host, *(f"--tag={tag}" for tag in tags))
+
+    def _begin(self, words: tuple[str, ...]) -> None:
         if len(self._urls) == 1 and not self._former:
-            self._early = (words, self._call(words, self._urls[0], quiet=words == _CHECK))
+            self._early[words] = self._call(words, self._urls[0], quiet=words == _CHECK)
 
     def _url(self) -> str:
         if len(self._urls) > 1 or self._former:
@@ -278,9 +290,8 @@ class Restic:
         cwd: str | None = None,
         quiet: bool = False,
     ) -> Call:
-        if self._early is not None and self._early[0] == words:
-            call, self._early = self._early[1], None
-            return call
+        if tuple(words) in self._early:
+            return self._early.pop(tuple(words))
         options = self._options
         cache = f"--cache-dir={options.cache}" if options.cache else "--no-cache"
         try:
@@ -357,6 +368,8 @@ class Restic:
         `restic unlock` alone sends SIGHUP to whichever process has the number of a killed one by
         now, which may be the database.
         """
+        if failed.code is None and not failed.errors and self._is_locked_by_another(alone):
+            raise failures.failure(Trouble.LOCKED, self._words(failed))
         ids = self._must_answer(failed)
         locks = {id_: self._lock(id_) for id_ in ids}
         in_the_way = [each for each in locks.values() if alone or each is None or each["exclusive"]]
@@ -376,6 +389,15 @@ class Restic:
             hosts = sorted({str(each["hostname"]) for each in in_the_way if each is not None})
             raise failures.failure(Trouble.LOCKED, f"on {', '.join(hosts) or 'an unknown host'}")
         time.sleep(LOCK_PAUSE)
+
+    def _is_locked_by_another(self, alone: bool) -> bool:
+        """restic 0.18 tries to lock for half a minute, and says nothing meanwhile."""
+        ids = self._try("list", "locks", "--no-lock", stall=LOCK_PAUSE * 2).output.decode().split()
+        locks = filter(None, map(self._lock, ids))
+        return any(
+            (alone or each["exclusive"]) and not is_left_behind(each, self._options)
+            for each in locks
+        )
 
     def _lock(self, id_: str) -> Mapping[str, Any] | None:
         """Return a lock; None if it is gone, or is what an upload left that broke off."""
@@ -415,6 +437,11 @@ class Restic:
     def _version(self) -> tuple[int, ...]:
         found = re.search(rb"(\d+)\.(\d+)", self._try("version").output)
         return tuple(map(int, found.groups())) if found else ()
+
+
+def _may_be_large(listing: Sequence[Snapshot]) -> bool:
+    backups = backups_in("", listing)
+    return sum(each.manifest.length if each.manifest else LARGE for each in backups) >= LARGE
 
 
 def _dump(snapshot: str, file: str) -> tuple[str, ...]:

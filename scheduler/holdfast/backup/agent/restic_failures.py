@@ -60,7 +60,7 @@ def is_missing(ended: Ended) -> bool:
     """Return whether the storage has answered that the folder has no repository."""
     if ended.code == NO_REPOSITORY:
         return True
-    return ended.code == FAILURE and _NO_CONFIG.search(ended.errors) is not None
+    return ended.code == FAILURE and _NO_CONFIG.search(_plain(ended.errors)) is not None
 
 
 def was_locked(ended: Ended) -> bool:
