@@ -18,7 +18,7 @@ def test_any_keep_chooses_as_restic_does(tmp_path, monkeypatch, seed):
     """Since 0.16 restic also keeps the oldest one while a count is not used up."""
     monkeypatch.setenv("TZ", "UTC")
     chance, archive = random.Random(seed), Archive(tmp_path)
-    time = datetime(2027, 1, 5, tzinfo=UTC)
+    time = datetime(2021, 1, 5, tzinfo=UTC)
     for _ in range(80):
         time -= timedelta(minutes=chance.randrange(1, chance.choice([60, 3000, 90_000])))
         write_snapshot(archive.place, archive.key, time)
