@@ -126,7 +126,7 @@ def _facts(backup: dict[str, Any]) -> Iterator[tuple[str, str]]:
     yield "restorable", _restorable(backup)
     if backup.get("unsupported"):
         yield "", backup["unsupported"]
-    size, stored = _bytes(backup["size"]), _bytes(backup["stored"])
+    size, stored = (_bytes(backup[key] or None) for key in ("size", "stored"))
     yield "size", f"{size}, {stored} in the repository {backup['repository']}"
     if backup.get("last_of_its_data"):
         yield "kept", "no later good backup has the data of its volumes, so `keep` leaves it"

@@ -13,8 +13,9 @@ from holdfast.core.repository.contents import NEEDS_MANIFEST
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast_cli import backup_password
 from tests.cluster.running_service import wait_until
+from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import answered
-from tests.unit.api.serving import serving, single_app
+from tests.unit.api.serving import multi_app, serving, single_app
 from tests.unit.backup.shelf import FIRST, Shelf
 from tests.unit.made_up_backups import backup_of, manifest_of
 
@@ -132,3 +133,15 @@ def test_no_password_is_changed_unless_the_core_agrees(holdfast, source, shelf):
     assert holdfast("change-password", "archive").exit_code == 5
     assert "must have two passwords" in source.commands[0].failure
     assert shelf.store.passwords.progress("archive") is None
+
+
+def test_a_scheduler_with_many_services_needs_none_to_be_chosen(run, shelf, monkeypatch):
+    monkeypatch.setattr(Change, "run", lambda _: Progress(State.DONE, "its end"))
+    shelf.passwords("second-password", FIRST)
+    many = ManySource()
+
+    with serving(multi_app(many, backup_store=shelf.store)) as url:
+        assert run("backup", "list", "--of", "lost", at=url).stdout == "There are no backups.\n"
+        assert run("backup", "change-password", "archive", at=url).stdout == "its end\n"
+
+    wait_until("its end is journalled", lambda: len(many.commands) == 2)

@@ -72,11 +72,13 @@ class BackupBody(TypedDict):
 
 class SizedBackupBody(BackupBody):
     """`size` are the bytes of the data, `stored` those that the backup has in the repository;
-    blocks that other backups have, too, count for each. Null if lost blocks prevent measuring.
+    blocks that other backups have, too, count for each. `measured` is false if lost blocks
+    prevent that; then what is not known is 0.
     """
 
-    size: Annotated[int | None, Example(52428800)]
-    stored: Annotated[int | None, Example(10485760)]
+    size: Annotated[int, Example(52428800)]
+    stored: Annotated[int, Example(10485760)]
+    measured: Annotated[bool, Example(True)]
 
 
 class UnreadBody(TypedDict):
@@ -183,7 +185,8 @@ async def show_backup(context: Current, id: BackupId) -> Response:
         why = why_unread(error, backup.repository)
         raise HTTPException(503, f"{backup.repository} cannot be read: {why}") from None
     body = _body(backup, found.last_of_their_data())
-    return as_json({**body, "size": size.data, "stored": size.stored})
+    sizes = {"size": size.data or 0, "stored": size.stored or 0}
+    return as_json({**body, **sizes, "measured": size.stored is not None})
 
 
 @router.delete(
