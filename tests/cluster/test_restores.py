@@ -86,6 +86,7 @@ def back_up(url: str, name: str) -> str:
     return str(json.loads(holdfast(url, "backup", "list", "--json"))["backups"][0]["id"])
 
 
+@pytest.mark.slow
 def test_data_returns_to_a_point_in_time(cluster: Cluster, folder: Path) -> None:
     journal = folder / "journal"
     with scheduler(cluster, folder, CLOCK_YML, JOURNAL=str(journal)).start() as service:
@@ -110,7 +111,9 @@ def test_data_returns_to_a_point_in_time(cluster: Cluster, folder: Path) -> None
 
         short.rename(broken)
         failed = holdfast(service.url, *command, fails=True)
-        assert "the journal is broken" in failed
+        assert "`restore` ended with exit code 1" in failed
+        logs = "logs", "clock-0", "backup-base"
+        wait_until("the cause", lambda: "is broken" in holdfast(service.url, *logs, warns=True))
         assert f"`holdfast volumes restore {former.volume}`" in failed
         assert f"volumes restore {former.volume}" in holdfast(service.url, "recover")
 
