@@ -16,11 +16,15 @@ from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.turns import RunId, Turn
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.backup_end import backup_end
+from holdfast.core.tasks.status import lacks_words
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ANY_MEMBER, TRIAL
 
 BLAMED_SECONDS = 15.0
 """The kernel may end the backup first, and Mesos then the server: at most so much later."""
+
+WORDS_SECONDS = 15.0
+"""How long a result waits for the id or the cause, if a reconciliation has told of the end."""
 
 _NEVER_RAN = (TaskState.DROPPED, TaskState.GONE)
 
@@ -73,6 +77,8 @@ def follow(book: RunBook, checks: BackupChecks, name: str, at_work: float, now: 
         checks.forget(name, of_restores=False)
     if not result.began:
         _wait(book, checks, name, result, at_work, now)
+    elif task and lacks_words(task) and now < min(task.since + WORDS_SECONDS, result.deadline):
+        return
     elif task is not None and task.dead:
         # While the server is down anyway, a launch that was dropped is repeated.
         if not (stopped and task.state is TaskState.DROPPED and task.failures < 2):
