@@ -61,7 +61,9 @@ def _is_backing_up(ledger: Ledger, backup: Backup) -> bool:
 def _is_only_copy(backup: Backup, found: Found) -> bool:
     """Return whether no other good backup has its data. An earlier one of the same volumes counts,
     too. What this release cannot read may be good for another one."""
-    as_oldest = replace(backup, stored=backup.stored._replace(at=float("-inf"), unsupported=""))
+    manifest = backup.manifest._replace(run=-1) if backup.manifest else None
+    stored = backup.stored._replace(at=float("-inf"), manifest=manifest, unsupported="")
+    as_oldest = replace(backup, stored=stored)
     backups = tuple(as_oldest if each == backup else each for each in found.backups)
     return backup.id in Found(backups).last_of_their_data()
 

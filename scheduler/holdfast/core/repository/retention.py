@@ -24,8 +24,9 @@ before it."""
 def last_of_their_data(backups: Sequence[Stored]) -> list[Stored]:
     """Return the good backups whose data no later good one has.
 
-    A later one has it only if it was made of the same volumes. New volumes may have begun empty, or
-    with an older backup. Backups without a manifest count as of volumes that no other has.
+    A later one has it only if it was made of the same volumes, and in no earlier run. New volumes
+    may have begun empty, or with an older backup. Backups without a manifest count as of volumes
+    that no other has.
     """
     return _uncovered([each for each in backups if each.good])
 
@@ -41,6 +42,8 @@ def _uncovered(backups: Sequence[Stored]) -> list[Stored]:
 def _covers(later: Stored, earlier: Stored) -> bool:
     if later.manifest is None or earlier.manifest is None:
         return later.manifest is earlier.manifest and later.folder == earlier.folder
+    if later.manifest.run < earlier.manifest.run:  # the clock of an agent may have been wrong
+        return False
     return set(later.manifest.data) >= set(earlier.manifest.data)
 
 

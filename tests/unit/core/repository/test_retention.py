@@ -99,3 +99,14 @@ def test_a_manifest_with_a_wrong_value_is_unreadable(key):
     text = json.dumps({**manifest_of("abcd1234").to_json(), key: None})
     found = manifest.decode(base64.urlsafe_b64encode(text.encode()).decode())
     assert isinstance(found, manifest.Unreadable)
+
+
+def test_the_last_backup_of_a_volume_stays_although_the_clock_of_its_agent_was_behind():
+    def made(id_, hour, run, volume):
+        said = manifest_of(id_, run=run, data=(volume,))
+        return backup_of(id_, at=1.8e9 + hour * 3600, manifest=said).stored
+
+    first, behind = made("00000001", 5, 1, "old"), made("00000002", 4, 2, "old")
+    backups = [behind, first, made("00000003", 6, 3, "new")]
+    assert behind not in to_remove(backups, {"last": 1}, INSTALLATION)
+    assert first in to_remove([*backups, made("00000004", 7, 4, "old")], {"last": 1}, INSTALLATION)
