@@ -94,6 +94,16 @@ class RunBook:
             return f"the update that adds {self.task} has not reached it"
         return ""
 
+    def is_asked_for(self, name: str, run: Run) -> bool:
+        """Return whether an operator wants the instance tried in the run: the run was ordered,
+        or the schedule has superseded an ordered one before the instance got its turn."""
+        last = self.known(name).last
+        return not run.scheduled or any(
+            not each.scheduled and each.rest is ResultCode.SUPERSEDED and each.covers(name)
+            for each in self.log.runs
+            if last is None or each.number > last.run
+        )
+
     def obstacle(self, name: str, run: Run, now: float) -> Obstacle | None:
         """Return why the instance cannot take its turn in the run."""
         ledger, known = self.ledger, self.known(name)
@@ -106,7 +116,7 @@ class RunBook:
             return Obstacle(ResultCode.DOWN, why)
         if (task := ledger.pods[name].task(self.task)) is not None and not task.dead:
             return Obstacle(ResultCode.BUSY, f"its last {self.task} was killed, and has not ended")
-        if run.scheduled and now < known.rests_until:
+        if now < known.rests_until and not self.is_asked_for(name, run):
             left = duration(known.rests_until - now)
             return Obstacle(ResultCode.BUSY, f"the schedule does not stop it again for {left}")
         return None

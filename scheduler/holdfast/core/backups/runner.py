@@ -164,7 +164,7 @@ class Runner:
         while self._queue:
             name = next(iter(self._queue))
             del self._queue[name]
-            if run.scheduled and book.lacks_memory(name):
+            if book.lacks_memory(name) and not book.is_asked_for(name, run):
                 words = "it is not tried again with the memory that it ran out of"
                 trouble = int(Trouble.OUT_OF_MEMORY)
                 result = Result(run.number, ResultCode.FAILED, ended=now, trouble=trouble)
