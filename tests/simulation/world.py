@@ -24,7 +24,7 @@ from holdfast.core.recovery.proposal import REPLACE_POD
 from holdfast.core.volumes.named import held_by
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
-from holdfast.service.model import Goal, ServiceSpec
+from holdfast.service.model import Goal, ServiceSpec, trial_plan
 from holdfast.state.store import Writes
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import command_for
@@ -56,6 +56,7 @@ class World:
     """The cluster. `trace` holds what happened, one line each."""
 
     scheduler_type: type[Scheduler] = Scheduler
+    agent_type: type[Agent] = Agent
     _backup: Mapping[str, bytes] = {}
     gives_back = False
     """Whether the operator wants a volume back in the end, if one is retired."""
@@ -71,7 +72,7 @@ class World:
         self.judge = Judge(self.clock, self.records, self.log, self.coordinator)
         self.master = Master(self.clock, self.judge, self.log, (spec.role,))
         self.agents = [
-            Agent(number, self.clock, self.judge, self.log, f"zone-{number % 3}")
+            self.agent_type(number, self.clock, self.judge, self.log, f"zone-{number % 3}")
             for number in range(1, machines + 1)
         ]
         if abroad:
@@ -305,7 +306,7 @@ class World:
                     self.judge.plans.overruled.add(pod)
                 self._get_other_data(together)
             case ev.Verb.POD_RESTORE:
-                self._get_other_data(command.all, pod)
+                self._get_other_data(command.all, command.instance)
             case ev.Verb.RECOVER:  # it is about what has failed, and asks nobody
                 self.judge.plans.overruled.update(_replaced_by(command.seen))
                 self.judge.recovery.ordered.update(_replaced_by(command.seen))
@@ -798,6 +799,8 @@ class Promises:
     def _keep(self, command: ev.Command, outcome: Outcome | None) -> None:
         if command.verb is ev.Verb.RECOVER:
             self._interrupted[RECOVERY] = None  # to have it go on may be among what is agreed to
+        if command.verb is ev.Verb.BACKUP_VERIFY:  # it starts its plan
+            self._interrupted[trial_plan(command.backup)] = None
         effect = {
             ev.Verb.PLAN_START: False,
             ev.Verb.PLAN_STOP: True,
