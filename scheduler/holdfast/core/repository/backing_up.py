@@ -155,7 +155,7 @@ def _apply_keep(
 
 def _let_prune(work: Work, instance: Instance, left: Sequence[Stored]) -> list[str]:
     """Run `prune`, and return what went wrong. With a part of the list it would remove too much."""
-    kept = _described(left, work)
+    kept = _described([each for each in left if each.complete], work)
     if len(kept) > MOST_KEPT_BYTES:
         return [f"`prune` did not run: {len(left)} backups do not fit into ${KEPT}. Keep fewer"]
     code, words = instance.ask(work.commands.prune, {KEPT: kept})

@@ -227,6 +227,14 @@ def test_the_last_backup_of_a_replaced_volume_stays_and_prune_is_told(db):
     ]
 
 
+def test_a_backup_that_broke_off_does_not_hold_up_prune(db):
+    db.failure = Failed("it was stopped", Trouble.STOPPED)
+    assert trouble(db) is Trouble.STOPPED
+    db.failure = None
+    db.do(prune="prune")
+    assert [each["notes"] for each in json.loads(db.asked[-1][1]["BACKUPS_KEPT"])] == [{}, {}]
+
+
 def test_prune_never_gets_a_part_of_the_list(db):
     db.noted = {"LONG": "x" * 70_000}
     assert "did not run" not in db.do(prune="prune")
