@@ -64,7 +64,6 @@ def test_the_server_outlives_a_backup_that_needs_too_much(tmp_path, monkeypatch,
 
         holdfast(service.url, "backup", "now", "nightly")
         wait_until("it has ended", lambda: is_named() or backups(service))
-        print("the first backup:", backups(service) or "out of memory")
         if not override:
             assert backups(service) == ["node-0"]
             (volume.folder / "greedy").touch()

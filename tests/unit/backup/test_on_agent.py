@@ -65,6 +65,7 @@ def test_what_was_backed_up_is_restored(tmp_path):
     assert (archive.folder / "back").read_text() == "one\ntwo\n"
 
 
+@pytest.mark.slow
 def test_a_restore_fails_with_its_command_or_without_its_backup(archive):
     assert archive.run("head -c 5000000 /dev/urandom") == ""
     for restore in ("cat >/dev/null; exit 3", "exit 3"):
@@ -354,6 +355,7 @@ def test_a_snapshot_keeps_attributes_and_acls_and_passes_over_what_is_no_data(ar
     assert "a volume `data`" in archive.restore("", mode=Mode.CHECK_RESTORE, volumes=other)
 
 
+@pytest.mark.slow
 def test_the_archive_of_an_earlier_release_is_unpacked_though_svc_yml_has_a_command(archive):
     rows = archive.folder / "data/rows"
     rows.write_text("first\n")
