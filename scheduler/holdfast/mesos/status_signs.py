@@ -21,6 +21,7 @@ class Sign(StrEnum):
     DISK_FULL = causes.DISK_FULL
     PORT_IN_USE = causes.PORT_IN_USE
     NOT_STARTED = causes.NOT_STARTED
+    HALF_RESTORED = causes.HALF_RESTORED
     FETCH_FAILED = "fetch_failed"
     UNKNOWN_USER = "unknown_user"
     EXECUTOR_TERMINATED = "executor_terminated"
@@ -38,11 +39,13 @@ class Sign(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Signs:
-    """`memory_limit_mb` is the limit that the task exceeded, `full_volumes` are paths."""
+    """`memory_limit_mb` is the limit that the task exceeded, `full_volumes` are paths.
+    `restore_mark` is that of a half restored volume."""
 
     codes: frozenset[Sign] = frozenset()
     memory_limit_mb: int | None = None
     full_volumes: tuple[str, ...] = ()
+    restore_mark: str = ""
 
     def __contains__(self, sign: Sign) -> bool:
         return sign in self.codes
@@ -122,4 +125,5 @@ def signs_of(message: str, labels: Sequence[tuple[str, str]]) -> Signs:
         return signs
     codes = {_BY_CODE[code] for code in sent.split(",") if code in _BY_CODE}
     volumes = tuple(value for key, value in labels if key == causes.FULL_VOLUME_LABEL)
-    return replace(signs, codes=signs.codes | codes, full_volumes=volumes)
+    mark = next((value for key, value in labels if key == causes.RESTORE_MARK_LABEL), "")
+    return replace(signs, codes=signs.codes | codes, full_volumes=volumes, restore_mark=mark)

@@ -10,9 +10,12 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, new_router, ok
 from holdfast.api.auth.access import may_read
 from holdfast.api.context import Current
+from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.launch.executor_release import unmeasured
 from holdfast.core.plans.derive import BUILT_IN, DEPLOY, RECOVERY
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import keeps_failing
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.tasks.cause import how_failed
@@ -51,6 +54,8 @@ def health(view: View) -> tuple[int, HealthBody]:
     asked = claims + [str(each) for each in view.verdicts.values() if each.choice is Choice.ASK]
     clashes = list(dict.fromkeys(view.clashes.values()))
     asked += (*map(str, view.growth), *commands, *clashes)
+    restores = {name: each for name in view.pods if (each := failing_restore(view, name))}
+    asked += (each.text for name, each in restores.items() if _lacks_backup(view.pods[name]))
     errors = [error for plan in view.plans if not plan.has_runs for error in plan.errors]
     left = unfinished(view)
     fails = next(iter(failing(view).values()), "") or _names(left, Status.DELAYED)
@@ -94,6 +99,7 @@ def health(view: View) -> tuple[int, HealthBody]:
         if any(plan.interrupted and plan.name == DEPLOY for plan in view.plans):
             message += "; updates are paused"
     notes = [*view.notes, *(alarm for alarm in claims + commands + clashes if alarm != message)]
+    notes += (each.text for each in restores.values() if each.lasting and each.text != message)
     notes += unmeasured(view.service, view.pods)
     if not may_read.get():
         message, notes = WITHOUT_CREDENTIALS, []
@@ -105,6 +111,11 @@ def health(view: View) -> tuple[int, HealthBody]:
         "connected": view.connected,
         "plans": {plan.name: plan.status.value for plan in view.plans},
     }
+
+
+def _lacks_backup(pod: Pod) -> bool:
+    """Return whether the instance is to be restored, and only an operator can say from what."""
+    return is_half_restored(pod) and pod.source is not None and not pod.source.snapshot
 
 
 def unfinished(view: View) -> list[Plan]:

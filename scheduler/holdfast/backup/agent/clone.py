@@ -20,8 +20,8 @@ from typing import Iterator, Mapping, NamedTuple, Sequence
 from holdfast.backup.agent import ending
 from holdfast.backup.agent.commands import dismiss, guarded_by, remove
 from holdfast.backup.agent.container import libc
-from holdfast.backup.agent.half_restored import OF_THE_DISK
 from holdfast.core.repository.trouble import Failed
+from holdfast_executor.contract.restore_mark import OF_THE_DISK
 
 COPIES = ".holdfast-snapshot"
 """In the first volume: the copies, while there are any."""

@@ -9,14 +9,15 @@ from __future__ import annotations
 import shlex
 from typing import Sequence
 
-from holdfast.backup.agent import clone, half_restored
+from holdfast.backup.agent import clone
+from holdfast_executor.contract import restore_mark
 
 _TAR = ["exec", "tar", "--numeric-owner", "--xattrs", "--xattrs-include=*"]
-_TAR += [f"--xattrs-exclude={name}" for name in (half_restored.ATTRIBUTE, "security.selinux")]
+_TAR += [f"--xattrs-exclude={name}" for name in (restore_mark.ATTRIBUTE, "security.selinux")]
 
 UNPACK = shlex.join([*_TAR, "--extract", "--same-permissions", "--keep-directory-symlink"])
 
-NOT_DATA = (half_restored.OF_THE_DISK, half_restored.FILE, clone.COPIES)
+NOT_DATA = (restore_mark.OF_THE_DISK, restore_mark.FILE, clone.COPIES)
 
 _SAME_EACH_TIME = "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime"
 """Without it the headers of files that have not changed would be stored again."""

@@ -33,6 +33,7 @@ from holdfast.backup.agent.target import Volumes
 from holdfast.core.repository.ports import Repository, Target
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import Work
+from holdfast_executor.contract.restore_mark import ENV_RESTORES
 
 ON_TRIAL = "RESTORE_TRIAL"
 """The variable that tells `restore` and `verify` that nobody will use what they restore."""
@@ -112,7 +113,7 @@ class OnAgent:
 
     @contextmanager
     def restoring(self) -> Iterator[Target]:
-        half_restored.begin(self._volumes)
+        half_restored.begin(self._volumes, self._environment.get(ENV_RESTORES, ""))
         yield Volumes(self._environment)
         half_restored.complete(self._volumes)
 

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from holdfast.core.instances.homes import former_data
 from holdfast.core.records.failures import FailureKind
+from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.backup_end import trouble_of
@@ -38,13 +39,21 @@ def failing_restore(view: View, name: str) -> FailingRestore | None:
     why, lasting = found
     ways = _ways(view, pod, spec)
     told = ". ".join(f"{purpose}, type `{command}`" for command, purpose in ways.items())
-    of = f" from backup {pod.source.snapshot}" if pod.source else ""
+    of = f" from backup {pod.source.snapshot}" if pod.source and pod.source.snapshot else ""
     return FailingRestore(f"the restore of {name}{of} {why}. {told}", tuple(ways), lasting)
 
 
 def _fault(view: View, pod: Pod) -> tuple[str, bool] | None:
     """Return the words that follow "the restore", and whether that lasts."""
     restores = backup_task(pod.source.backup) if pod.source else ""
+    if pod.source == MARKED:
+        return (
+            "broke off: a volume is half restored, and no backup is known that could fill it",
+            True,
+        )
+    unknown = pod.source is not None and not pod.source.snapshot
+    if unknown and is_half_restored(pod) and not pod.has_live_tasks:
+        return "broke off, and its backup is not known", True
     if pod.source is not None and restores not in view.service.backups:
         return f"cannot go on: svc.yml has no `backups.{pod.source.backup}` any more", True
     for task in filter(_fails, pod.tasks):
@@ -80,6 +89,8 @@ def _ways(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
         ways[f"holdfast volumes restore {volume}"] = f"To return {who} to the former data"
     again = f"holdfast restore BACKUP{f' --yes-all {spec.type}' if together else ''}"
     ways[again] = "To restore another backup of `holdfast backup list`"
+    if pod.source == MARKED and together:
+        ways[f"holdfast pod replace {pod.name}"] = "To fill it from instances that serve"
     return ways
 
 
@@ -91,6 +102,7 @@ def _former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
     group = [each for each in view.retired.values() if each.group == left.group]
     names = {each.pod for each in group}
     whole = not any(v.id in view.intents for each in group for v in each.reservation.volumes)
+    whole = whole and not any(is_half_restored(each.former) for each in group)
     alone = spec.min_serving_copies is None or spec.count == 1
     enough = alone or (len(names) > 1 and f"{spec.type}-0" in names)
     return left.reservation.volumes[0].id if whole and enough else ""

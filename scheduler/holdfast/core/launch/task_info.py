@@ -15,6 +15,7 @@ from holdfast.core.launch.executor_release import (
 )
 from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
+from holdfast.core.records.half_restored import RESTORE_LABEL, made_for, source_to_text
 from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.mesos.operations import as_labels
 from holdfast.service.encode import backup_features
@@ -28,11 +29,13 @@ from holdfast.service.model import (
     ReadinessCheckSpec,
     ServiceSpec,
     TaskSpec,
+    backup_task,
 )
 from holdfast.service.sandbox_files import fetched_name
 from holdfast.service.task_env import USUAL_DOMAINS, Domains, discovered_name, task_environment
 from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
+from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
 from holdfast_executor.contract.start_command import start_command
 
 SLEEP = "echo 'This task is PAUSED until it is resumed'; while true; do sleep 3600; done"
@@ -243,6 +246,7 @@ def _labels(launch: Launch, task: Task) -> dict[str, str]:
     known = {
         "done": ",".join(done),
         "run": task.run,
+        RESTORE_LABEL: _restored_by(launch, task.name),
         "paused": "true" if task.paused else "",
         "certificate": f"{task.certified.ends:.0f} {task.certified.signer}"
         if task.certified
@@ -285,7 +289,12 @@ def _data(
     alone = len([task for task in launch.spec.tasks if task.backup is None]) == 1
     made = TaskLaunch(
         command=spec.cmd,
-        environment={**environment, **_replaced(launch.pod), **launch.parameters},
+        environment={
+            **environment,
+            **_replaced(launch.pod),
+            **launch.parameters,
+            **_of_restore(launch, spec.name),
+        },
         templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
         hook=_hook(launch) if spec.name not in launch.paused else None,
         rlimits=tuple(RLimit(r.name, r.soft, r.hard) for r in rlimits),
@@ -360,6 +369,23 @@ def _replaced(pod: Pod) -> dict[str, str]:
     if pod.replaced is None or pod.source is not None:
         return {}
     return {"REPLACED_IP": pod.replaced.ip, "REPLACED_HOSTNAME": pod.replaced.hostname}
+
+
+def _restored_by(launch: Launch, task: str) -> str:
+    """Return the backup that the task restores, as in the mark of a volume; "" for other tasks."""
+    source = launch.pod.source
+    if source is None or task != backup_task(source.backup):
+        return ""
+    return source_to_text(source, launch.service.name, launch.pod.name)
+
+
+def _of_restore(launch: Launch, task: str) -> dict[str, str]:
+    """Return the variables by which the executor judges whether the task may use the volumes."""
+    if backup := _restored_by(launch, task):
+        return {ENV_RESTORES: backup}
+    if any(each.reached for each in launch.pod.tasks):
+        return {}
+    return {ENV_MADE_FOR: backup} if (backup := made_for(launch.pod)) else {}
 
 
 def _hook(launch: Launch) -> Hook | None:

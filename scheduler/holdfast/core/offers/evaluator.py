@@ -3,9 +3,11 @@
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache, partial
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.effects import Accept, Call, Decline
+from holdfast.core.instances.half_restored import restore_labels
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
@@ -162,7 +164,8 @@ class OfferEvaluator:
         or must wait for agents with more room."""
         ledger = self._ledger
         assert ledger.framework.current is not None
-        owner = Owner(ledger.service, ledger.framework.current, self._settings.executor)
+        labels = cache(partial(restore_labels, ledger))
+        owner = Owner(ledger.service, ledger.framework.current, self._settings.executor, labels)
         result.unrecorded = self.unexpected.unrecorded(round_.pools.values()) if wanted else {}
         for some in wanted:
             if round_.has_tried(some):

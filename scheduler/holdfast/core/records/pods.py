@@ -290,7 +290,7 @@ class BackupSource:
     `time` is the point in time to return to, in ISO 8601; "" for that of the snapshot. `instance`
     and `service` say which ones made the backup; "" for those that it is restored into.
     `for_all` is whether the other instances get their data from this one; if the backup does not
-    tell, svc.yml does.
+    tell, svc.yml does. Without a `snapshot` the backup is not known, and no restore is launched.
     """
 
     backup: str
