@@ -9,9 +9,12 @@ from holdfast.core.events import DisruptionAnswered
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.pods import Pod, Retired
+from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Writes
 from tests.simulation.clock import Clock
+
+STAGING = TaskState.STAGING
 
 ON_PURPOSE = (
     CauseCode.NEW_CONFIGURATION,
@@ -151,13 +154,16 @@ class DisruptionJudge:
         self._coordinator.given = [y for y in given if y.pod.rpartition("-")[0] != pod_type]
 
     def may_go(self, agent_id: str) -> None:
-        """Mesos is told that the agent may be taken down; that may take a call's time."""
+        """Mesos is told that the agent may be taken down; that may take a call's time.
+
+        An instance that was down when that was decided may have been launched meanwhile.
+        """
         for pod in self._pods.values():
             spec = next((s for s in self.target.pods if s.type == pod.type), None)  # type: ignore[union-attr]
             held = pod.reservation
             if spec is None or spec.disruption_check is None or held is None:
                 continue
-            live = {task.name for task in pod.tasks if task.live}
+            live = {task.name for task in pod.tasks if task.live and task.state is not STAGING}
             if held.agent_id == agent_id and live and not self._told_lately(pod.name):
                 self._violate("I13", f"{pod.name} may go down, and nobody said yes")
 

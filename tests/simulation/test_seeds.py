@@ -125,3 +125,7 @@ def test_the_same_seed_gives_the_same_run() -> None:
 def test_faults_survive_being_printed() -> None:
     for fault in plan(3):
         assert Fault.parse(str(fault)) == fault
+
+
+def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_launches_it() -> None:
+    assert not run(3610937).violations
