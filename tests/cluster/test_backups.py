@@ -117,9 +117,8 @@ def test_one_member_backs_up_for_all_and_what_it_did_for_that_is_undone(
         (program,) = programs(cluster, "nightly")
         program.kill()
         wait_until("it is undone", lambda: chosen.lines("hooks")[3:4] == ["after"])
-        (chosen.folder / "hold").unlink()
-        wait_until("it is tried again", lambda: backups(service) == ["node-1"] * 2)
-        assert chosen.lines("hooks")[4:] == ["before", "after"]
+        wait_until("the other one makes it", lambda: backups(service) == ["node-0", "node-1"])
+        assert other.lines("hooks") == ["before", "after"]
 
 
 VAULT = """
