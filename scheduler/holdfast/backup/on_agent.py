@@ -15,7 +15,7 @@ import sys
 from functools import lru_cache, partial
 from typing import Callable, Mapping, NoReturn, Sequence, TextIO
 
-from holdfast.backup.agent import ending, memory, notes
+from holdfast.backup.agent import ending, half_restored, memory, notes
 from holdfast.backup.agent.commands import FOLDER
 from holdfast.backup.agent.container import variables_inside
 from holdfast.backup.agent.download import fetch
@@ -33,6 +33,7 @@ from holdfast.core.repository.contents import data_tags
 from holdfast.core.repository.restoring import file_in
 from holdfast.core.repository.trouble import Failed
 from holdfast.core.repository.work import Mode, Work
+from holdfast_executor.contract.restore_mark import ENV_RESTORES
 
 REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
 """The variable with the repository and its credentials. No command of the service sees it."""
@@ -57,6 +58,8 @@ LONGEST_LINE = 200
 
 def main(work: Work, environment: dict[str, str], masked: Callable[[str], str]) -> str:
     """Do the work, and return the last line. Raises Failed."""
+    if half_restored.is_restored([v.path for v in work.volumes], environment.get(ENV_RESTORES, "")):
+        return f"{work.instance} was restored from backup {work.backup_id[:8]} already"
     memory.be_killed_first()
     ending.watch(work.timeout)
     told = json.loads(environment.pop(REPOSITORY))

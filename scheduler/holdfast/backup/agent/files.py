@@ -9,11 +9,12 @@ from __future__ import annotations
 import shlex
 from typing import Sequence
 
-from holdfast.backup.agent import clone
+from holdfast.backup.agent import clone, half_restored
 from holdfast_executor.contract import restore_mark
 
+_NOT_COPIED = (restore_mark.ATTRIBUTE, half_restored.RESTORED, "security.selinux")
 _TAR = ["exec", "tar", "--numeric-owner", "--xattrs", "--xattrs-include=*"]
-_TAR += [f"--xattrs-exclude={name}" for name in (restore_mark.ATTRIBUTE, "security.selinux")]
+_TAR += [f"--xattrs-exclude={name}" for name in _NOT_COPIED]
 
 UNPACK = shlex.join([*_TAR, "--extract", "--same-permissions", "--keep-directory-symlink"])
 

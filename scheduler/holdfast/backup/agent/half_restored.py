@@ -14,6 +14,9 @@ from holdfast.backup.agent.commands import remove
 from holdfast.backup.agent.container import done, libc
 from holdfast_executor.contract.restore_mark import ATTRIBUTE, FILE, files_on, read_mark
 
+RESTORED = "user.holdfast.restored"
+"""The attribute that names the backup once all of it is there, on disks that have attributes."""
+
 HAD_FILES = "had_files"
 """The key that says that the volume was not empty when the restore began."""
 
@@ -41,10 +44,28 @@ def begin(volumes: Sequence[str], backup: str = "") -> None:
             remove(os.path.join(volume, name))
 
 
-def complete(volumes: Sequence[str]) -> None:
+def is_restored(volumes: Sequence[str], backup: str) -> bool:
+    """Return whether that restore has been completed here. Older records do not know it, and a
+    server may have written since."""
+    if not (volumes and backup) or any(read_mark(volume) is not None for volume in volumes):
+        return False
+    try:
+        return all(os.getxattr(volume, RESTORED) == backup.encode() for volume in volumes)
+    except OSError as error:
+        if error.errno not in (errno.ENODATA, errno.ENOTSUP):
+            raise
+        return False
+
+
+def complete(volumes: Sequence[str], backup: str = "") -> None:
     """Remove the marks, once the disks have all files of all volumes."""
     for volume in volumes:
         _sync(volume, all_files=True)
+        try:
+            os.setxattr(volume, RESTORED, backup.encode())
+        except OSError as error:  # a file in its place would stay among the data
+            if error.errno not in (errno.ENOTSUP, errno.EPERM, errno.ENOSPC):
+                raise
     for volume in volumes:
         remove(os.path.join(volume, FILE))
         if mark_of(volume) is not None:

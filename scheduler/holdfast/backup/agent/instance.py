@@ -113,9 +113,10 @@ class OnAgent:
 
     @contextmanager
     def restoring(self) -> Iterator[Target]:
-        half_restored.begin(self._volumes, self._environment.get(ENV_RESTORES, ""))
+        backup = self._environment.get(ENV_RESTORES, "")
+        half_restored.begin(self._volumes, backup)
         yield Volumes(self._environment)
-        half_restored.complete(self._volumes)
+        half_restored.complete(self._volumes, backup)
 
     @contextmanager
     def testing(self, length: int) -> Iterator[Target]:
