@@ -129,3 +129,7 @@ def test_faults_survive_being_printed() -> None:
 
 def test_maintenance_of_an_instance_that_is_down_is_accepted_in_the_step_that_launches_it() -> None:
     assert not run(3610937).violations
+
+
+def test_an_update_stops_no_half_replaced_instance_before_its_agent_has_offered_room() -> None:
+    assert not run(3611638).violations

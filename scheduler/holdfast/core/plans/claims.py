@@ -17,6 +17,7 @@ from holdfast.core.plans.derive import (
     paused_words,
 )
 from holdfast.core.plans.progress import Share
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import AT_WORK, Plan, Status, Step
@@ -40,6 +41,8 @@ class Job:
     parameters: Mapping[str, str]
     leaves: bool = False
     """Whether it is what the instance runs before it goes for good."""
+    anew: bool = False
+    """Whether its new volumes are yet to be filled, so that recovery also brings updates."""
 
     @property
     def backs_up(self) -> bool:
@@ -51,6 +54,8 @@ class Job:
         """Return the row of the gate's table that applies to a stop for this job."""
         if self.leaves:
             return Action.DECOMMISSION_STEP
+        if self.anew and stop.reason.code is CauseCode.NEW_CONFIGURATION:
+            return Action.UPDATE_OF_REPLACEMENT
         if self.work.recovers:
             return Action.PENDING_RESTART if self.work.restarts_by(stop) else Action.RECOVERY
         return Action.PLAN if self.work.aim.run else Action.UPDATE
@@ -196,7 +201,7 @@ def _job(
     restart = pod.restart if pod is not None and plan == RECOVERY and not anew else None
     work = Work(spec, step.tasks, aim, recovers, restart)
     parameters = orders.parameters if is_run else {}
-    return Job(index, config_id, work, parameters, plan == DECOMMISSION)
+    return Job(index, config_id, work, parameters, plan == DECOMMISSION, anew)
 
 
 def _later(plan: Plan, candidates: Container[Step], coming: Set[str]) -> list[Step]:

@@ -21,6 +21,7 @@ UPDATE             restart       queued  SECRETS QUEUE RECONCILED WRITERS UPDATE
 PLAN               restart       queued  SECRETS QUEUE RECONCILED ROOM CHECK
 PENDING_RESTART    restart       queued  SECRETS QUEUE RECONCILED ROOM CHECK
 RECOVERY           restart       queued  SECRETS
+UPDATE_OF_REPLACEMENT  restart   queued  SECRETS ROOM
 UNPLANNED_TASK     restart       queued  CHECK
 DECOMMISSION_STEP  decommission  queued  SECRETS CHECK
 DECOMMISSION       decommission  queued  CHECK
