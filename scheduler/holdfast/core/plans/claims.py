@@ -43,6 +43,8 @@ class Job:
     parameters: Mapping[str, str]
     leaves: bool = False
     """Whether it is what the instance runs before it goes for good."""
+    anew: bool = False
+    """Whether its new volumes are yet to be filled, so that recovery also brings updates."""
 
     @property
     def backs_up(self) -> bool:
@@ -55,6 +57,8 @@ class Job:
         """Return the row of the gate's table that applies to a stop for this job."""
         if self.leaves:
             return Action.DECOMMISSION_STEP
+        if self.anew and stop.reason.code is CauseCode.NEW_CONFIGURATION:
+            return Action.UPDATE_OF_REPLACEMENT
         if self.work.recovers:
             return Action.PENDING_RESTART if self.work.restarts_by(stop) else Action.RECOVERY
         if stop.reason.code is CauseCode.FOR_BACKUP:
@@ -219,7 +223,7 @@ def _job(
     spec = ledger.sized(ledger.configs[config_id].pod(pod_type), f"{pod_type}-{index}")
     restart = pod.restart if pod is not None and plan == RECOVERY and not anew else None
     work = Work(spec, step.tasks, aim, recovers, restart)
-    return Job(index, config_id, work, parameters, plan == DECOMMISSION)
+    return Job(index, config_id, work, parameters, plan == DECOMMISSION, anew)
 
 
 def _later(plan: Plan, candidates: Container[Step], coming: Set[str]) -> list[Step]:
