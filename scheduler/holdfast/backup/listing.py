@@ -15,7 +15,7 @@ from holdfast.backup.restic import SECONDS, open_folder
 from holdfast.core.backups.faults import repository_fault
 from holdfast.core.backups.repositories import why_unread
 from holdfast.core.records.catalog import Found, Place, Unread, listing
-from holdfast.core.repository.contents import Snapshot, backups_in
+from holdfast.core.repository.contents import Partial, Snapshot, backups_in
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.service.hosted import backup_folder, backup_folders, index_folder
 from holdfast.service.instance_names import service_key, type_and_index
@@ -214,6 +214,8 @@ class Lister:
                 reading.read[folder] = last.snapshots
             else:
                 reading.failed[folder] = found
+            if isinstance(part := reading.read.get(folder), Partial):
+                reading.failed[folder] = part.why
 
     def _snapshots(self, name: str, folder: str, deadline: float) -> Snapshots:
         """restic takes half a second for each folder, so one on a disk is read only if it has
@@ -235,7 +237,8 @@ class Lister:
                 raise Failed(str(_LATE), _LATE.trouble) from error
             self.forget(place)
             raise
-        self._remembered[place] = _Remembered(begun, fingerprint, found)
+        same = None if isinstance(found, Partial) else fingerprint
+        self._remembered[place] = _Remembered(begun, same, found)
         return found
 
 

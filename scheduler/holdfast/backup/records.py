@@ -69,14 +69,15 @@ class RecordsArchive:
         schema = str(OldestReader(list(records.items())).format)
         new = folder.save(FILE, (), [orjson.dumps({"schema": schema, "records": dict(records)})])
         copies = upkeep.listed(folder)
-        kept = {new, *(each.id for each in retention.by_policy(copies, KEEP))}
-        if old := [each for each in copies if each.id not in kept]:
+        kept = (new, *(each.id for each in retention.by_policy(copies, KEEP)))  # `new` may be short
+        if old := [each for each in copies if not each.id.startswith(kept)]:
             upkeep.remove(folder, old)
 
-    def times(self) -> dict[str, str]:
-        """Return when each copy was made, by its id, the latest first. Raises NoCopy."""
+    def times(self, whole: bool = True) -> dict[str, str]:
+        """Return when each copy was made, by its id, the latest first. Raises NoCopy, with `whole`
+        also if only some can be read."""
         try:
-            copies = upkeep.listed(self._folder())
+            copies = (upkeep.listed if whole else upkeep.readable)(self._folder())
         except Failed as error:
             raise self._unreadable(error) from error
         return {
@@ -90,7 +91,7 @@ class RecordsArchive:
 
     def load(self, id_: str) -> dict[str, Record]:
         """Return the records of a copy or of the `latest`, in the present format. Raises NoCopy."""
-        made = self.times()
+        made = self.times(whole=id_ == LATEST)
         if not made:
             raise NoCopy(
                 f"there is no copy of the records of {self.framework} in repository"

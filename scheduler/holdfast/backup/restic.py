@@ -12,6 +12,7 @@ from holdfast.backup.agent.restic import STALL_SECONDS, URL, Options, Restic, js
 from holdfast.backup.repositories import Repositories
 from holdfast.core.records.catalog import Backup
 from holdfast.core.repository import upkeep
+from holdfast.core.repository.contents import Partial
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
 
@@ -117,7 +118,9 @@ def remove(repositories: Repositories, backup: Backup) -> str:
         if error.trouble in (Trouble.UNREACHABLE, Trouble.WRONG_PASSWORD):
             raise
         left = open_folder(repositories, place.repository, place.folder).snapshots()
-        if left is None or any(each["id"] == backup.stored.id for each in left):
+        if left is None or isinstance(left, Partial):
+            raise
+        if any(each["id"] == backup.stored.id for each in left):
             raise
         return str(error)
     return ""

@@ -1,6 +1,7 @@
 """Copies of the scheduler's own records, with the real restic and a folder as repository."""
 
 import shutil
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from threading import Event
 
@@ -12,7 +13,9 @@ from holdfast.backup.folders import mark
 from holdfast.backup.records import LATEST, NoCopy, RecordsArchive, keep_copies
 from holdfast.backup.repositories import BadRepositories, read_repositories
 from holdfast.core.repository.trouble import Failed
+from holdfast.service.hosted import records_folder
 from holdfast.state.store import Record, StoreUnavailable
+from tests.restics import quick_init, write_snapshot
 
 pytestmark = pytest.mark.skipif(shutil.which("restic") is None, reason="needs restic")
 
@@ -71,6 +74,15 @@ def test_old_copies_go_without_a_home_and_their_blocks_only_after_them(tmp_path,
     copies.save({"framework": {"id": "f"}})
     (only,) = copies.times()
     assert copies.load(only) == {"framework": {"id": "f"}}
+
+
+@pytest.mark.slow
+def test_a_new_copy_stays_beside_those_of_a_clock_that_was_ahead(tmp_path, monkeypatch):
+    monkeypatch.setattr(records, "KEEP", {"last": 1})
+    copies, place = archive(tmp_path), tmp_path / "safe" / records_folder("/team/db")
+    write_snapshot(place, quick_init(place, "a-secret"), datetime.now(UTC) + timedelta(days=1))
+    copies.save({})
+    assert len(copies.times()) == 2
 
 
 def test_a_copy_that_fails_is_made_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

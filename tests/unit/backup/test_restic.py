@@ -14,9 +14,10 @@ import psutil
 import pytest
 
 from holdfast.backup.agent import restic as port
-from holdfast.backup.agent.restic import SHARED, Options, is_left_behind, json_in, urls_of
+from holdfast.backup.agent.restic import SHARED, Options, json_in, urls_of
 from holdfast.backup.agent.restic_call import Ended
 from holdfast.backup.agent.restic_failures import ADVICE, is_missing
+from holdfast.backup.agent.restic_locks import is_left_behind
 from holdfast.core.repository import upkeep
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import Mode

@@ -13,7 +13,6 @@ import hashlib
 import json
 import os
 import re
-import socket
 import tempfile
 import time
 from contextlib import suppress
@@ -22,7 +21,8 @@ from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Seque
 
 from holdfast.backup.agent import restic_failures as failures
 from holdfast.backup.agent.restic_call import BLOCK, Broke, Call, Ended, Limits
-from holdfast.core.repository.contents import Snapshot, backups_in, seconds
+from holdfast.backup.agent.restic_locks import is_abandoned_file, is_left_behind
+from holdfast.core.repository.contents import Partial, Snapshot, backups_in
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
 
@@ -34,8 +34,8 @@ SHARED = "holdfast-backups"
 OPEN_SECONDS, STALL_SECONDS = 30.0, 300.0
 """How long restic may get no further while it opens a repository, and at other work."""
 
-LOCK_PAUSE, STALE_SECONDS = 3.0, 1800.0
-"""The pause between tries while a lock is in the way, and the age of one that nobody renews."""
+LOCK_PAUSE = 3.0
+"""The pause between tries while a lock is in the way."""
 
 SAME_PLACE = 64 << 20
 """Two reads that break off within so many bytes have met the same block: restic reads ahead."""
@@ -48,6 +48,8 @@ SET_ASIDE = "damaged"
 
 _CHECK = ("check", "--no-lock", "--no-cache")
 """With a lock it would keep backups out, also after it was killed."""
+
+_LIST = ("snapshots", "--json", "--no-lock")
 
 
 class Options(NamedTuple):
@@ -105,7 +107,7 @@ class Restic:
         self._urls = urls_of(environment[URL], folder)
         self._former = environment.get(FORMER_PASSWORD, "")
         self._listing: list[Snapshot] | None = None
-        self._unreadable_locks: set[str] = set()
+        self._broken_locks: set[str] = set()
         self._early: dict[tuple[str, ...], Call] = {}
         self._with_blocks: set[str] | None = None
 
@@ -128,9 +130,9 @@ class Restic:
 
     def snapshots(self) -> Sequence[Snapshot] | None:
         while self._listing is None:
-            ended = self._try("snapshots", "--json", "--no-lock", stall=OPEN_SECONDS)
+            ended = self._try(*_LIST, stall=OPEN_SECONDS)
             if ended.code == 0:
-                self._listing = json_in(ended.output) or []
+                self._listing = self._listed_by(ended)
                 del self._urls[1:]
                 if self._early and _may_be_large(self._listing):
                     self.close()
@@ -161,6 +163,8 @@ class Restic:
         ended = self._try(*_CHECK, subset, url=self._url())
         if ended.code != 0:
             self._must_answer(ended)
+            if b"read group #" not in ended.output and not failures.shows_loss(ended):
+                raise self._failure(ended, Trouble.UNREACHABLE)  # it has not got to the blocks
             self._drop_corrupt(ended.errors + ended.output.decode("utf-8", "replace"))
         return ended.code == 0
 
@@ -176,10 +180,18 @@ class Restic:
             self._with_blocks = set(others if marked and self._passes(*words, *others) else ())
         if snapshot in self._with_blocks:
             return True
-        return any(self._passes(*words, snapshot) for _ in range(2))  # once may be the network
+        for _ in range(2):  # once may be the network
+            if (ended := self._try(*words, snapshot, url=self._url())).code == 0:
+                return True
+            self._must_answer(ended)
+        self._must_be_loss(ended)
+        return False
 
     def length(self, snapshot: str) -> int:
-        return int(json_in(self.run("stats", "--json", "--no-lock", snapshot))["total_size"])
+        told = json_in(self.run("stats", "--json", "--no-lock", snapshot))
+        if not told.get("total_file_count"):  # it succeeds also if it cannot read the snapshot
+            raise failures.failure(Trouble.UNREACHABLE, f"cannot read snapshot {snapshot[:8]}")
+        return int(told["total_size"])
 
     def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
         words, url, rest = self._backup(file, tags), self._url(), iter(blocks)
@@ -217,6 +229,7 @@ class Restic:
             ended = call.end()
         if ended.code != 0:
             self._must_answer(ended)
+            self._must_be_loss(ended)
             if not self._breaks_again(words, length):
                 raise self._failure(ended, Trouble.UNREACHABLE)
             raise Failed(
@@ -263,6 +276,24 @@ class Restic:
                 self._must_answer(ended)
                 raise self._failure(ended, Trouble.OTHER)
             self._wait_for_locks(ended, begun, alone)
+
+    def _listed_by(self, ended: Ended) -> list[Snapshot]:
+        """restic succeeds, and leaves out what it cannot read: even all, if it cannot list them."""
+        listing: list[Snapshot] = json_in(ended.output) or []
+        if not failures.has_complained(ended):
+            return listing
+        ids = self._answer("list", "snapshots", "--no-lock").output.decode().split()
+        found = {each["id"]: each for each in listing if each["id"] in ids}
+        if len(found) < len(ids):
+            ended = self._answer(*_LIST)
+            found.update((each["id"], each) for each in json_in(ended.output) or ())
+        if unread := sorted(set(ids) - set(found)):
+            why = (
+                f"{len(unread)} of its snapshots cannot be read. Make snapshots/{unread[0][:8]}*"
+                f" in {self.folder} readable, or move it away if it is damaged"
+            )
+            return Partial(found.values(), Failed(f"{why} ({self._words(ended)})"))
+        return list(found.values())
 
     def _changes(self) -> None:
         """Drop what is known of the repository."""
@@ -330,10 +361,22 @@ class Restic:
         second look. Return the ids of its locks."""
         if failures.trouble_of(failed) is not None:
             raise self._failure(failed, Trouble.OTHER)
-        ended = self._try("list", "locks", "--no-lock", stall=OPEN_SECONDS)
+        return sorted(self._answer("list", "locks", "--no-lock").output.decode().split())
+
+    def _answer(self, *words: str) -> Ended:
+        """Return the success of a short command."""
+        ended = self._try(*words, stall=OPEN_SECONDS)
         if ended.code != 0:
             raise self._failure(ended, Trouble.UNREACHABLE)
-        return sorted(ended.output.decode().split())
+        return ended
+
+    def _must_be_loss(self, failed: Ended) -> None:
+        """Raise Failed without evidence that what a command could not read is gone or corrupt.
+        Storage also refuses single files: for their owner, their class, or its own load."""
+        if not failures.shows_loss(failed):
+            lost = failures.lost_files(self._try(*_CHECK, url=self._url()))
+            if not any(id_ in failed.errors for id_ in lost):
+                raise self._failure(failed, Trouble.UNREACHABLE)
 
     def _must_be_new(self) -> None:
         """Raise Failed if a folder of this machine shows that it is not simply without backups."""
@@ -371,17 +414,18 @@ class Restic:
         if failed.code is None and not failed.errors and self._is_locked_by_another(alone):
             raise failures.failure(Trouble.LOCKED, self._words(failed))
         ids = self._must_answer(failed)
+        broken = set(self._broken_locks)  # an upload may be under way at the first look
         locks = {id_: self._lock(id_) for id_ in ids}
         in_the_way = [each for each in locks.values() if alone or each is None or each["exclusive"]]
         if not in_the_way and not failures.was_locked(failed):
             raise self._failure(failed, Trouble.OTHER)
+        broken &= self._broken_locks
         left = [
-            id_ in self._unreadable_locks if lock is None else is_left_behind(lock, self._options)
+            id_ in broken if lock is None else is_left_behind(lock, self._options)
             for id_, lock in locks.items()
         ]
-        self._unreadable_locks = {id_ for id_, lock in locks.items() if lock is None}
         if left and all(left) and self._must_answer(failed) == ids:
-            self._try("unlock", "--remove-all", stall=OPEN_SECONDS)
+            self._unlock(ids)
             if set(ids).isdisjoint(self._must_answer(failed)):
                 return
         patience = min(self._options.stall, self._options.limit or STALL_SECONDS)
@@ -400,11 +444,25 @@ class Restic:
         )
 
     def _lock(self, id_: str) -> Mapping[str, Any] | None:
-        """Return a lock; None if it is gone, or is what an upload left that broke off."""
+        """Return a lock; None if it cannot be read. That may be the storage, so it counts as
+        broken only with evidence."""
         ended = self._try("cat", "lock", id_, "--no-lock", stall=LOCK_PAUSE * 2)
+        self._broken_locks.discard(id_)
         with suppress(ValueError):
             return dict(json.loads(ended.output))
+        path = path_of(self._urls[0])
+        if failures.shows_loss(ended) or (path and is_abandoned_file(f"{path}/locks/{id_}")):
+            self._broken_locks.add(id_)
         return None
+
+    def _unlock(self, ids: Sequence[str]) -> None:
+        """restic can only remove all locks, also one that is made meanwhile."""
+        path = path_of(self._urls[0])
+        if path is None:
+            self._try("unlock", "--remove-all", stall=OPEN_SECONDS)
+        for id_ in ids if path else ():
+            with suppress(OSError):  # the caller looks whether they are gone
+                os.unlink(f"{path}/locks/{id_}")
 
     def _drop_corrupt(self, complaints: str) -> None:
         """Take the files of blocks out of use that a check names, if a second look agrees."""
@@ -431,7 +489,7 @@ class Restic:
 
     def _is_intact(self, pack: str) -> bool:
         """A file of blocks has its digest as its name."""
-        digest = hashlib.sha256(self.run("cat", "pack", pack, "--no-lock"))
+        digest = hashlib.sha256(self.run("cat", "pack", pack, "--no-lock", "--no-cache"))
         return digest.hexdigest() == pack
 
     def _version(self) -> tuple[int, ...]:
@@ -445,7 +503,8 @@ def _may_be_large(listing: Sequence[Snapshot]) -> bool:
 
 
 def _dump(snapshot: str, file: str) -> tuple[str, ...]:
-    return ("dump", "--no-lock", snapshot[:8], f"/{file}")
+    """Without the cache, which has index and trees also if the repository has lost them."""
+    return ("dump", "--no-lock", "--no-cache", snapshot[:8], f"/{file}")
 
 
 def must_be_shared(path: str) -> None:
@@ -461,23 +520,6 @@ def must_be_shared(path: str) -> None:
             f" Nothing was read or written in {path}",
             Trouble.NOT_SHARED,
         )
-
-
-def is_left_behind(lock: Mapping[str, Any], options: Options) -> bool:
-    """Return whether nobody can be at work with it. restic renews locks every five minutes.
-
-    In its own folder an instance makes one backup at a time. But it may have been replaced on
-    another machine, and a scheduler on this one may be removing data.
-    """
-    if time.time() - seconds(lock["time"]) > STALE_SECONDS:
-        return True
-    if lock["hostname"] != socket.gethostname():
-        return False
-    if options.own and not lock["exclusive"]:
-        return True
-    with suppress(FileNotFoundError), open(options.note) as file:
-        return str(lock["pid"]) in file.read().split()
-    return False
 
 
 def json_in(output: bytes) -> Any:

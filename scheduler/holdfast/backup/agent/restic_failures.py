@@ -53,6 +53,12 @@ _NO_ROOM = re.compile(
     re.IGNORECASE,
 )
 _WAS_LOCKED = re.compile(r"^(Fatal: )?unable to create lock in backend: .*already locked", re.M)
+_LOSS = re.compile(
+    r"blob <\S+> not found|id <?\S+ not found in repository"  # the index lacks it
+    r"|ciphertext verification failed|(invalid|wrong) data returned|returned invalid hash"
+)
+_LOST_FILE = re.compile(r"pack ([0-9a-f]{8})[0-9a-f]*: (?:does not exist|unexpected file size)")
+_OF_HELPERS = ("rclone: ", "subprocess ")
 _NOISE = re.compile(r"\s|(github\.com/|main\.|runtime\.|golang\.org/)\S*$|Is there a repository at")
 
 
@@ -68,6 +74,22 @@ def was_locked(ended: Ended) -> bool:
     return ended.code == IS_LOCKED or (
         ended.code == FAILURE and _WAS_LOCKED.search(ended.errors) is not None
     )
+
+
+def has_complained(ended: Ended) -> bool:
+    """Return whether restic itself has written an error or a warning."""
+    return any(line and not line.startswith(_OF_HELPERS) for line in ended.errors.splitlines())
+
+
+def shows_loss(ended: Ended) -> bool:
+    """Return whether restic got an answer of the storage, and found it lacking or corrupt. These
+    words are its own, and the same for all kinds of storage."""
+    return _LOSS.search(ended.errors) is not None
+
+
+def lost_files(check: Ended) -> list[str]:
+    """Return the short ids of the files of blocks that a check found gone or cut short."""
+    return _LOST_FILE.findall(check.errors)
 
 
 def trouble_of(ended: Ended) -> Trouble | None:

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import re
 from datetime import datetime
-from typing import Any, Iterable, Mapping, NamedTuple, Sequence
+from typing import Any, Iterable, List, Mapping, NamedTuple, Sequence
 
 from holdfast.core.repository.manifest import Manifest, Unreadable, decode
+from holdfast.core.repository.trouble import Failed
 from holdfast.releases import FEATURES, FORMAT
 
 Snapshot = Mapping[str, Any]
@@ -30,6 +31,14 @@ NEEDS_MANIFEST = "manifest__follows"
 
 UNMARKED, MARKED = 2, 3
 """The format of backups without a tag for it, and the oldest one that may read a new backup."""
+
+
+class Partial(List[Snapshot]):
+    """The snapshots that could be read, of a folder that has more. `why` says which."""
+
+    def __init__(self, snapshots: Iterable[Snapshot], why: Failed) -> None:
+        super().__init__(snapshots)
+        self.why = why
 
 
 class Stored(NamedTuple):

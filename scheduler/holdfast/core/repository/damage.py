@@ -136,6 +136,13 @@ def renew_reports(repository: Repository) -> None:
 
 def given_up(repository: Repository, instance: Instance) -> list[Stored]:
     """Return the backups that have lacked blocks for long. restic prunes nothing beside them."""
+    if not _long_lost(repository, instance):
+        return []
+    repository.repair()  # the index does not know of files that were brought back
+    return _long_lost(repository, instance)
+
+
+def _long_lost(repository: Repository, instance: Instance) -> list[Stored]:
     return [
         each
         for each in upkeep.listed(repository)

@@ -13,7 +13,8 @@ class Repository(Protocol):
     folder: str
 
     def snapshots(self) -> Sequence[Snapshot] | None:
-        """Return all snapshots. None only with evidence that the folder has no repository."""
+        """Return all snapshots, or a `Partial`. None only with evidence that the folder has no
+        repository."""
 
     def create(self) -> None: ...
 
@@ -28,7 +29,7 @@ class Repository(Protocol):
         """Take blocks that are gone out of the index, so that a backup stores them again."""
 
     def has_blocks(self, snapshot: str) -> bool:
-        """Return whether the index has all blocks of the snapshot."""
+        """Return whether the index has all blocks of the snapshot. False only with evidence."""
 
     def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
         """Store a snapshot with one file, and return its id, or the first eight characters of it.

@@ -135,12 +135,13 @@ def _drain(blocks: Iterator[bytes]) -> None:
 
 
 def _found(repository: Repository, id_: str) -> Stored:
-    for backup in upkeep.listed(repository):
+    for backup in upkeep.readable(repository):
         if id_ and backup.id.startswith(id_):
             if backup.unsupported:
                 raise Failed(backup.unsupported, Trouble.UNSUPPORTED)
             if backup.complete:
                 return backup
+    upkeep.listed(repository)  # it raises if the backup may be among what cannot be read
     raise Failed(
         f"the repository has no complete backup {id_[:8]}. See `holdfast backup list`",
         Trouble.NO_SUCH_BACKUP,

@@ -80,6 +80,7 @@ def to_remove(
         *_newest_first([each for each in complete if each.verified])[:1],
         *last_of_their_data(complete),
         *_uncovered([each for each in complete if not each.damaged]),  # `verify` may be wrong
+        *_uncovered(complete),  # lost blocks may come back
     ]
     staying = {each.id for each in kept}
     going = [each for each in complete if each.id not in staying]

@@ -4,13 +4,22 @@ from __future__ import annotations
 
 from typing import Sequence
 
-from holdfast.core.repository.contents import REPORT, Stored, backups_in
+from holdfast.core.repository.contents import REPORT, Partial, Stored, backups_in
 from holdfast.core.repository.ports import Repository
 from holdfast.core.repository.trouble import Failed
 
 
 def listed(repository: Repository) -> list[Stored]:
-    """Return its backups, the oldest first."""
+    """Return all its backups, the oldest first. Raises Failed if only a part can be read: a backup
+    would seem to be gone, or to lack its manifest."""
+    snapshots = repository.snapshots()
+    if isinstance(snapshots, Partial):
+        raise snapshots.why
+    return backups_in(repository.folder, snapshots or ())
+
+
+def readable(repository: Repository) -> list[Stored]:
+    """Return the backups that can be read, the oldest first. Nothing is removed by this list."""
     return backups_in(repository.folder, repository.snapshots() or ())
 
 

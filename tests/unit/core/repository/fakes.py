@@ -45,7 +45,7 @@ class Folder:
 
     def repair(self):
         self.changes += 1
-        self.index &= self.blocks
+        self.index = set(self.blocks)
 
     def has_blocks(self, snapshot):
         return self.index.issuperset(self.saved[snapshot][1])

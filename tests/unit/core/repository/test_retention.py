@@ -110,3 +110,10 @@ def test_the_last_backup_of_a_volume_stays_although_the_clock_of_its_agent_was_b
     backups = [behind, first, made("00000003", 6, 3, "new")]
     assert behind not in to_remove(backups, {"last": 1}, INSTALLATION)
     assert first in to_remove([*backups, made("00000004", 7, 4, "old")], {"last": 1}, INSTALLATION)
+
+
+def test_the_last_backup_of_a_volume_stays_when_it_is_marked_as_damaged():
+    of_former = manifest_of("00000001", data=("former",))
+    marked = backup_of("00000001", at=1.0, manifest=of_former, **KINDS["damaged"]).stored
+    later = [backup_of(f"{n:08}", at=float(n)).stored for n in (2, 3)]
+    assert to_remove([marked, *later], {"last": 1}, INSTALLATION) == later[:1]

@@ -145,6 +145,17 @@ def test_lost_blocks_keep_restic_from_pruning_for_a_week_only(db):
     assert {block for block in db.own.blocks if block.startswith(b"day")} == {b"day 8"}
 
 
+def test_a_backup_in_another_folder_is_not_given_up_when_its_blocks_are_back(db):
+    db.own.blocks -= {b"one"}
+    db.rows = [b"three"]
+    db.do()
+    assert db.backups()[0].damaged
+    db.own.blocks.add(b"one")
+    db.time += 8 * DAY
+    db.do(folder="shop/db-1/nightly", others=(db.own.folder,), keep={"last": 5})
+    assert len(db.backups()) == 2
+
+
 def test_a_lost_manifest_costs_neither_its_backup_nor_the_prune(db):
     db.own.blocks &= set(db.rows)
     db.do()
