@@ -2,9 +2,10 @@
 
 They have nothing of Holdfast installed, and an executor that runs may be that of an older release:
 so the program is sent with each launch. With its work it is one argument of a shell, of which Linux
-allows 128 KB, so it is compressed.
+allows 128 KB, so it is compressed, and has no docstrings.
 """
 
+import ast
 import base64
 import json
 import zlib
@@ -47,8 +48,21 @@ def sources() -> dict[str, str]:
     return {
         **dict.fromkeys(("holdfast", "holdfast.backup", "holdfast.core", "holdfast_executor"), ""),
         "holdfast.releases": known,
-        **{name.removesuffix(".__init__"): file.read_text() for name, file in files.items()},
+        **{name.removesuffix(".__init__"): _code_of(file) for name, file in files.items()},
     }
+
+
+def _code_of(file: Path) -> str:
+    """Return a module with empty docstrings. Its lines keep their numbers, for tracebacks."""
+    lines = file.read_text().split("\n")
+    for node in ast.walk(ast.parse("\n".join(lines))):
+        if not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)):
+            continue
+        if lines[node.lineno - 1].lstrip().startswith('"""'):
+            more = (node.end_lineno or node.lineno) - node.lineno
+            empty = " " * node.col_offset + '""'
+            lines[node.lineno - 1 : node.lineno + more] = [empty, *[""] * more]
+    return "\n".join(lines)
 
 
 @cache
