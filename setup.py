@@ -59,7 +59,7 @@ setup(
         "orjson",
         "python-multipart",
         "prometheus_client",
-        "pydantic",
+        "pydantic>=2.12",  # Field(exclude_if=...)
         "PyJWT",
         "PyYAML",
         "pyre2",
