@@ -1,12 +1,14 @@
 """Makes the launch of a task that backs up its pod instance, restores it, or checks before that."""
 
+from __future__ import annotations
+
 import hashlib
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, islice
+from typing import TYPE_CHECKING
 
-from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.turns import RunId, Turn, mode_of
 from holdfast.core.repository.manifest import SavedVolume
@@ -24,6 +26,9 @@ from holdfast.service.model import (
     TaskSpec,
 )
 from holdfast_executor.contract.launch import TaskLaunch
+
+if TYPE_CHECKING:  # the plugin for `dcos` imports this module, and lacks the libraries of the store
+    from holdfast.core.records.ledger import Ledger
 
 MOST_VOLUMES = 50
 """A longer list of volumes is replaced by its digest."""
