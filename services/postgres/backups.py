@@ -45,6 +45,7 @@ CHECK_SECONDS = 60.0  # the whole check has five minutes
 LABEL_BYTES = 2048
 ON_TRIAL = bool(os.environ.get("RESTORE_TRIAL"))
 LAST_WRITE = "last completed transaction was at log time"
+LAST_RECORD = "redo done at"
 LOG_ENDS = "recovery ended before configured recovery target was reached"
 
 
@@ -207,8 +208,15 @@ def read_backup(until: str) -> None:
     (DATABASE / "recovery.signal").touch()
     if until:
         repeat_log(until)
-    else:  # PostgreSQL would want a way from the backup to the newest timeline
+        return
+    try:  # PostgreSQL would want a way from the backup to the newest timeline
         recover(recovery_target="immediate", recovery_target_timeline="current")
+    except LogEnds as error:
+        # It sees that target only at the next record, which a standby's backup may lack. It still
+        # refuses to stop before the end of the backup.
+        if not error.position:
+            sys.exit("nothing was restored: the backup lacks its WAL")
+        recover(recovery_target_lsn=error.position, recovery_target_timeline="current")
 
 
 def repeat_log(until: str) -> None:
@@ -223,14 +231,18 @@ def repeat_log(until: str) -> None:
     except LogEnds as error:
         if error.last != wanted:
             sys.exit(str(error))
-        recover(recovery_target_timeline=timeline)  # to the end, which is the wanted write
+        # To the end, which is the wanted write. Without a target it would look like a failover.
+        recover(recovery_target_timeline=timeline, recovery_target_lsn=error.position)
 
 
 class LogEnds(Exception):
-    """The log has no write after the wanted time, so that later ones may be missing."""
+    """The log has no write after the wanted time, so that later ones may be missing.
 
-    def __init__(self, last: Optional[datetime]) -> None:
-        self.last = last
+    `last` is the time of its last write, and `position` that of its last record.
+    """
+
+    def __init__(self, last: Optional[datetime], position: str) -> None:
+        self.last, self.position = last, position
         time = f" --time {last.isoformat()}" if last else ""
         super().__init__(  # `holdfast explain` shows up to 240 characters
             "FATAL: the archive has nothing after that time, so earlier changes may be missing,"
@@ -261,7 +273,7 @@ def recover(**settings: str) -> None:
     ]
     command = (program("postgres"), "--single", "-D", str(DATABASE), *options, "postgres")
     password = os.environ["SUPERUSER_PASSWORD"].replace("'", "''")
-    pipe, last, ends = subprocess.PIPE, None, False
+    pipe, last, position, ends = subprocess.PIPE, None, "", False
     with subprocess.Popen(
         command, stdin=pipe, stdout=subprocess.DEVNULL, stderr=pipe, text=True
     ) as server:
@@ -274,9 +286,11 @@ def recover(**settings: str) -> None:
             sys.stderr.write(line)
             if LAST_WRITE in line:
                 last = wal.read_time(line.partition(LAST_WRITE)[2])
+            if LAST_RECORD in line:
+                position = line.partition(LAST_RECORD)[2].split()[0]
             ends = ends or LOG_ENDS in line
     if ends:
-        raise LogEnds(last)
+        raise LogEnds(last, position)
     if server.returncode:
         sys.exit("nothing was restored: PostgreSQL tells why")
 

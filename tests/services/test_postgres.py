@@ -254,6 +254,7 @@ def is_complete(service: Scheduler, plan: str) -> bool:
     return bool(service.get(f"plans/{plan}")["status"] == "COMPLETE")
 
 
+@pytest.mark.timeout(900)
 def test_deleted_rows_come_back_from_the_second_before(service: Scheduler) -> None:
     with psycopg.connect(connection(service), autocommit=True) as client:
         client.execute("CREATE TABLE accounts AS SELECT generate_series(1, 1000) AS number")
@@ -262,7 +263,7 @@ def test_deleted_rows_come_back_from_the_second_before(service: Scheduler) -> No
             holdfast(service.url, "backup", *word.split())
             complete = partial(is_complete, service, plan)
             wait_until(f"{plan} is complete", complete, DEPLOY_SECONDS)
-        (backup,) = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
+        (backup,) = backups(service)
         with psycopg.connect(connection(service), autocommit=True) as client:
             client.execute("INSERT INTO accounts SELECT generate_series(1001, 2000)")
             (moment,) = client.execute("SELECT clock_timestamp()").fetchall()[0]
@@ -294,11 +295,16 @@ def archived() -> set[str]:
     return {str(each.object_name).rpartition("/")[2] for each in found}
 
 
+def backups(service: Scheduler) -> Any:
+    return json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
+
+
 def back_up(service: Scheduler) -> Any:
     """Make a backup, and return it as it is listed."""
-    told = holdfast(service.url, "backup", "now", "nightly", "--watch", "--timeout", "110")
-    backups = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
-    (made,) = (each for each in backups if each["id"] in told)
+    former = {each["id"] for each in backups(service)}
+    holdfast(service.url, "backup", "now", "nightly")
+    harness.wait_complete(service, "backup-nightly")
+    (made,) = (each for each in backups(service) if each["id"] not in former)
     return made
 
 

@@ -15,6 +15,7 @@ import pytest
 from wal import MARK
 
 from holdfast_executor.output import telling_line
+from tests.cluster.running_service import wait_until
 
 SERVICE = Path(__file__).parents[2] / "services/postgres"
 BIN = Path("/usr/lib/postgresql/15/bin")
@@ -207,6 +208,34 @@ def test_a_restore_that_would_fail_is_refused(database: Database) -> None:
     assert "of PostgreSQL 14" in database.refusal("", database.notes | {"VERSION": "14.9"})
     assert database.refusal(now) == "", "the leader archives what it has"
     assert database.refusal(now, notes={}) == "", "a backup of an earlier release"
+
+
+@pytest.mark.slow
+def test_a_backup_of_an_idle_standby_is_restored_without_the_archive(database: Database) -> None:
+    """Its WAL ends with the very record that makes it consistent."""
+    database.restore()
+    standby, own = database.sandbox / "standby", ("-h", database.sandbox, "-U", "postgres")
+    database.run(BIN / "pg_basebackup", *own, "-D", standby, "-R", "-c", "fast", "--no-sync")
+    database.run(BIN / "pg_ctl", "start", "-w", "-D", standby, "-o", "-p 5433", "-l", "log2")
+    backup = database.backup.with_name("standby.tar")
+    try:
+        database.write("idle")
+        database.sql("CHECKPOINT")
+        replayed = f"SELECT pg_last_wal_replay_lsn() > '{database.sql('SELECT pg_switch_wal()')}'"
+        ask = (BIN / "psql", *own, "-p", "5433", "-XAtc", replayed)
+        wait_until("the standby has all", lambda: database.run(*ask) == "t\n")
+        with backup.open("wb") as copy:
+            options = ("-p", "5433", "-D", "-", "-Ft", "-X", "fetch", "-c", "fast")
+            database.run(BIN / "pg_basebackup", *own, *options, stdout=copy)
+    finally:
+        database.run(BIN / "pg_ctl", "stop", "-w", "-m", "immediate", "-D", standby)
+    database.stop()
+    with backup.open("rb") as copy:
+        text = "import backups, wal; wal.ARCHIVE = ''; backups.read_backup('')"
+        database.python(text, stdin=copy)
+    options = ("-o", "-c archive_mode=off", "-l", "log2")  # its timeline may be in use there
+    database.run(BIN / "pg_ctl", "start", "-w", "-D", database.data, *options)
+    assert database.sql("SELECT word FROM words") == "idle"
 
 
 @pytest.mark.slow
