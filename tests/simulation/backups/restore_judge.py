@@ -39,7 +39,7 @@ class RestoreJudge:
         sources = {name: self._made[p.source.snapshot] for name, p in pods.items() if p.source}
         for name, made in sources.items():
             if (held := pods[name].reservation) is not None:
-                self._chosen.setdefault(held.volumes[0].id, made)
+                self._chosen[held.volumes[0].id] = made
         if any(name not in before or before[name].source != pods[name].source for name in sources):
             self._judge_choice(sources)
 

@@ -243,7 +243,7 @@ class BackupWorld(World):
             self._replace_the_lost()
             self.operator.leave_failing_restores()
 
-    def _back_up_all(self) -> None:
+    def _back_up_all(self, again: bool = True) -> None:
         """RUN: the schedule, or else an operator, gets a backup of each healthy instance."""
         since, names = self.clock.now, set(self.pod_names()) - set(self._hanging)
         for name in self._hanging:
@@ -263,9 +263,13 @@ class BackupWorld(World):
             seconds += 2 * RECOVERY_SECONDS
         if not self.operator.relies_on_schedule():
             self.operator.back_up_until_answered()
-        if not self._wait(seconds, lambda: not lacking()):
-            self.judge.violate("RUN", f"{sorted(lacking())} get no backup in {seconds:.0f} s")
+        done = self._wait(seconds, lambda: not lacking())
         self.site.defects.clear()
+        if not done and again and self.calm_since > since:  # a host was still in maintenance
+            self._let_all_serve()
+            self._back_up_all(again=False)
+        elif not done:
+            self.judge.violate("RUN", f"{sorted(lacking())} get no backup in {seconds:.0f} s")
 
     def _restore_all(self) -> None:
         """COMPLETE: each backup that is listed, and has all its blocks, gives its data back."""
