@@ -139,6 +139,8 @@ def _facts(backup: dict[str, Any]) -> Iterator[tuple[str, str]]:
     yield "instances", f"{whose} of {made['count']}, in run {backup['run']} of {made['service']}"
     for volume in made["volumes"]:
         yield "volume", f"{volume['path']}, {output.megabytes(volume['size_mb'])}, {volume['id']}"
+    for link in made.get("links_out", ()):
+        yield "NOT saved", f"what is behind the link {link}" if " -> " in link else link
     yield "digest", made["digest"]
     for name, value in made["notes"].items():
         yield "note", f"{name}={value}"

@@ -81,7 +81,7 @@ def watch_runs(api: Connection, plans: Sequence[str], backup: str | None = None)
         yield from shown[plans[0]].hints(plan)
         if plan["status"] == watched.COMPLETE or plan["errors"]:
             for each in plan.get("results", ()):
-                if each["result"] == "made":
+                if each["result"] == "made" or each.get("warnings"):
                     yield f"{each['instance']}: {each['message']}"
 
     return replace(shown[plans[0]], read=read, hints=hints, look="`holdfast backup runs`")

@@ -52,8 +52,8 @@ STOPPED_STALL_SECONDS = 60.0
 SEVERAL_AT_ONCE = 224 * memory.MB
 """The free memory with which further processes of restic are started beside the first."""
 
-LONGEST_LINE = 200
-"""Executors cut a longer line, and not always at its end."""
+LONGEST_LINE, END_OF_LINE = 200, 60
+"""Executors cut a longer line, and not always at its end. So many characters of that are kept."""
 
 
 def main(work: Work, environment: dict[str, str], masked: Callable[[str], str]) -> str:
@@ -128,13 +128,15 @@ def _masking(environment: Mapping[str, str]) -> Callable[[str], str]:
 
 
 def _end_with(line: str, stream: TextIO, masked: Callable[[str], str]) -> None:
-    """Write the last line, whose beginning says most. The log gets all of a long one."""
+    """Write the last line, which begins with codes and often ends with the cause. The log gets
+    all of a long one."""
     line = " ".join(line.split())
     if len(line) > LONGEST_LINE:
         line = masked(line)  # nobody knows a secret by what a cut leaves of it
         print(line, file=sys.stderr, flush=True)
-    cut = f"{line[: LONGEST_LINE - 3]}..." if len(line) > LONGEST_LINE else line
-    print(cut, file=stream, flush=True)
+    if len(line) > LONGEST_LINE:
+        line = f"{line[: LONGEST_LINE - END_OF_LINE - 3]}...{line[-END_OF_LINE:]}"
+    print(line, file=stream, flush=True)
 
 
 def run(arguments: Sequence[str]) -> NoReturn:
@@ -149,7 +151,7 @@ def run(arguments: Sequence[str]) -> NoReturn:
         cause = ending.cause()
         if cause is not None and cause.trouble is not failure.trouble:
             failure = cause
-        _end_with(str(failure), sys.stderr, masked)
+        _end_with(masked(str(failure)), sys.stderr, masked)
         sys.exit(failure.trouble.value)
     _end_with(line, sys.stdout, masked)
     sys.exit(0)

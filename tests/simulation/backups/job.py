@@ -1,12 +1,13 @@
 """The program of a backup's task: the product's real steps on a simulated pod instance."""
 
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import Enum
 
 from holdfast.core.repository import steps
+from holdfast.core.repository.caveats import Noticed
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import Work
 from holdfast.service.backup_section import UNPACK
@@ -136,6 +137,15 @@ class Job:
     def is_half_restored(self) -> bool:
         return self.content.marked
 
+    def has_files(self) -> bool:
+        return bool(self.content.writes)
+
+    def links_out(self) -> Sequence[str]:
+        return ()
+
+    def noticed(self) -> Sequence[Noticed]:
+        return ()
+
     def notes(self) -> Mapping[str, str]:
         return {"VERSION": "1"}
 
@@ -177,6 +187,9 @@ class Target:
     def __init__(self, content: Content, run_command: Callable[[], Defect | None]) -> None:
         self._content = content
         self._run_command = run_command
+
+    def has_files(self) -> bool:
+        return bool(self._content.writes)
 
     def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
         unpacks = command in ("", UNPACK)

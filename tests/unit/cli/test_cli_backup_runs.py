@@ -5,10 +5,23 @@ import json
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.repository.backing_up import made_line
+from holdfast.core.repository.caveats import Caveat, Noticed
 from holdfast.core.repository.trouble import Trouble
 from holdfast_cli import watch
 from tests.unit.api.serving import client_of
-from tests.unit.core.backups.tasks import PLAN, VERIFY, deployed, fail, service, started, succeed
+from tests.unit.core.backups.tasks import (
+    PLAN,
+    VERIFY,
+    deployed,
+    end_with,
+    fail,
+    notes,
+    service,
+    started,
+    succeed,
+    task,
+)
 
 
 @pytest.fixture
@@ -80,3 +93,24 @@ def test_a_test_restore_that_was_not_carried_out_has_not_passed(world, then, run
     result = run("backup", "verify", "--watch", "--timeout", "60")
     assert (result.exit_code, "db-1: it failed: no room" in result.stderr) == (6, True)
     assert "backup-nightly is suspended" in run("backup", "runs").stderr
+
+
+def test_a_warning_is_shown_until_a_later_backup_is_without_it(world, then, run):
+    line = made_line("aaaaaaaa", "db-0", "5 bytes", [Noticed(Caveat.KEEP_FAILED, "denied")])
+    world.order(ev.Verb.PLAN_START, PLAN, by="ann")
+    started(world, 0)
+    then(lambda: end_with(world, task(0), 0, line), lambda: succeed(world, 1))
+    watched = run("backup", "now", "--watch", "--timeout", "60")
+    assert watched.exit_code == 0
+    for shown in (watched, run("backup", "runs"), run("health"), run("explain")):
+        assert "WARNING keep-failed" in shown.output
+        assert "denied" in shown.output
+    (shown,) = json.loads(run("backup", "runs", "--json").stdout)["runs"]
+    codes = [[each["code"] for each in result["warnings"]] for result in shown["instances"]]
+    assert codes == [["keep-failed"], []]
+    world.order(ev.Verb.PLAN_START, PLAN, by="ann")
+    fail(world, 0, Trouble.WRONG_PASSWORD), succeed(world, 1)
+    assert "keep-failed" in notes(world)
+    world.order(ev.Verb.PLAN_START, PLAN, by="ann")
+    succeed(world, 0)
+    assert "keep-failed" not in notes(world)

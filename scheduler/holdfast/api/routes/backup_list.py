@@ -27,7 +27,8 @@ class SavedVolumeBody(TypedDict):
 class ManifestBody(TypedDict):
     """What a backup says of itself. `method` is `command` or `files`, `count` the number of
     instances at that time, `length` the bytes of the data. `for_all`: it has the data of all
-    instances. `notes` are what the service has noted.
+    instances. `notes` are what the service has noted. `had_files`: the volumes were not empty.
+    `links_out` names the first links whose targets are not in the backup.
     """
 
     service: Annotated[str, Example("hello")]
@@ -40,6 +41,8 @@ class ManifestBody(TypedDict):
     digest: Annotated[str, Example("sha256:9f86d081884c7d65")]
     ended: Annotated[float, Example(1700000060.0)]
     notes: Annotated[dict[str, str], Example({"VERSION": "7.0.15"})]
+    had_files: Annotated[bool, Example(True)]
+    links_out: Annotated[list[str], Example(["data/pg -> /mnt/large/pg"])]
 
 
 class BackupBody(TypedDict):

@@ -8,13 +8,28 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, documented, look_up, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.server.parameters import in_path
-from holdfast.core.plans.backup_runs import RunOutcome, outcome, result_since, result_words
+from holdfast.core.plans.backup_runs import (
+    CAVEAT_WORDS,
+    RunOutcome,
+    outcome,
+    result_since,
+    result_words,
+)
 from holdfast.core.records.runs import Result, ResultCode, Run, RunLog
+from holdfast.core.repository.caveats import caveats_in
 from holdfast.core.tasks.backup_end import trouble_of
 from holdfast.core.view import View
 from holdfast.service.model import backup_task
 
 router = new_router("backups")
+
+
+class WarningBody(TypedDict):
+    """What is amiss with a success. `code` is `links-lead-out`, `keep-failed`, `prune-failed`,
+    `no-room-freed`, `older-damaged`, `notes-dropped`, `attributes-lost` or `other`."""
+
+    code: Annotated[str, Example("keep-failed")]
+    message: Annotated[str, Example("`keep` cannot remove old backups, so the repository grows")]
 
 
 class ResultBody(TypedDict):
@@ -31,6 +46,7 @@ class ResultBody(TypedDict):
     backup: Annotated[str | None, Example("00853ee9")]
     trouble: Annotated[str | None, Example("unreachable")]
     message: Annotated[str, Example("backup 00853ee9")]
+    warnings: list[WarningBody]
     tries: Annotated[int, Example(1)]
     began: Annotated[float | None, Example(1700000000.0)]
     deadline: Annotated[float | None, Example(1700086400.0)]
@@ -150,6 +166,10 @@ def _result(name: str, result: Result) -> ResultBody:
         "backup": result.backup_id or None,
         "trouble": trouble_of(result.trouble).name.lower().replace("_", "-") if failed else None,
         "message": result_words(result),
+        "warnings": [
+            {"code": each.code, "message": CAVEAT_WORDS[each]}
+            for each in caveats_in(result.caveats)
+        ],
         "tries": result.tries,
         "began": result.began or None,
         "deadline": (result.deadline or None) if result.code is not ResultCode.RETRYING else None,

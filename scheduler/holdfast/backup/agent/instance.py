@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 from contextlib import ExitStack, contextmanager
-from typing import Callable, Iterator, Mapping
+from typing import Callable, Iterator, Mapping, Sequence
 
 from holdfast.backup.agent import files, half_restored, notes
 from holdfast.backup.agent.clone import cloned
@@ -28,8 +28,10 @@ from holdfast.backup.agent.commands import (
 )
 from holdfast.backup.agent.container import CONTAINER, SANDBOX
 from holdfast.backup.agent.isolation import isolated, stand_in
+from holdfast.backup.agent.output import Output
 from holdfast.backup.agent.restic_call import BLOCK, widen
 from holdfast.backup.agent.target import Volumes
+from holdfast.core.repository.caveats import Caveat, Noticed
 from holdfast.core.repository.ports import Repository, Target
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import Work
@@ -40,6 +42,8 @@ ON_TRIAL = "RESTORE_TRIAL"
 
 FILLED_AT_MOST = 0.8
 """The part of the free disk that a test restore may take."""
+
+LONGEST_LINK = 300
 
 
 class OnAgent:
@@ -58,6 +62,8 @@ class OnAgent:
         self._repository = repository
         self._volumes = [volume.path for volume in work.volumes]
         self._notes = os.path.join(FOLDER, f"{work.name}.notes")
+        self._told = Output()
+        self._noticed: list[Noticed] = []
 
     def repository(self, folder: str) -> Repository:
         return self._repository(folder)
@@ -99,23 +105,36 @@ class OnAgent:
         command, name = self._work.commands.command, "`command`"
         if not command:
             command, name, environment = files.pack(self._volumes), "tar", NO_IMAGE
-        with running(command, environment, stdout=subprocess.PIPE, cwd=folder) as process:
-            yield _written_by(process, name)
+        pipes = {"stdout": subprocess.PIPE, "stderr": self._told.pipe}
+        with running(command, environment, cwd=folder, **pipes) as process:
+            yield _written_by(process, name, self._told)
+
+    def has_files(self) -> bool:
+        return files.has_files(self._volumes)
+
+    def links_out(self) -> Sequence[str]:
+        return [self._masked(each)[:LONGEST_LINK] for each in files.links_out(self._volumes)]
+
+    def noticed(self) -> Sequence[Noticed]:
+        words = self._told.lost_attribute()
+        return self._noticed + ([Noticed(Caveat.ATTRIBUTES_LOST, words)] if words else [])
 
     def notes(self) -> Mapping[str, str]:
         found, left_out = notes.parse(notes.read(self._notes), self._masked)
         if left_out:
-            self.say(
+            words = (
                 f"{left_out} lines of ${notes.VARIABLE} were left out. Write NAME=VALUE, and at"
                 f" most {notes.MOST_BYTES} bytes in all"
             )
+            self.say(words)
+            self._noticed.append(Noticed(Caveat.NOTES_DROPPED, words))
         return found
 
     @contextmanager
     def restoring(self) -> Iterator[Target]:
         backup = self._environment.get(ENV_RESTORES, "")
         half_restored.begin(self._volumes, backup)
-        yield Volumes(self._environment)
+        yield Volumes(self._volumes, self._environment, self._told)
         half_restored.complete(self._volumes, backup)
 
     @contextmanager
@@ -129,16 +148,19 @@ class OnAgent:
                 _must_fit(length)
             stand_in(place, self._volumes)
             environment = {**self._environment, ON_TRIAL: "true"}
-            yield Volumes(environment, isolated(place, self._volumes), place)
+            isolate = isolated(place, self._volumes)
+            yield Volumes(self._volumes, environment, self._told, isolate, place)
 
 
-def _written_by(process: subprocess.Popen[bytes], name: str) -> Iterator[bytes]:
+def _written_by(process: subprocess.Popen[bytes], name: str, told: Output) -> Iterator[bytes]:
     assert process.stdout is not None
     pipe = process.stdout.fileno()
     widen(pipe)
     yield from iter(lambda: os.read(pipe, BLOCK), b"")
-    if (code := process.wait()) != 0:
-        raise Failed(f"{name} ended with exit code {code}", Trouble.COMMAND_FAILED)
+    code, words = process.wait(), told.last_line()
+    if code != 0:
+        why = ": ".join(filter(None, (f"{name} ended with exit code {code}", words)))
+        raise Failed(why, Trouble.COMMAND_FAILED)
 
 
 def _must_fit(length: int) -> None:

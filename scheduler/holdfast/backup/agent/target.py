@@ -9,12 +9,12 @@ import os
 import select
 import signal
 import subprocess
-import sys
-from typing import Callable, Iterator, Mapping
+from typing import Callable, Iterator, Mapping, Sequence
 
 from holdfast.backup.agent import files
 from holdfast.backup.agent.commands import NO_IMAGE, running
 from holdfast.backup.agent.isolation import NOT_ISOLATED
+from holdfast.backup.agent.output import Output
 from holdfast.backup.agent.restic_call import LOOK_SECONDS, widen
 from holdfast.core.repository.trouble import Failed, Trouble
 
@@ -27,15 +27,21 @@ FULL_BYTES = 1 << 20
 
 class Volumes:
     """The volumes of the instance. For a test restore, `isolate` puts those in the folder `place`
-    in their stead."""
+    in their stead. Commands write to the `output`."""
 
     def __init__(
         self,
+        paths: Sequence[str],
         environment: Mapping[str, str],
+        output: Output,
         isolate: Callable[[], None] | None = None,
         place: str = "",
     ) -> None:
         self._environment, self._isolate, self._place = environment, isolate, place
+        self._paths, self._output = paths, output
+
+    def has_files(self) -> bool:
+        return files.has_files([os.path.join(self._place, path) for path in self._paths])
 
     def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
         environment = {**self._environment, **variables} if command else NO_IMAGE
@@ -43,7 +49,8 @@ class Volumes:
             command or files.UNPACK,
             environment,
             stdin=subprocess.PIPE,
-            stdout=sys.stderr.fileno(),
+            stdout=self._output.pipe,
+            stderr=self._output.pipe,
             preexec_fn=self._isolate,
         ) as process:
             assert process.stdin is not None
@@ -53,11 +60,12 @@ class Volumes:
 
     def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
         environment = {**self._environment, **variables}
-        output = sys.stderr.fileno()
-        with running(command, environment, stdout=output, preexec_fn=self._isolate) as process:
+        pipes = {"stdout": self._output.pipe, "stderr": self._output.pipe}
+        with running(command, environment, preexec_fn=self._isolate, **pipes) as process:
             self._must_succeed(f"`{key}`", process.wait())
 
     def _must_succeed(self, name: str, code: int) -> None:
+        words = self._output.last_line()
         if code == 0:
             return
         if self._isolate is not None:
@@ -73,7 +81,8 @@ class Volumes:
             disk = os.statvfs(self._place)
             if disk.f_bavail * disk.f_frsize < FULL_BYTES or (disk.f_files and not disk.f_favail):
                 raise Failed(f"{name} has filled the agent's disk. Make room", Trouble.UNDECIDED)
-        raise Failed(f"{name} ended with exit code {code}", Trouble.COMMAND_FAILED)
+        why = ": ".join(filter(None, (f"{name} ended with exit code {code}", words)))
+        raise Failed(why, Trouble.COMMAND_FAILED)
 
 
 def _feed(process: subprocess.Popen[bytes], pipe: int, blocks: Iterator[bytes]) -> None:

@@ -5,9 +5,11 @@ from collections.abc import Iterator
 from holdfast.core.backups import limits
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.plans.backup_runs import result_words, warning_words
 from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.runs import InstanceResults
+from holdfast.core.tasks.backup_end import backup_end
 
 _EMPTY = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
 
@@ -59,6 +61,27 @@ def remarks(book: RunBook, now: float) -> Iterator[str]:
         )
     if not book.verifies and not book.backup.member and book.pod.min_serving_copies is None:
         yield from _not_restored(book, now)
+    yield from _warnings(book, now)
+
+
+def _warnings(book: RunBook, now: float) -> Iterator[str]:
+    """Yield the caveats of the last success of each instance, or of the one that was for all."""
+    known = map(book.known, book.names())
+    good = [(each.instance, each.good) for each in known if each.good is not None]
+    if book.backup.member:
+        good = sorted(good, key=lambda each: each[1].ended)[-1:]
+    for name, result in good:
+        if result.caveats:
+            ago = duration(max(0.0, now - result.ended))
+            yield (
+                f"{book.plan} of {name}, {ago} ago: {result_words(result)}. See `holdfast logs"
+                f" {name} {book.task}`"
+            )
+    for name in () if book.verifies else book.names():
+        pod = book.ledger.pods.get(name)
+        task = pod.task(book.task) if pod is not None else None
+        if task is not None and task.dead and not task.run and (end := backup_end(task)).caveats:
+            yield f"{name} was restored. {warning_words(end.caveats, end.words)}"
 
 
 def _not_restored(book: RunBook, now: float) -> Iterator[str]:

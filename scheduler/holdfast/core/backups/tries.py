@@ -135,6 +135,8 @@ def cancel(book: RunBook, name: str, code: ResultCode, why: str, now: float) -> 
 
 def _ended(book: RunBook, name: str, result: Result, task: Task, now: float) -> None:
     end = backup_end(task)
+    if end.caveats:
+        result = replace(result, caveats=end.caveats, words=end.words)
     if end.trouble is not None:
         words = _took_memory(book) if end.took_server else end.words
         _fail(book, name, result, end.trouble, words, now, task.state in _NEVER_RAN)

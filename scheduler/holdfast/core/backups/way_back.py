@@ -60,9 +60,10 @@ def _fault(view: View, pod: Pod) -> tuple[str, bool] | None:
         assert task.failed is not None
         if task.name != restores:
             return f"fails, because {task.name} does not start", task.failed.times >= SERVER_TRIES
+        log = f"`holdfast logs {pod.name} {task.name}` has its output"
         if trouble_of(task.failed.trouble) in HOPELESS:
-            return "cannot succeed, however often it is tried", True
-        return "has failed, and is tried again", task.failed.times >= RESTORE_TRIES
+            return f"cannot succeed, however often it is tried: {log}", True
+        return f"has failed, and is tried again: {log}", task.failed.times >= RESTORE_TRIES
     if any(task.uncertain for task in pod.tasks):
         lasting = all(view.at - task.since >= STALLED_SECONDS for task in pod.tasks)
         return "waits for an unreachable agent", lasting

@@ -53,6 +53,7 @@ class BackupFacts:
     witnesses: Sequence[str] = ()
     timeout: float = 0.0
     source: BackupSource | None = None
+    external: bool = False
 
 
 NO_FACTS = BackupFacts()
@@ -75,6 +76,7 @@ def backup_facts(
         witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
         timeout=_seconds_left(turn, now) if turn else 0.0,
         source=turn.source if turn else None,
+        external=bool(writable_volumes(ledger.service.name, spec, pod.index)),
     )
 
 
@@ -169,6 +171,7 @@ def as_backup(
         others=tuple(backup_folder(service, name, backup.name) for name in others),
         witnesses=tuple(facts.witnesses),
         volumes=tuple(SavedVolume(each.id, each.path, each.size_mb) for each in volumes),
+        external=facts.external,
         data=tuple(facts.data),
         requires=tuple(requires),
         keep=dict(backup.keep),

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from holdfast.core.records.plan import Status
 from holdfast.core.records.runs import AllResults, Result, ResultCode, Run, RunLog
 from holdfast.core.records.turns import RunId
+from holdfast.core.repository.caveats import Caveat, caveats_in
 
 _FOLLOWED = (ResultCode.BUSY, ResultCode.SUPERSEDED)
 """An instance with these results gets its turn in the next run."""
@@ -23,12 +24,32 @@ _WORDS = {
     ResultCode.CANCELLED: "it was cancelled",
 }
 
+CAVEAT_WORDS = {
+    Caveat.OTHER: "something is amiss",
+    Caveat.LINKS_LEAD_OUT: "links lead out of the volumes, and their data is NOT in the backup",
+    Caveat.KEEP_FAILED: "`keep` cannot remove old backups, so the repository grows",
+    Caveat.PRUNE_FAILED: "`prune` failed or did not run, so archived logs grow",
+    Caveat.NO_ROOM_FREED: "removed backups still take their room in the repository",
+    Caveat.OLDER_DAMAGED: "older backups are or may be damaged, see `holdfast backup list`",
+    Caveat.NOTES_DROPPED: "some of its notes are not in the manifest",
+    Caveat.ATTRIBUTES_LOST: "files lack extended attributes or ACLs that they had",
+}
+"""They do not depend on the last line of the task, which may be cut or masked."""
+
+
+def warning_words(bits: int, details: str) -> str:
+    """Return the caveats of a success for people, each with its code."""
+    each = (f"WARNING {caveat.code}: {CAVEAT_WORDS[caveat]}" for caveat in caveats_in(bits))
+    return ". ".join(filter(None, (*each, details.removesuffix("."))))
+
 
 def result_words(result: Result) -> str:
     """Return the result for people; "" while there is nothing to say."""
-    if result.code is ResultCode.MADE:
-        return f"backup {result.backup_id}" if result.backup_id else "its backup was made"
     lead = _WORDS.get(result.code, "")
+    if result.code is ResultCode.MADE:
+        lead = f"backup {result.backup_id}" if result.backup_id else "its backup was made"
+    if result.code.is_good and result.caveats:
+        return f"{lead}. {warning_words(result.caveats, result.words)}"
     has_reason = lead and result.words and not result.code.is_good
     has_reason = has_reason and result.code is not ResultCode.FORCED
     return f"{lead}: {result.words}" if has_reason else lead

@@ -52,7 +52,8 @@ class Result:
     It got its last turn `at` that time, for its try number `tries`. The try `began` with the launch
     of the task or the stop of the server, and must end by the `deadline`; while it is RETRYING,
     that is when the next one may begin. `trouble` is a Trouble, 0 without one. `backup_id` is what
-    it has made, or was told to verify. With `anyone`, `member` is not asked.
+    it has made, or was told to verify. With `anyone`, `member` is not asked. A success may
+    have `caveats`, the bits of Caveat; then the `words` are about those.
     """
 
     run: int
@@ -66,6 +67,7 @@ class Result:
     trouble: Annotated[int, OMIT_EMPTY] = 0
     words: Annotated[str, OMIT_EMPTY] = ""
     anyone: Annotated[bool, OMIT_EMPTY] = False
+    caveats: Annotated[int, OMIT_EMPTY] = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ import json
 from typing import Iterable, Iterator, Sequence
 
 from holdfast.core.repository import contents, damage, manifest, retention, upkeep
+from holdfast.core.repository.caveats import Caveat, Noticed, last_line
 from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository
 from holdfast.core.repository.stream import Meter
@@ -17,6 +18,9 @@ KEPT = "BACKUPS_KEPT"
 
 MOST_KEPT_BYTES = 120_000
 """Linux starts no command with a variable of 128 KB."""
+
+MOST_LINKS = 10
+"""So many links that lead out are named in the manifest, which is in a tag."""
 
 
 def check_backup(work: Work, instance: Instance) -> str:
@@ -42,25 +46,31 @@ def back_up(work: Work, instance: Instance) -> str:
     except Failed as error:
         raise error.within("no backup was made") from error
     # The new one is good whatever fails from here on, and the next run tries again.
-    details = [f"{made.length} bytes"]
+    details, noticed = [f"{made.length} bytes"], list(instance.noticed())
+    if made.links_out:
+        noticed.insert(0, Noticed(Caveat.LINKS_LEAD_OUT, f"Links: {', '.join(made.links_out)}"))
     try:
         if not whole:
             if lost := damage.mark(repository, instance.installation):
-                details.append(f"The repository has lost blocks of {', '.join(lost)}")
+                words = f"The repository has lost blocks of {', '.join(lost)}"
+                noticed.append(Noticed(Caveat.OLDER_DAMAGED, words))
             damage.renew_reports(repository)
     except Failed as error:
-        details.append(f"Older backups may be damaged: {error}")
+        noticed.append(Noticed(Caveat.OLDER_DAMAGED, f"Older backups may be damaged: {error}"))
     try:
-        _apply_keep(work, instance, repository, made.snapshot, details)
+        if removed := _apply_keep(work, instance, repository, made.snapshot, noticed):
+            details.append(f"Removed, as `keep` says: {', '.join(removed)}")
     except Failed as error:
-        details.append(f"Old backups were not removed: {error}")
-    return made_line(made.snapshot, work.instance, ". ".join(details))
+        caveat = Caveat.KEEP_FAILED if work.keep else Caveat.PRUNE_FAILED
+        what = "Old backups were not removed" if work.keep else "`prune` did not run"
+        noticed.append(Noticed(caveat, f"{what}: {error}"))
+    return made_line(made.snapshot, work.instance, ". ".join(details), noticed)
 
 
-def made_line(snapshot: str, instance: str, details: str) -> str:
+def made_line(snapshot: str, instance: str, details: str, noticed: Sequence[Noticed] = ()) -> str:
     """Return the last line of a backup that was made. Its form is a protocol: the executors of
     every release pass it on, and the scheduler finds the id in it. Only details may be reworded."""
-    return f"backup {snapshot[:8]} of {instance}: {details}"
+    return last_line(f"backup {snapshot[:8]} of {instance}", [details], noticed)
 
 
 def _must_be_whole(instance: Instance) -> None:
@@ -88,8 +98,12 @@ def _opened(work: Work, instance: Instance) -> tuple[Repository, bool]:
 def _save(work: Work, instance: Instance, repository: Repository) -> manifest.Manifest:
     meter = Meter()
     tags = contents.data_tags(work.name, instance.installation, work.run, work.requires)
+    had_files = instance.has_files()
     with instance.data() as blocks:
         snapshot = repository.save(work.name, tags, _not_empty(meter.through(blocks)))
+    links = [] if work.commands.command else sorted(instance.links_out())
+    if len(links) > MOST_LINKS:
+        links[MOST_LINKS:] = [f"and {len(links) - MOST_LINKS} more"]
     made = manifest.Manifest(
         snapshot=snapshot,
         service=work.service,
@@ -108,6 +122,8 @@ def _save(work: Work, instance: Instance, repository: Repository) -> manifest.Ma
         digest=meter.digest,
         ended=instance.now(),
         notes=instance.notes(),
+        had_files=had_files and instance.has_files(),
+        links_out=tuple(links),
     )
     text = json.dumps(made.to_json(), indent=2).encode()
     repository.save(manifest.FILE, contents.manifest_tags(made), [text])
@@ -124,12 +140,12 @@ def _not_empty(blocks: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def _apply_keep(
-    work: Work, instance: Instance, own: Repository, made: str, details: list[str]
-) -> None:
-    """Remove old backups, and then let the service remove what only they needed. What came of it
-    is added to `details`."""
+    work: Work, instance: Instance, own: Repository, made: str, noticed: list[Noticed]
+) -> list[str]:
+    """Remove old backups, and then let the service remove what only they needed. Return the ids
+    of the removed ones. What went wrong after that is added to `noticed`."""
     if not work.keep and not work.commands.prune:
-        return
+        return []
     places = [own, *map(instance.repository, work.others)]
     backups = [each for place in places for each in upkeep.listed(place)]
     _must_be_last([b for b in backups if b.complete and instance.installation in b.tags], made)
@@ -137,7 +153,8 @@ def _apply_keep(
         each.id: each for each in retention.to_remove(backups, work.keep, instance.installation)
     }
     if work.keep:
-        going.update({b.id: b for place in places for b in damage.given_up(place, instance)})
+        lost = [each for place in places for each in damage.given_up(place, instance)]
+        going.update({b.id: b for b in lost if retention.is_dispensable(b, backups)})
     thinned = [place for place in places if any(b.folder == place.folder for b in going.values())]
     for place in thinned:
         upkeep.forget(place, [each for each in going.values() if each.folder == place.folder])
@@ -145,12 +162,11 @@ def _apply_keep(
         try:
             place.prune()
         except Failed as error:
-            details.append(f"No room was freed: {error}")
+            noticed.append(Noticed(Caveat.NO_ROOM_FREED, f"No room was freed: {error}"))
     if work.commands.prune:
-        details += _let_prune(work, instance, [each for each in backups if each.id not in going])
-    if going:
-        ids = sorted(each.short_id for each in going.values())
-        details.append(f"Removed, as `keep` says: {', '.join(ids)}")
+        left = [each for each in backups if each.id not in going]
+        noticed += [Noticed(Caveat.PRUNE_FAILED, why) for why in _let_prune(work, instance, left)]
+    return sorted(each.short_id for each in going.values())
 
 
 def _let_prune(work: Work, instance: Instance, left: Sequence[Stored]) -> list[str]:

@@ -37,6 +37,9 @@ class Manifest(NamedTuple):
     `data` names the volumes whose data this is: those of all instances if it is `for_all`.
     `unpacks` says that no `restore` of svc.yml was needed. `notes` are what the service has noted,
     such as the version of its server. `ended` is in seconds since the epoch.
+
+    `had_files` says that the volumes were seen to have a file. `links_out` are the first links of
+    saved volumes whose targets were not saved, as `LINK -> TARGET`. A manifest may lack both.
     """
 
     snapshot: str
@@ -57,9 +60,12 @@ class Manifest(NamedTuple):
     ended: float
     notes: Mapping[str, str]
     format: int = VERSION
+    had_files: bool = False
+    links_out: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
-        return {**self._asdict(), "volumes": [volume._asdict() for volume in self.volumes]}
+        volumes = [volume._asdict() for volume in self.volumes]
+        return {**self._asdict(), "volumes": volumes, "links_out": list(self.links_out)}
 
     def encode(self) -> str:
         """Return it as a text without the commas that separate restic's tags."""
@@ -77,19 +83,20 @@ class Unreadable(NamedTuple):
 _TYPES: Mapping[str, type | tuple[type, ...]] = {
     **dict.fromkeys(("snapshot", "service", "installation", "name", "pod", "method"), str),
     **dict.fromkeys(("index", "count", "run", "length"), int),
-    **dict.fromkeys(("unpacks", "for_all"), bool),
-    **dict.fromkeys(("volumes", "data"), list),
+    **dict.fromkeys(("unpacks", "for_all", "had_files"), bool),
+    **dict.fromkeys(("volumes", "data", "links_out"), list),
     "digest": str,
     "ended": (int, float),
     "notes": dict,
 }
+_OPTIONAL: Mapping[str, Any] = {"had_files": False, "links_out": []}
 
 
 def decode(text: str) -> Manifest | Unreadable:
     """Return the manifest that `Manifest.encode` wrote."""
     snapshot = ""
     try:
-        found = json.loads(base64.urlsafe_b64decode(text))
+        found = {**_OPTIONAL, **json.loads(base64.urlsafe_b64decode(text))}
         snapshot = str(found["snapshot"])
         if found["format"] != VERSION:
             return Unreadable(snapshot, f"has a manifest of format {found['format']}")
@@ -97,6 +104,7 @@ def decode(text: str) -> Manifest | Unreadable:
         if wrong := [key for key in _TYPES if not isinstance(fields[key], _TYPES[key])]:
             raise TypeError(wrong[0])
         fields["data"] = tuple(map(str, found["data"]))
+        fields["links_out"] = tuple(map(str, found["links_out"]))
         fields["volumes"] = tuple(
             SavedVolume(str(each["id"]), str(each["path"]), float(each["size_mb"]))
             for each in found["volumes"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import ContextManager, Iterable, Iterator, Mapping, Protocol, Sequence
 
+from holdfast.core.repository.caveats import Noticed
 from holdfast.core.repository.contents import Snapshot
 
 
@@ -55,6 +56,9 @@ class Target(Protocol):
         """Hand the blocks to the command, or unpack them if that is "". It may leave some unread.
         If `blocks` raises, the command is killed before it sees the end of its input."""
 
+    def has_files(self) -> bool:
+        """Return whether one of its volumes has a file."""
+
     def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
         """Run the command of that key of svc.yml there. Raises Failed unless it succeeds."""
 
@@ -79,6 +83,15 @@ class Instance(Protocol):
     def data(self) -> ContextManager[Iterator[bytes]]:
         """Yield the data to save, between `before` and `after`. The iterator raises Failed at its
         end unless the command has succeeded."""
+
+    def has_files(self) -> bool:
+        """Return whether one of its volumes has a file."""
+
+    def links_out(self) -> Sequence[str]:
+        """Return the links in its volumes whose targets are in none of them, for people."""
+
+    def noticed(self) -> Sequence[Noticed]:
+        """Return what was amiss so far in what has succeeded here."""
 
     def notes(self) -> Mapping[str, str]:
         """Return what the commands have written to the file $BACKUP_NOTES."""

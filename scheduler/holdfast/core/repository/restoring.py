@@ -8,6 +8,7 @@ from itertools import chain
 from typing import Generator, Iterator
 
 from holdfast.core.repository import contents, method, upkeep
+from holdfast.core.repository.caveats import last_line
 from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository, Target
 from holdfast.core.repository.stream import Meter
@@ -59,7 +60,8 @@ def restore(work: Work, instance: Instance) -> str:
             upkeep.report(repository, backup, instance.installation, contents.VERIFIED)
         except Failed as error:
             instance.say(f"The backup list still says that it cannot be restored: {error}")
-    return f"restored {work.instance} from backup {backup.short_id}"
+    outcome = f"restored {work.instance} from backup {backup.short_id}"
+    return last_line(outcome, (), instance.noticed())
 
 
 def verify(work: Work, instance: Instance) -> str:
@@ -85,7 +87,8 @@ def verify(work: Work, instance: Instance) -> str:
             instance.say(f"The backup list does not show this result: {other}")
         raise error.within(f"backup {backup.short_id} is not good") from error
     upkeep.report(repository, backup, instance.installation, contents.VERIFIED)
-    return f"backup {backup.short_id} was restored on trial, and is good"
+    outcome = f"backup {backup.short_id} was restored on trial, and is good"
+    return last_line(outcome, (), instance.noticed())
 
 
 def _fill(work: Work, repository: Repository, backup: Stored, target: Target) -> None:
@@ -94,6 +97,13 @@ def _fill(work: Work, repository: Repository, backup: Stored, target: Target) ->
         command = method.command_for(backup, work, b"".join(first))
         target.fill(command, chain(first, blocks), _variables(backup))
         _drain(blocks)  # tar, for one, stops reading before the end
+    had_files = backup.manifest is not None and backup.manifest.had_files
+    if had_files and work.volumes and not work.external and not target.has_files():
+        raise Failed(
+            "`restore` left all volumes empty. Let it write into one, or if the data belongs"
+            f" elsewhere, add the line `touch {work.volumes[0].path}/.restored`",
+            Trouble.COMMAND_FAILED,
+        )
 
 
 def _proven(repository: Repository, backup: Stored) -> Generator[bytes, None, None]:

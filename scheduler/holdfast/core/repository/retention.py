@@ -31,6 +31,12 @@ def last_of_their_data(backups: Sequence[Stored]) -> list[Stored]:
     return _uncovered([each for each in backups if each.good])
 
 
+def is_dispensable(backup: Stored, backups: Sequence[Stored]) -> bool:
+    """Return whether it is incomplete, or a later good backup has its data."""
+    later = (each for each in backups if each.good and each.at > backup.at)
+    return not backup.complete or any(_covers(each, backup) for each in later)
+
+
 def _uncovered(backups: Sequence[Stored]) -> list[Stored]:
     found: list[Stored] = []
     for each in _newest_first(backups):

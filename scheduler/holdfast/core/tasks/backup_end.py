@@ -6,6 +6,7 @@ from typing import NamedTuple
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Task
+from holdfast.core.repository import caveats
 from holdfast.core.repository.trouble import Trouble
 from holdfast.mesos.messages import TaskState
 
@@ -16,6 +17,7 @@ class BackupEnd(NamedTuple):
     """`trouble` is None if the task has succeeded. `made` says that it made a backup, `id` which.
 
     `words` are for people. With `took_server` the whole container died of its memory limit.
+    If a success has `caveats`, as bits, the words are about those.
     """
 
     trouble: Trouble | None
@@ -23,6 +25,7 @@ class BackupEnd(NamedTuple):
     made: bool = False
     id: str = ""
     took_server: bool = False
+    caveats: int = 0
 
 
 def backup_end(task: Task) -> BackupEnd:
@@ -30,7 +33,9 @@ def backup_end(task: Task) -> BackupEnd:
     message, failed = task.message, task.failed
     words = _EXIT.sub("", message.text) or task.state.value
     if task.state is TaskState.FINISHED:
-        return BackupEnd(None, words, message.code is CauseCode.BACKUP_MADE, message.subject)
+        bits, details = caveats.read(words)
+        made = message.code is CauseCode.BACKUP_MADE
+        return BackupEnd(None, details if bits else words, made, message.subject, caveats=bits)
     if task.stopping is not None:
         return BackupEnd(Trouble.STOPPED, f"it was stopped: {task.stopping}")
     if failed is None or failed.at != task.since:

@@ -319,3 +319,17 @@ def test_another_backup_needs_no_more_room_than_the_restore_that_fails():
     assert failing(world) is None
     world.behaviour["nightly"] = RUNS
     assert (work(world).backup_id, world.volumes("db-0")) == ("00000002", begun)
+
+
+def test_a_failed_restore_names_its_log_and_one_that_lost_attributes_says_so():
+    world = deployed()
+    give(world, force=True)
+    assert work(world).mode is Mode.RESTORE
+    end_with(world, TASK, Trouble.COMMAND_FAILED, "`restore` ended with exit code 3")
+    assert "`holdfast logs db-0 backup-nightly`" in failing(world).text
+    work(world)
+    end_with(world, TASK, 0, "restored db-0 from backup 1a2b3c4d: [!128] tar: Cannot set")
+    world.until(lambda: is_restored(world))
+    world.step(after=70.0)
+    (note,) = world.core.view(world.now).notes
+    assert note.startswith("db-0 was restored. WARNING attributes-lost")

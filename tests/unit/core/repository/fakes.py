@@ -93,6 +93,7 @@ class Instance:
         self.folders, self.asked, self.noted = {}, [], {}
         self.rows = [b"one", b"two"]
         self.marked, self.filled, self.filled_by, self.failure = False, None, None, None
+        self.files, self.links, self.amiss = True, [], []
         self.own = self.repository(FOLDER)
 
     def do(self, mode=Mode.BACK_UP, *, volume="first", **fields):
@@ -129,6 +130,15 @@ class Instance:
         yield iter(self.rows)
         if self.failure:
             raise self.failure
+
+    def has_files(self):
+        return self.files
+
+    def links_out(self):
+        return self.links
+
+    def noticed(self):
+        return self.amiss
 
     def notes(self):
         return self.noted
