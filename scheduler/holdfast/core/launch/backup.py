@@ -21,6 +21,7 @@ from holdfast.service.model import (
     RESTORE_FROM,
     RESTORE_TIME,
     TRIAL,
+    AccessMode,
     PodSpec,
     SnapshotMode,
     TaskSpec,
@@ -76,7 +77,8 @@ def backup_facts(
         witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
         timeout=_seconds_left(turn, now) if turn else 0.0,
         source=turn.source if turn else None,
-        external=bool(writable_volumes(ledger.service.name, spec, pod.index)),
+        external=bool(writable_volumes(ledger.service.name, spec, pod.index))
+        or any(volume.mode is AccessMode.RW for volume in spec.host_volumes),
     )
 
 
