@@ -1,11 +1,17 @@
 """Works on a repository that is a folder. Its disk may not be mounted, or not answer."""
 
+import errno
 import os
+import pwd
+import stat
+from collections.abc import Callable
 from pathlib import Path
 
 from holdfast.backup.agent.restic import SHARED, must_be_shared
+from holdfast.backup.agent.restic_call import Owner
 from holdfast.core.repository.trouble import Failed, Trouble
 
+ACL = "system.posix_acl_access"
 FSTAB = Path("/etc/fstab")
 LEAST_FREE = 1 << 20
 """With fewer bytes left, a disk counts as full."""
@@ -45,6 +51,58 @@ def _unmounted(root: Path) -> Path | None:
     missing = {Path(each) for each in wanted} - {Path(each) for each in mounted}
     real = root.resolve()
     return next((each for each in (real, *real.parents[:-1]) if each in missing), None)
+
+
+def make_service_folder(root: Path, key: str) -> None:
+    """Make the folder of a service, unless it exists, for all who may write in the repository's.
+    restic would make it for the scheduler's user alone. Raises Failed."""
+    if not is_marked(root) or os.path.lexists(root / key):
+        return
+    try:
+        model = root.stat()
+        (root / key).mkdir()
+        made = os.open(root / key, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+        try:
+            _make_like(made, root, model)
+        finally:
+            os.close(made)
+    except FileExistsError:
+        return  # an agent was faster
+    except OSError as error:
+        raise Failed(
+            f"the scheduler cannot make {root / key} ({error.strerror}). Make it, and give it to"
+            " the service's user",
+            Trouble.DENIED if isinstance(error, PermissionError) else Trouble.UNREACHABLE,
+        ) from error
+
+
+def _make_like(made: int, root: Path, model: os.stat_result) -> None:
+    """Give it the owner, mode and ACL of the other, as far as this user and the disk can."""
+    user = model.st_uid if os.geteuid() == 0 else -1
+    changes: tuple[Callable[[], None], ...] = (
+        lambda: os.fchown(made, user, model.st_gid),
+        lambda: os.fchmod(made, stat.S_IMODE(model.st_mode)),
+        lambda: os.setxattr(made, ACL, os.getxattr(root, ACL)),
+    )
+    for change in changes:
+        try:
+            change()
+        except OSError as error:
+            if error.errno not in (errno.EPERM, errno.EINVAL, errno.ENODATA, errno.ENOTSUP):
+                raise
+
+
+def owner_of(folder: Path) -> Owner | None:
+    """Return who a scheduler as root must write as, so that the files stay of use to the service:
+    the owner of the folder, or of the one in which it is made. None if that is nobody else."""
+    existing = next((each for each in (folder, folder.parent) if os.path.exists(each)), None)
+    if os.geteuid() != 0 or existing is None or (found := existing.stat()).st_uid == 0:
+        return None
+    try:
+        groups = os.getgrouplist(pwd.getpwuid(found.st_uid).pw_name, found.st_gid)
+    except KeyError:  # only the agents know this user
+        groups = [found.st_gid]
+    return Owner(found.st_uid, found.st_gid, groups)
 
 
 def folders_of(root: Path, key: str) -> list[str]:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from holdfast.backup import folders
 from holdfast.backup.agent.restic import STALL_SECONDS, URL, Options, Restic, json_in
 from holdfast.backup.repositories import Repositories
 from holdfast.core.records.catalog import Backup
@@ -45,18 +46,27 @@ def open_folder(
     """Return a folder of the repository of that name. It needs no cache, and so no HOME.
 
     `limit` and `stall` are as in `Options`. With a `password`, only that one is tried.
+    What it `writes` in a repository that is a folder locks no service out. Raises Failed.
     """
     repository = repositories.named(name)
     inherited = {key: value for key, value in os.environ.items() if key not in NOT_INHERITED}
     environment = {**inherited, **repository.environment}
     if password:
         environment |= {PASSWORD: password, FORMER_PASSWORD: ""}
+    owner = None
+    if writes and repository.path is not None:
+        folders.make_service_folder(repository.path, folder.partition("/")[0])
+        owner = folders.owner_of(repository.path / folder)
+    if owner is not None and "TMPDIR" not in repository.environment:
+        environment.pop("TMPDIR", None)  # it may be open to root alone
     options = Options(
         limit=limit,
         stall=stall,
         own=folder.count("/") == 1,  # the index, or the copies of the records
         note=_note_of(f"{environment[URL]}/{folder}") if writes else os.devnull,
         masked=repository.masked,
+        of_service=False,
+        owner=owner,
     )
     return Restic(str(repositories.restic), environment, folder, options)
 

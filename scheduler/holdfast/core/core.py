@@ -10,6 +10,7 @@ from functools import partial
 
 from holdfast.core import events as ev
 from holdfast.core.backups.checks import BackupChecks
+from holdfast.core.backups.give_way import give_way_to_restores
 from holdfast.core.backups.repositories import RepositoryTroubles
 from holdfast.core.backups.restore_order import RestoreOrders
 from holdfast.core.backups.schedule import BackupSchedule
@@ -446,6 +447,7 @@ class Core:
         if self._connected:
             self._renewal.step(now)
             self._growth.step(now)
+        give_way_to_restores(self.ledger, now)
         self._out.send(*self._schedule.step(self._connected, now))
         going = self._inverse_offers.going(now) | self._unreachable.silent
         if self._coordinator.update(going, now):

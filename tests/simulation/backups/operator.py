@@ -34,6 +34,8 @@ class Operator:
 
     def __init__(self, world: "BackupWorld") -> None:
         self.processes: list[Process] = []
+        self.restoring: dict[str, tuple[float, Future[Reply]]] = {}
+        """By backup, when its restore was last typed, and the answer."""
         self._world = world
         self._stopped = False
         self._starts = 0
@@ -128,7 +130,7 @@ class Operator:
         world.restores.asked.add(backup.id)
         if force:
             world.stops.forced.add(backup.id)
-        self._order(
+        answer = self._order(
             ev.Verb.POD_RESTORE,
             backup.id,
             found=found,
@@ -137,6 +139,7 @@ class Operator:
             all=POD if world.is_together else "",
             until=world.newest.view.at + ANSWER_SECONDS,
         )
+        self.restoring[backup.id] = world.clock.now, answer
 
     def _room(self) -> Room:
         """Return what the master says that the agents have left."""

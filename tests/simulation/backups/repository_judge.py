@@ -5,6 +5,8 @@ block that was gone when it began, and the next one marks those that have lost b
 
 KEEP: retention removes neither the last backup of some data, nor one of another installation. A
 backup that is still listed loses nothing by a removal.
+
+SPARED: retention removes no backup that is being restored, or whose restore waits.
 """
 
 from collections.abc import Callable, Sequence
@@ -36,12 +38,14 @@ class Made:
 
 
 class RepositoryJudge(Watch):
-    """`made` has all backups that ever were, by their short ids."""
+    """`made` has all backups that ever were, by their short ids. `is_in_use` tells whether a
+    restore has needed one for so long that a job could be ended."""
 
     def __init__(
         self, storage: Storage, violate: Callable[[str, str], None], note: Callable[[str], None]
     ) -> None:
         self.made: dict[str, Made] = {}
+        self.is_in_use: Callable[[str], bool] = lambda id_: False
         self._storage = storage
         self._violate = violate
         self._note = note
@@ -115,6 +119,8 @@ class RepositoryJudge(Watch):
                 self._note("a deletion")
             elif by.installation != made.job.installation:
                 self._violate("KEEP", f"{made.id} is removed by another installation")
+            elif self.is_in_use(made.id) and not by.troubled:
+                self._violate("SPARED", f"{made.id} is removed, and a restore needs it")
             elif made.manifest is not None and folder.can_read(made.saved):
                 self._judge_removal(made, by)
         if isinstance(by, Job):

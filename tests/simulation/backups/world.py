@@ -26,6 +26,8 @@ from tests.simulation.world import CONVERGE_SECONDS, World
 MACHINES = 3
 TICK_SECONDS = 8.0
 LOOK_SECONDS = 5.0
+KILL_SECONDS = 4.0
+"""A backup may go on so long after a restore was typed."""
 
 
 class LazyScheduler(Scheduler):
@@ -77,6 +79,7 @@ class BackupWorld(World):
         self._hanging: list[str] = []
         violate, note, now = self.judge.violate, self.seen.add, lambda: self.clock.now
         self.backups = RepositoryJudge(self.site.storage, violate, note)
+        self.backups.is_in_use = self._is_in_use
         self.restores = RestoreJudge(self.settings.kind, self.backups.made, violate, note)
         self.stops = StopJudge(self.site.jobs, self._serves, now, violate, note)
         self.runs = RunJudge(self.backups.made, now, violate, note)
@@ -131,6 +134,14 @@ class BackupWorld(World):
         if path not in self._retired:
             self._retired.add(path)
             self._get_other_data("", name)
+
+    def _is_in_use(self, id_: str) -> bool:
+        """Other faults may keep the command from the scheduler, or the kill from the agent."""
+        typed, answer = self.operator.restoring.get(id_, (None, None))
+        if typed is None or not self.calm_since < typed < self.clock.now - KILL_SECONDS:
+            return False
+        sources = (pod.source.snapshot for pod in self.pods.values() if pod.source)
+        return not answer.done() or id_ in sources
 
     def _serves(self, id_: str) -> bool:
         return any(a.reachable and id_ in a.tasks and a.tasks[id_].alive for a in self.agents)

@@ -19,8 +19,9 @@ from contextlib import suppress
 from itertools import chain
 from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
+from holdfast.backup.agent import permissions
 from holdfast.backup.agent import restic_failures as failures
-from holdfast.backup.agent.restic_call import BLOCK, Broke, Call, Ended, Limits
+from holdfast.backup.agent.restic_call import BLOCK, Broke, Call, Ended, Limits, Owner
 from holdfast.backup.agent.restic_locks import is_abandoned_file, is_left_behind
 from holdfast.core.repository.contents import Partial, Snapshot, backups_in
 from holdfast.core.repository.trouble import Failed, Trouble
@@ -61,6 +62,7 @@ class Options(NamedTuple):
     processes that may have left a lock. By both, locks of killed runs are known.
 
     `masked` removes credentials from errors, and `show` gets restic's errors as they come.
+    The scheduler is not `of_service`, and may work as the `owner` of the folder.
     """
 
     limit: float | None = None
@@ -72,6 +74,8 @@ class Options(NamedTuple):
     note: str = os.devnull
     masked: Callable[[str], str] = str
     show: Callable[[bytes], object] | None = None
+    of_service: bool = True
+    owner: Owner | None = None
 
 
 def urls_of(url: str, folder: str) -> list[str]:
@@ -332,6 +336,7 @@ class Restic:
                 Limits(options.limit, min(stall, options.stall)),
                 None if quiet else options.show,
                 cwd,
+                options.owner,
             )
         except OSError as error:
             raise Failed(f"restic could not be started: {error}") from error
@@ -351,7 +356,17 @@ class Restic:
     def _words(self, ended: Ended) -> str:
         return failures.last_words(ended._replace(errors=self._options.masked(ended.errors)))
 
+    def _denial(self, ended: Ended) -> Failed | None:
+        root, options = path_of(self._environment[URL]), self._options
+        path = permissions.denied_in(root, ended.errors) if root else None
+        if root is None or path is None:
+            return None
+        user = options.owner.user if options.owner else os.geteuid()
+        return permissions.denial(root, path, user, options.of_service or bool(options.owner))
+
     def _failure(self, ended: Ended, otherwise: Trouble) -> Failed:
+        if (denial := self._denial(ended)) is not None:
+            return denial
         trouble = failures.trouble_of(ended) or otherwise
         words = self._words(ended)
         return failures.failure(trouble, f"restic: {words}" if trouble is Trouble.OTHER else words)
@@ -359,7 +374,7 @@ class Restic:
     def _must_answer(self, failed: Ended) -> list[str]:
         """Raise Failed if the cause of a failure is known, or the repository does not answer a
         second look. Return the ids of its locks."""
-        if failures.trouble_of(failed) is not None:
+        if failures.trouble_of(failed) is not None or self._denial(failed) is not None:
             raise self._failure(failed, Trouble.OTHER)
         return sorted(self._answer("list", "locks", "--no-lock").output.decode().split())
 
@@ -514,12 +529,16 @@ def must_be_shared(path: str) -> None:
             f"the `url` {path} is another folder for each task. Use an absolute path",
             Trouble.NOT_SHARED,
         )
-    if not os.path.exists(os.path.join(path, SHARED)):
+    try:
+        os.stat(os.path.join(path, SHARED))
+    except PermissionError:
+        raise permissions.denial(path, path, os.geteuid(), of_service=True) from None
+    except OSError:
         raise Failed(
             f"the repository's folder lacks the scheduler's file {SHARED}. Is its disk mounted?"
             f" Nothing was read or written in {path}",
             Trouble.NOT_SHARED,
-        )
+        ) from None
 
 
 def json_in(output: bytes) -> Any:

@@ -14,7 +14,8 @@ import signal
 import subprocess
 import time
 from collections import deque
-from contextlib import suppress
+from contextlib import ExitStack, suppress
+from functools import partial
 from typing import Any, Callable, Iterator, Mapping, NamedTuple, Sequence
 
 from holdfast.backup.agent import ending
@@ -38,6 +39,22 @@ class Limits(NamedTuple):
 
     total: float | None
     stall: float
+
+
+class Owner(NamedTuple):
+    """Who a restic that root starts works as, and so who gets the files that it makes."""
+
+    user: int
+    group: int
+    groups: Sequence[int]
+
+
+def _become(owner: Owner) -> None:
+    """The real user stays root, so the owner cannot read the credentials of the process."""
+    os.setgroups(owner.groups)
+    os.setegid(owner.group)
+    os.seteuid(owner.user)
+    die_with_parent()  # a change of the user undoes it
 
 
 class Ended(NamedTuple):
@@ -73,19 +90,26 @@ class Call:
         limits: Limits,
         show: Callable[[bytes], object] | None = None,
         cwd: str | None = None,
+        owner: Owner | None = None,
     ) -> None:
         ending.must_go_on()
         pipe = subprocess.PIPE
-        self._process = process = subprocess.Popen(
-            words,
-            env=dict(environment),
-            cwd=cwd,
-            preexec_fn=die_with_parent,
-            stdin=pipe,
-            stdout=pipe,
-            stderr=pipe,
-            bufsize=0,
-        )
+        with ExitStack() as later:
+            how: dict[str, Any] = {"preexec_fn": die_with_parent}
+            if owner is not None:  # who may not enter the folder of the program
+                program = later.enter_context(open(words[0], "rb")).fileno()
+                how = {"executable": f"/proc/self/fd/{program}", "pass_fds": (program,)}
+                how["preexec_fn"] = partial(_become, owner)
+            self._process = process = subprocess.Popen(
+                words,
+                env=dict(environment),
+                cwd=cwd,
+                stdin=pipe,
+                stdout=pipe,
+                stderr=pipe,
+                bufsize=0,
+                **how,
+            )
         assert process.stdin is not None
         assert process.stdout is not None
         assert process.stderr is not None

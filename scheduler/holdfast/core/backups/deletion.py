@@ -40,8 +40,8 @@ def not_listed(found: Found, id_: str) -> str:
 
 def restored_into(ledger: Ledger, id_: str) -> str:
     """Return an instance whose restore needs the backup; "" if none does."""
-    sources = [(pod.name, pod.source) for pod in ledger.pods.values()]
-    sources += [(name, turn.source) for name, its in ledger.turns.items() for turn in its.values()]
+    checked = ((name, turn.source) for name, its in ledger.turns.items() for turn in its.values())
+    sources = (*ledger.restores.under_way.items(), *ledger.restores.needed(), *checked)
     return next((name for name, source in sources if source and source.snapshot == id_), "")
 
 

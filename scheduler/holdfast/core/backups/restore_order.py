@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from holdfast.core.backups.checks import BackupChecks, Verdict
 from holdfast.core.backups.choice import Choice, in_place, too_small
 from holdfast.core.backups.deletion import not_listed
+from holdfast.core.backups.give_way import give_way_to_restores
 from holdfast.core.backups.restore import keeps_volumes
 from holdfast.core.backups.room import new_places
 from holdfast.core.errors import CannotRestore, Conflict, NotFound
@@ -13,17 +14,24 @@ from holdfast.core.events import RestorePod
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.replace import known_pod
 from holdfast.core.placement.owner import ExecutorShare
+from holdfast.core.records.backups_in_use import maker_of, may_remove, removes
 from holdfast.core.records.catalog import Backup
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, surplus
+from holdfast.core.records.restores import WaitingRestore
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
-from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec, backup_task
 
 UNCHECKED_TIME = "It was NOT checked whether that time can be reached"
+
+REPEAT_SECONDS = 60.0
+"""A command that is told to wait keeps its backups so long: the command line repeats it."""
+
+RETURN_SECONDS = 60.0
+"""So long after `snapshot: stop` a server is waited for, so that the check can run beside it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,7 +94,25 @@ class RestoreOrders:
         """
         notes = self._fit(command, restore)
         self._await_backups(restore)
+        self._await_servers(restore, now)
         return [*notes, *self._check(restore, now)]
+
+    def hold(self, command: RestorePod, restore: Restore, now: float) -> None:
+        """The command waits. Meanwhile nothing removes its backups."""
+        waiting = WaitingRestore(restore.names, restore.sources, now + REPEAT_SECONDS)
+        self._ledger.restores.waiting[command.target] = waiting
+
+    def release(self, command: RestorePod) -> None:
+        """The command waits no longer."""
+        self._ledger.restores.waiting.pop(command.target, None)
+
+    def accept(self, command: RestorePod, restore: Restore, now: float) -> None:
+        """The restore is about to be stored. A forced one has not waited for the end of backups,
+        which must not go on for the `shutdown-delay` of their instances."""
+        self.hold(command, restore, now)
+        give_way_to_restores(self._ledger, now)
+        self.release(command)
+        self.forget(restore)
 
     def forget(self, restore: Restore) -> None:
         """The command has its answer. One that is given again is checked again."""
@@ -158,13 +184,29 @@ class RestoreOrders:
 
     def _await_backups(self, restore: Restore) -> None:
         """A backup would break off, or its `keep` would remove what is to be restored."""
-        spec = restore.choice.spec
-        plan, pod_type = backup_task(spec.name), restore.choice.pod.type
-        for name, pod in self._ledger.pods.items():
-            concerned = name in restore.names or (spec.member and type_of(name) == pod_type)
-            task = pod.task(plan) if concerned else None
-            if task is not None and task.live and mode_of(pod, task, spec) is Mode.BACK_UP:
+        ledger, spec = self._ledger, restore.choice.spec
+        plan = backup_task(spec.name)
+        makers = [maker_of(name, source) for name, source in restore.sources.items()]
+        for name, pod in ledger.pods.items():
+            task = pod.task(plan)
+            if task is None or not task.live or mode_of(pod, task, spec) is not Mode.BACK_UP:
+                continue
+            if name in restore.names and not removes(spec):
                 raise Waits(f"{name} is making a backup, which `holdfast plan stop {plan}` ends")
+            if name in restore.names or any(may_remove(ledger, pod, spec.name, m) for m in makers):
+                raise Waits(f"{name} is ending its backup, so that `keep` removes nothing")
+
+    def _await_servers(self, restore: Restore, now: float) -> None:
+        """One that was stopped for its backup would count as down, and get no check."""
+        ledger, spec = self._ledger, restore.choice.spec
+        plan = backup_task(spec.name)
+        for name in restore.names if spec.stops else ():
+            pod, known = ledger.pods.get(name), ledger.results.get((plan, name))
+            if pod is None or known is None or pod.replaced is not None or _runs(pod, plan):
+                continue
+            begun = (each for each in known.results if each.began)
+            if any(now < (each.ended or now) + RETURN_SECONDS for each in begun):
+                raise Waits(f"{name} was stopped for its backup, and has not started again")
 
 
 def _runs(pod: Pod, backup: str) -> bool:

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from holdfast.core.backups import limits
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.records.backups_in_use import may_remove, removes
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.runs import HISTORY, InstanceResults, Result, ResultCode, Run, RunLog
@@ -112,6 +113,11 @@ class RunBook:
         for turn in ledger.turns.get(name, {}).values():
             if turn.task == self.task or self.stops or self.pod.stops_for(turn.plan):
                 return Obstacle(ResultCode.BUSY, f"it is busy with {turn.plan}", True)
+        if ledger.restores.is_to_stop(name) and removes(self.backup) and not self.verifies:
+            return Obstacle(ResultCode.BUSY, "it is about to be restored", True)
+        for pod in filter(None, map(ledger.pods.get, ledger.turns if self.verifies else ())):
+            if may_remove(ledger, pod, self.backup.name, name):
+                return Obstacle(ResultCode.BUSY, f"{pod.name} is about to apply `keep`", True)
         if why := self.why_down(name):
             return Obstacle(ResultCode.DOWN, why)
         if (task := ledger.pods[name].task(self.task)) is not None and not task.dead:

@@ -14,6 +14,7 @@ from holdfast.core.backups.runner import Runner
 from holdfast.core.effects import Effect, Reply
 from holdfast.core.events import Command, StartPlan
 from holdfast.core.records.backups import BackupOf, BackupRecord, Trial
+from holdfast.core.records.backups_in_use import suspended
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.runs import ResultCode, RunLog
@@ -129,7 +130,8 @@ class BackupSchedule:
                     ledger.put_backup(record)
         self.faults = backup_faults(ledger.service, summed, now) | self.impossible()
         self.failures = {key: text for book in books for key, text in failures(book, now)}
-        self.remarks = tuple(dict.fromkeys(text for book in books for text in remarks(book, now)))
+        told = (text for book in books for text in remarks(book, now))
+        self.remarks = tuple(dict.fromkeys((*told, *suspended(ledger))))
 
 
 def _waits_since(runner: Runner) -> float:

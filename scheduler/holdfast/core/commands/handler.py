@@ -264,6 +264,7 @@ class CommandHandler:
     def _restore_backup(self, command: ev.RestorePod, now: float) -> str:
         """Restore one instance, or all of a type that the operator has confirmed by its name."""
         ledger = self._ledger
+        self._restore_orders.release(command)
         try:
             restore = self._restore_orders.chosen(command, now)
             notes = self._may_restore(command, restore, now)
@@ -272,11 +273,12 @@ class CommandHandler:
         except CannotRestore as refusal:
             raise Conflict(f"Nothing was changed: {refusal}.") from None
         except Waits as waits:
+            self._restore_orders.hold(command, restore, now)
             if now < command.until:
                 raise _Deferred from None
             text = f"Nothing was changed, and the restore will not begin by itself: {waits}."
             raise NotYet(f"{text} Repeat the command.", str(waits)) from None
-        self._restore_orders.forget(restore)
+        self._restore_orders.accept(command, restore, now)
         if restore.together:
             text = restore_all(ledger, command.all, restore.sources, self._new_id, now)
         else:

@@ -90,7 +90,8 @@ class Launch:
 
     `identity` is that of what runs of `spec`; `peers` are the other instances of the type in their
     order, with their addresses. `parameters` are those of a custom plan's run; the tasks find them
-    in their environment. Those `paused` are launched to sleep.
+    in their environment. Those `paused` are launched to sleep. A backup that `spares` runs without
+    `keep` and `prune`.
     """
 
     service: ServiceSpec
@@ -103,6 +104,7 @@ class Launch:
     parameters: Mapping[str, str]
     paused: frozenset[str] = frozenset()
     backup: BackupFacts = NO_FACTS
+    spares: bool = False
 
     @property
     def reservation(self) -> Reservation:
@@ -330,6 +332,8 @@ def _data(
     names = (f"{launch.spec.type}-{index}" for index in range(launch.spec.count))
     others = [name for name in names if name != launch.pod.name] if spec.backup.member else []
     requires = backup_features(launch.spec)
+    if launch.spares:
+        spec = replace(spec, backup=replace(spec.backup, keep={}, prune=""))
     return as_backup(
         made,
         spec,

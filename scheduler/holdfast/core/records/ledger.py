@@ -16,6 +16,7 @@ from holdfast.core.records.journal import ENTRY, Journal, journal_path
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
+from holdfast.core.records.restores import Restores
 from holdfast.core.records.runs import (
     INSTANCE_RESULTS,
     RUN_LOG,
@@ -126,6 +127,7 @@ class Ledger:
         self.results: Map[tuple[str, str], InstanceResults] = Map()
         self.turns: dict[str, dict[str, Turn]] = {}
         """What the tasks of backups are to do, by instance and plan. It is not stored."""
+        self.restores = Restores()
         self.sizes: dict[str, OrderedSize] = {}
         """The least sizes that were ordered for volumes, by `size_key`."""
         self._sized: dict[str, tuple[PodSpec, PodSpec]] = {}
@@ -160,6 +162,7 @@ class Ledger:
         self._addresses[pod.type].put(pod, None)
         self._kept = self._kept.delete(name)
         self._surplus.discard(name)
+        self.restores.under_way.pop(name, None)
         self.look_again(name)
         # Another one of that name is not meant.
         if name in self.paused:
@@ -655,6 +658,10 @@ class Ledger:
         self.pods[name] = pod
         self._kept = self._kept.set(name, pod)
         self.index.add_pod(pod)
+        if pod.source is not None:
+            self.restores.under_way[name] = pod.source
+        else:
+            self.restores.under_way.pop(name, None)
         placed = pod.reservation is not None and pod.reservation.confirmed
         self._addresses[pod.type].put(pod, self.address_of(pod) if placed else None)
         self.look_again(name)

@@ -42,7 +42,7 @@ def back_up(work: Work, instance: Instance) -> str:
             return f"{work.instance} leaves this backup to another instance"
         repository, is_new = _opened(work, instance)
         whole = is_new or damage.make_safe(work, instance, repository, work.snapshot != "stop")
-        made = _save(work, instance, repository)
+        made, not_undone = _save(work, instance, repository)
     except Failed as error:
         raise error.within("no backup was made") from error
     # The new one is good whatever fails from here on, and the next run tries again.
@@ -57,6 +57,9 @@ def back_up(work: Work, instance: Instance) -> str:
             damage.renew_reports(repository)
     except Failed as error:
         noticed.append(Noticed(Caveat.OLDER_DAMAGED, f"Older backups may be damaged: {error}"))
+    if not_undone is not None:  # the service may still be paused, which is more than a warning
+        text = f"backup {made.snapshot[:8]} is complete, but {not_undone}"
+        raise Failed(text, not_undone.trouble)
     try:
         if removed := _apply_keep(work, instance, repository, made.snapshot, noticed):
             details.append(f"Removed, as `keep` says: {', '.join(removed)}")
@@ -89,18 +92,31 @@ def _opened(work: Work, instance: Instance) -> tuple[Repository, bool]:
     if repository.snapshots() is not None:
         return repository, False
     for folder in work.witnesses:
-        if instance.repository(folder).snapshots() is not None:
-            break
+        try:
+            if instance.repository(folder).snapshots() is not None:
+                break
+        except Failed as error:
+            if error.trouble is not Trouble.DENIED:
+                raise
+            instance.say(f"The password was not compared with that of {folder}, of another user")
     repository.create()
     return repository, True
 
 
-def _save(work: Work, instance: Instance, repository: Repository) -> manifest.Manifest:
-    meter = Meter()
+def _save(
+    work: Work, instance: Instance, repository: Repository
+) -> tuple[manifest.Manifest, Failed | None]:
+    """Return the manifest, and the failure of `after` if that came when all data was saved."""
+    meter, snapshot, not_undone = Meter(), "", None
     tags = contents.data_tags(work.name, instance.installation, work.run, work.requires)
     had_files = instance.has_files()
-    with instance.data() as blocks:
-        snapshot = repository.save(work.name, tags, _not_empty(meter.through(blocks)))
+    try:
+        with instance.data() as blocks:
+            snapshot = repository.save(work.name, tags, _not_empty(meter.through(blocks)))
+    except Failed as error:
+        if not (snapshot and work.commands.after and error.trouble is Trouble.COMMAND_FAILED):
+            raise
+        not_undone = error
     links = [] if work.commands.command else sorted(instance.links_out())
     if len(links) > MOST_LINKS:
         links[MOST_LINKS:] = [f"and {len(links) - MOST_LINKS} more"]
@@ -127,7 +143,7 @@ def _save(work: Work, instance: Instance, repository: Repository) -> manifest.Ma
     )
     text = json.dumps(made.to_json(), indent=2).encode()
     repository.save(manifest.FILE, contents.manifest_tags(made), [text])
-    return made
+    return made, not_undone
 
 
 def _not_empty(blocks: Iterable[bytes]) -> Iterator[bytes]:

@@ -36,6 +36,8 @@ class Trouble(IntEnum):
     HALF_RESTORED = 77
     UNDECIDED = 78
     """A test restore could not be carried out. That says nothing about the backup."""
+    DENIED = 79
+    """The user may not use a file or folder of a repository that is a folder."""
 
 
 class Failed(Exception):

@@ -3,6 +3,7 @@
 import io
 import json
 import tarfile
+from contextlib import nullcontext
 
 import pytest
 
@@ -251,3 +252,26 @@ def test_prune_never_gets_a_part_of_the_list(db):
     assert "did not run" not in db.do(prune="prune")
     assert "`prune` did not run" in db.do(prune="prune")
     assert len(db.asked) == 1
+
+
+def test_a_backup_whose_after_fails_is_complete_fails_its_task_and_removes_nothing():
+    instance = Instance()
+    instance.do()
+    instance.failure = Failed("`after` ended with exit code 1", Trouble.COMMAND_FAILED)
+    with pytest.raises(Failed, match="is complete, but `after` ended") as failed:
+        instance.do(after="false", keep={"last": 1})
+    assert failed.value.trouble is Trouble.COMMAND_FAILED
+    assert [each.complete for each in instance.backups()] == [True, True]
+
+
+@pytest.mark.parametrize("trouble", [Trouble.DENIED, Trouble.WRONG_PASSWORD])
+def test_a_witness_of_another_user_is_passed_over_and_the_next_one_is_asked(trouble):
+    def refuse(why):
+        raise Failed("no", why)
+
+    instance = Instance()
+    instance.repository("shop/index").snapshots = lambda: refuse(Trouble.DENIED)
+    instance.repository("shop/db-1/nightly").snapshots = lambda: refuse(trouble)
+    with nullcontext() if trouble is Trouble.DENIED else pytest.raises(Failed):
+        instance.do(witnesses=("shop/index", "shop/db-1/nightly"))
+    assert len(instance.backups()) == (trouble is Trouble.DENIED)
