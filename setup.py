@@ -59,7 +59,7 @@ setup(
         "orjson",
         "python-multipart",
         "prometheus_client",
-        "pydantic>=2.12",  # Field(exclude_if=...)
+        "pydantic",
         "PyJWT",
         "PyYAML",
         "pyre2",

@@ -8,7 +8,7 @@ from contextlib import suppress
 import pytest
 
 from holdfast.backup import restic as scheduler_side
-from holdfast.backup.agent import restic as agent_side
+from holdfast.backup.agent import restic_locks
 from holdfast.core.repository.trouble import Failed, Trouble
 from tests.cluster.running_service import wait_until
 from tests.restics import restic  # noqa: F401
@@ -68,7 +68,7 @@ def test_the_lock_of_a_killed_program_is_named_and_ends_in_time(tmp_path, monkey
 
     with pytest.raises(Failed, match="after 30 minutes"):
         shelf.store.remove(backup)
-    monkeypatch.setattr(agent_side, "STALE_SECONDS", 0)
+    monkeypatch.setattr(restic_locks, "STALE_SECONDS", 0)
     assert shelf.store.remove(backup) == ""
 
 
