@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.core.records import ledger
+from holdfast.core.records import ledger, load
 from tests.simulation import faults
 from tests.simulation.faults import Fault
 from tests.simulation.run import Outcome, report, run
@@ -52,6 +52,7 @@ def test_to_kill_it_instead_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
         def __contains__(self, id_: object) -> bool:
             return True
 
-    monkeypatch.setattr(ledger, "newest", lambda ids: Everything())
+    for module in (ledger, load):
+        monkeypatch.setattr(module, "newest", lambda ids: Everything())
     (found, *_) = run_with_copies(monkeypatch, "serial").violations
     assert found.startswith("LIVES")
