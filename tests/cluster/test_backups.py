@@ -203,7 +203,7 @@ backups:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("weed") is None, reason="needs root and weed")
-@pytest.mark.slow
+@pytest.mark.long
 def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
     cluster: Cluster, folder: Path
 ) -> None:
@@ -240,14 +240,15 @@ def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
                 (node.folder / "hold").unlink()
                 program[0].kill()
                 told("connection refused")
-                assert "connection refused" in holdfast(service.url, "backup", "list", warns=True)
+                assert "connection refused" in holdfast(service.url, "backup", "list", fails=True)
                 s3.start()
-                wait_until("it is tried again", lambda: len(backups(service)) == 2)
+                holdfast(service.url, "backup", "now", "remote", *watched)
 
-                holdfast(service.url, "backup", "now", "small")
-                told("no space left on device")
+                said = holdfast(service.url, "backup", "now", "small", *watched, fails=True)
+                assert "the repository is full" in said
+                told("the repository is full")
                 subprocess.run(["mount", "-o", "remount,size=64M", str(tiny)], check=True)
-                wait_until("it is tried again", lambda: len(backups(service)) == 3)
+                holdfast(service.url, "backup", "now", "small", *watched)
 
                 holdfast(service.url, "backup", "now", "local", *watched)
                 for pack in (folder / "archive/safe/node-0/local/data").glob("*/*"):
@@ -256,7 +257,7 @@ def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
                     pack.chmod(0o600)
                     pack.write_bytes(content)
                 holdfast(service.url, "plan", "start", "verify-local")
-                told("could not be read")
+                told("is not good")
 
             secrets.write_text(secrets.read_text().replace("a-password", "another"))
             with scheduler(cluster, folder, FAULTY, 8082).start() as service:
@@ -265,6 +266,6 @@ def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
                 wait_until(
                     "it is told", lambda: "wrong password" in holdfast(service.url, "explain")
                 )
-                assert "wrong password" in holdfast(service.url, "backup", "list", warns=True)
+                assert "wrong password" in holdfast(service.url, "backup", "list", fails=True)
     finally:
         subprocess.run(["umount", "--lazy", str(tiny)], check=True)

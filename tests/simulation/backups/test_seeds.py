@@ -34,7 +34,7 @@ RARER = {
 """An invariant says nothing unless the seeds come to these."""
 
 SEEDS = sorted({seed for _, _, seed in PLANTED} | {1, 2, 20, 72})
-MORE_SEEDS = [seed for seed in range(100) if seed not in SEEDS]
+MORE_SEEDS = [*(seed for seed in range(100) if seed not in SEEDS), 112, 117]
 
 
 @pytest.mark.parametrize(
