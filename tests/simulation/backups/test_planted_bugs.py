@@ -126,7 +126,7 @@ PLANTED = [
     (restores_into_fewer_shards, "RESTORED", 6),
     (restores_by_the_method_of_today, "RESTORED", 15),
     (keeps_by_age_alone, "KEEP", 4),
-    (removes_for_other_installations, "KEEP", 4),
+    (removes_for_other_installations, "KEEP", 336),
     (trusts_forget, "KEEP", 155),
     (leaves_the_deadline_to_the_task, "DOWN", 28),
     (stops_without_a_check, "CHECKED", 0),
