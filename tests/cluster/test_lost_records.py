@@ -267,12 +267,13 @@ def test_two_services_of_one_name_leave_each_other_alone(
         assert f"--ignore-framework {first}" in one.log
         again = Scheduler(cluster, tmp_path / "svc.yml", tmp_path, options=ignoring)
         again.start()
-        # Until it is subscribed, it is as well as it was.
+        # Until Mesos has answered its reconciliation, it is as well as it was.
         wait_until("it answers", again.answers)
         wait_until("it has another id", lambda: again.get("state/frameworkId") != [first])
+        former = set(tasks.values())
+        wait_until("its tasks are new", lambda: former.isdisjoint(again.task_ids().values()))
         again.wait_well()
         assert in_use(again) == volumes
-        assert not set(again.task_ids().values()) & set(tasks.values())
         for agent in cluster.agents:
             (starts,) = (agent.work_dir / "volumes").glob("roles/*/*/starts")
             assert len(starts.read_text().splitlines()) == 2
