@@ -148,6 +148,7 @@ def test_a_database_in_an_image(one_agent: Cluster, tmp_path: Path) -> None:
         wait_until("it has volumes", lambda: service.instances().get("db-0", {}).get("volumes"))
         data = volume(service, "db-0", "data")
         shared = volume(service, "db-0", "shared")
+        wait_until("it has started", lambda: text_of(data / "starts"))
         wait_until("it has a readiness result", lambda: "readiness check" in log_of(one_agent))
         assert service.get("plans/deploy")["status"] != "COMPLETE", "it is not ready"
         (data / "ready").touch()
