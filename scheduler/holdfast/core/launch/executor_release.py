@@ -79,7 +79,7 @@ def running_releases(pods: Mapping[str, Pod]) -> dict[str, ExecutorRelease]:
 
 def launch_volumes(spec: PodSpec) -> tuple[Volume, ...]:
     """Return the volumes of a pod as each launch of its tasks has them."""
-    return tuple(Volume(volume.path, volume.settings) for volume in spec.volumes)
+    return tuple(Volume(volume.path, volume.settings) for volume in spec.volumes_with_settings)
 
 
 def required_by(spec: PodSpec, task: TaskSpec) -> frozenset[str]:

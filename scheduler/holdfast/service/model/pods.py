@@ -256,6 +256,11 @@ class PodSpec:
             found |= {volume.path: volume for volume in resources.volumes}
         return tuple(found.values())
 
+    @cached_property
+    def volumes_with_settings(self) -> tuple[VolumeSpec, ...]:
+        """Return the volumes that have a setting for the executor."""
+        return tuple(volume for volume in self.volumes if volume.settings)
+
     @property
     def keeps_data(self) -> bool:
         """Return True if data of the tasks can remain after they stop."""
