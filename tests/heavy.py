@@ -130,7 +130,9 @@ def changed_paths(repository, since=None):
     else:
         (newest,) = git("log", "-1", "--format=%ct")
         after = int(newest) - RECENT_HOURS * 3600
-        committed = git("log", f"--since=@{after}", "--name-only", "--format=")
+        # A merge counts with what it changes here.
+        along = ("--first-parent", "-m")
+        committed = git("log", *along, f"--since=@{after}", "--name-only", "--format=")
     paths = committed + git("diff", "--name-only", "HEAD", "--")
     paths += git("ls-files", "--others", "--exclude-standard")
     return {path for path in paths if path and not path.endswith(".md")}
