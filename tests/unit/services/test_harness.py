@@ -15,5 +15,5 @@ def test_output_is_found_under_any_service_name_and_missed_loudly(tmp_path: Path
     sandbox.mkdir(parents=True)
     (sandbox / "stderr").write_text("words")
     assert harness.said(service, "redis") == "words"
-    with pytest.raises(AssertionError, match="nothing in"):
+    with pytest.raises(AssertionError, match="found no"):
         harness.said(service, "kafka")
