@@ -66,6 +66,9 @@ nav:
       - Planned maintenance: maintenance.md
       - Volumes: volumes.md
       - Backups: backups.md
+      - Restoring: restoring.md
+      - Checking and keeping backups: backup-retention.md
+      - Repositories of backups: backup-repositories.md
       - Notifications: notifications.md
       - Load balancers and monitoring: endpoints.md
       - DNS: dns.md

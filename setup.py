@@ -85,6 +85,7 @@ setup(
             "axe-core-python",
             "build",
             "cloudevents",
+            "greenlet",  # suspends the steps of backups in the simulation
             "httpx",
             "hypothesis",
             "import-linter",

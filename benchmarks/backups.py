@@ -23,8 +23,12 @@ import click
 
 from benchmarks.report import HEADINGS, Row, machine, table
 from benchmarks.rig import Failed
-from holdfast.backup.on_agent import FRAMEWORK, REPOSITORY, SHARED
+from holdfast.backup.agent.restic import SHARED
+from holdfast.backup.on_agent import FRAMEWORK, REPOSITORY
 from holdfast.backup.program import program_text
+from holdfast.core.repository.manifest import SavedVolume
+from holdfast.core.repository.work import Commands, Mode, Work
+from holdfast.service.backup_section import MEMORY_MB
 
 MEGABYTES = 1500
 ROUNDS = 4
@@ -34,6 +38,9 @@ LONGER = 1.15
 
 PAUSE_SECONDS = 1.0
 """So long may a clone of that many files pause a service that writes to them."""
+
+NAME = "nightly"
+DUMP, LOAD = "cat data/0", "cat >new/back"
 
 WRITER = """
 import itertools, os
@@ -54,6 +61,7 @@ class Bench:
         self._restic = restic
         self._runs = 0
         (folder / "data").mkdir()
+        (folder / "new").mkdir()
         (folder / SHARED).touch()
 
     def fill(self, files: int, megabytes: int) -> None:
@@ -67,7 +75,7 @@ class Bench:
     def environment(self) -> dict[str, str]:
         """Return what restic needs to work on another, empty repository."""
         self._runs += 1
-        return {"RESTIC_PASSWORD": "x", "RESTIC_REPOSITORY": f"{self.folder}/r{self._runs}"}
+        return {"RESTIC_PASSWORD": "x", "RESTIC_REPOSITORY": f"{self.folder}/{self._runs}/{NAME}"}
 
     def alone(self, environment: dict[str, str], command: str) -> float:
         """Return the seconds of a command with restic."""
@@ -76,44 +84,52 @@ class Bench:
         subprocess.run(["/bin/sh", "-ec", command], env=everything, cwd=self.folder, check=True)
         return time.perf_counter() - begun
 
-    def holdfast(self, environment: dict[str, str], **work: Any) -> tuple[float, str]:
+    def holdfast(
+        self, environment: dict[str, str], mode: Mode, commands: Commands, volume: str, **more: Any
+    ) -> tuple[float, str]:
         """Return the seconds of the program that agents run, and what it says."""
-        root, _, folder = environment["RESTIC_REPOSITORY"].rpartition("/")
+        folder = os.path.relpath(environment["RESTIC_REPOSITORY"], self.folder)
         told = {
-            "environment": {**environment, "RESTIC_REPOSITORY": root},
+            "environment": {**environment, "RESTIC_REPOSITORY": str(self.folder)},
             "restic_url": f"file://{self._restic}",
             "restic_sha256": hashlib.sha256(Path(self._restic).read_bytes()).hexdigest(),
         }
-        names = ("member", "before", "after", "verify", "snapshot", "new_identity")
-        usual: dict[str, Any] = dict.fromkeys(names, "")
-        usual |= dict.fromkeys(("keep", "others", "clone", "volumes"), ())
-        usual |= {"backup": "b", "instance": "i", "folder": folder, "run": "1", "trial": None}
-        usual |= {"files": False, "unpacks": False, "requires": []}
+        volumes = (SavedVolume("1", volume, MEGABYTES),)
+        work = Work(mode, "s", NAME, "p", 0, 1, folder, commands, volumes=volumes, **more)
+        work = work._replace(memory_mb=MEMORY_MB)
         begun = time.perf_counter()
         done = subprocess.run(
-            [sys.executable, "-IS", "-c", program_text(), json.dumps(usual | work)],
+            [sys.executable, "-IS", "-c", program_text(), work.encode()],
             env={**os.environ, REPOSITORY: json.dumps(told), FRAMEWORK: "f"},
             cwd=self.folder,
             stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
             text=True,
-            check=True,
         )
+        if done.returncode != 0:
+            raise Failed(done.stdout)
         return time.perf_counter() - begun, done.stdout
 
     def by_restic(self) -> tuple[float, float]:
-        """Return the seconds of a backup and a restore by restic alone."""
+        """Return the seconds of a backup and a restore by restic alone. As ours, the restore
+        ends when the disk has it."""
         with self._repository() as environment:
-            backup = self.alone(environment, "cat data/0 | restic backup --quiet --stdin")
+            backup = self.alone(environment, f"{DUMP} | restic backup --quiet --stdin")
             self._settle()
-            return backup, self.alone(environment, "restic dump latest /stdin | cat >back")
+            return backup, self.alone(
+                environment, f"restic dump latest /stdin | {LOAD}; sync --file-system new"
+            )
 
     def by_holdfast(self) -> tuple[float, float]:
         """Return the same of the program that agents run."""
         with self._repository() as environment:
-            backup, told = self.holdfast(environment, command="cat data/0")
+            commands = Commands(command=DUMP, restore=LOAD)
+            backup, told = self.holdfast(environment, Mode.BACK_UP, commands, "data")
             (id_,) = re.findall(r"^backup (\w+) of", told, re.MULTILINE)
             self._settle()
-            return backup, self.holdfast(environment, snapshot=id_, restore="cat >back")[0]
+            return backup, self.holdfast(environment, Mode.RESTORE, commands, "new", backup_id=id_)[
+                0
+            ]
 
     @contextmanager
     def _repository(self) -> Iterator[dict[str, str]]:
@@ -122,9 +138,9 @@ class Bench:
         self.alone(environment, "restic init --quiet")
         self._settle()
         yield environment
-        if not filecmp.cmp(self.folder / "data/0", self.folder / "back", shallow=False):
+        if not filecmp.cmp(self.folder / "data/0", self.folder / "new/back", shallow=False):
             raise Failed("what was restored is not what was saved")
-        (self.folder / "back").unlink()
+        (self.folder / "new/back").unlink()
         shutil.rmtree(environment["RESTIC_REPOSITORY"])
 
     def _settle(self) -> None:
@@ -178,12 +194,13 @@ def pause() -> Row:
             [sys.executable, "-c", WRITER.format(files=FILES)], cwd=bench.folder
         )
         try:
-            command = "exec tar --create --file - data/0"
-            _, told = bench.holdfast(bench.environment(), command=command, clone=["data"])
+            _, told = bench.holdfast(
+                bench.environment(), Mode.BACK_UP, Commands(), "data", snapshot="clone"
+            )
         finally:
             writer.kill()
             writer.wait()
-    (seconds,) = re.findall(r"it paused for ([0-9.]+) s", told)
+    (seconds,) = re.findall(r"service paused for ([0-9.]+) s", told)
     return Row(f"pause of a clone of {FILES} files", float(seconds), "s", PAUSE_SECONDS)
 
 

@@ -1,25 +1,23 @@
-"""`holdfast backup` and `holdfast restore`: make, list and restore backups."""
-
-import time
-from dataclasses import replace
-from typing import Any
+"""`holdfast backup`: makes and verifies backups."""
 
 import click
 
-from holdfast_cli import output, watched
+from holdfast_cli import watched
+from holdfast_cli.backup_list import delete_backup, list_backups, listed_backup, show_backup
+from holdfast_cli.backup_password import change_password
+from holdfast_cli.backup_runs import list_runs, watch_runs
 from holdfast_cli.connection import Connection, Reply
-from holdfast_cli.errors import Failure, Refused
-from holdfast_cli.output import Shown
+from holdfast_cli.errors import Failure
 from holdfast_cli.plans import order
 
 
-@click.group()
+@click.group(commands=[list_backups, list_runs, show_backup, delete_backup, change_password])
 def backup() -> None:
     """Make, list, verify and delete backups."""
 
 
 def _plan(api: Connection, name: str | None) -> watched.Watched:
-    return watched.plan(api, f"backup-{name or _only_name(api)}")
+    return watch_runs(api, [f"backup-{name or _only_name(api)}"])
 
 
 def _only_name(api: Connection) -> str:
@@ -37,86 +35,16 @@ def _only_name(api: Connection) -> str:
 def back_up(api: Connection, name: str | None) -> Reply:
     """Make the backup NAME from svc.yml now: of all its pod instances, one after the other.
 
-    You can leave out NAME if svc.yml has only one backup.
+    You can leave out NAME if svc.yml has only one backup. --watch prints the ids, and fails unless
+    every instance has a backup that began after this command.
     """
     return order(api, f"backup-{name or _only_name(api)}", "start")
 
 
-@backup.command("list")
-@click.pass_obj
-@output.reads
-def list_backups(api: Connection) -> Shown:
-    """List all complete backups in the repositories."""
-    return api.get("backups"), _table
-
-
-_RESTORABLE = {None: "not tried", True: "yes", False: "NO"}
-
-
-def _restorable(found: dict[str, Any]) -> str:
-    return "NOT by this release" if found.get("unsupported") else _RESTORABLE[found["verified"]]
-
-
-def _table(found: dict[str, Any]) -> None:
-    now = time.time()
-    if found["backups"]:
-        output.show_table(
-            ("id", "backup", "run", "pod", "began", "age", "restorable", "repository"),
-            (
-                (
-                    *(each["id"], each["name"], str(each["run"]), each["instance"]),
-                    *(output.moment(each["at"]), output.age(now - each["at"])),
-                    _restorable(each),
-                    each["repository"],
-                )
-                for each in found["backups"]
-            ),
-        )
-    elif not found["unreadable"]:
-        click.echo("There are no backups.")
-    for why in filter(None, (each.get("unsupported") for each in found["backups"])):
-        click.echo(f"{why[0].upper()}{why[1:]}.", err=True)
-    for name, why in found["unreadable"].items():
-        click.echo(f"Repository {name} cannot be read: {why}", err=True)
-
-
-@backup.command("show")
-@click.argument("id", metavar="BACKUP")
-@click.pass_obj
-@output.reads
-def show_backup(api: Connection, id: str) -> Shown:
-    """Show what BACKUP is, and its size."""
-    return api.get("backups", id), _show
-
-
-def _show(found: dict[str, Any]) -> None:
-    from rich.filesize import decimal
-
-    click.echo(f"Backup {found['id']} of {found['instance']}, made by {found['name']}")
-    click.echo(f"began       {output.moment(found['at'])}")
-    click.echo(f"restorable  {_restorable(found)}")
-    if found.get("unsupported"):
-        click.echo(f"            {found['unsupported']}")
-    size, stored = (decimal(found[key]) for key in ("size", "stored"))
-    click.echo(f"size        {size}, {stored} in the repository {found['repository']}")
-
-
 def _trial(api: Connection, id: str | None) -> watched.Watched:
     """Watch all restores on trial. It is an error if one fails."""
-    names = [_find(api, id)["name"]] if id else _names(api)
-    plans = [watched.plan(api, f"verify-{name}") for name in names]
-
-    def read() -> watched.Plan:
-        found = [plan.read() for plan in plans]
-        unfinished = [each for each in found if each["status"] != watched.COMPLETE]
-        faults = "errors" if unfinished else "notes"
-        return {
-            **(unfinished or found)[0],
-            "phases": [phase for each in found for phase in each["phases"]],
-            "errors": [text for each in found for text in each[faults]],
-        }
-
-    return replace(plans[0], read=read)
+    names = [listed_backup(api, id)["name"]] if id else _names(api)
+    return watch_runs(api, [f"verify-{name}" for name in names], id)
 
 
 def _names(api: Connection) -> list[str]:
@@ -145,114 +73,3 @@ def verify(api: Connection, id: str | None) -> Reply:
     for name in others:
         order(api, f"verify-{name}", "start")
     return order(api, f"verify-{last}", "start")
-
-
-@backup.command("delete")
-@click.argument("id", metavar="BACKUP")
-@click.option("--yes-delete", metavar="BACKUP", help="Do not ask. Repeat the id to confirm.")
-@click.option(
-    "--yes-last",
-    metavar="POD",
-    help="Also delete the last good backup of POD. Repeat the pod instance to confirm.",
-)
-@click.pass_obj
-@output.orders
-def delete_backup(api: Connection, id: str, yes_delete: str | None, yes_last: str | None) -> Reply:
-    """Delete BACKUP from its repository. This cannot be undone."""
-    if yes_delete not in (None, id):
-        raise click.UsageError(f"--yes-delete names {yes_delete!r}; nothing was deleted")
-    if yes_delete is None and yes_last is None:
-        found = _find(api, id)
-        age = output.age(time.time() - found["at"])
-        text = f"Backup {id} of {found['instance']} from {age} ago is deleted for good."
-        question = "To delete it, type its id"
-        output.confirm_by_name(text, question, "id", id, f"--yes-delete {id}")
-    return api.delete("backups", id, query={"last": yes_last} if yes_last else None)
-
-
-def _restored(api: Connection, id: str, **_options: object) -> watched.Watched:
-    found = _find(api, id)
-    if _pod_of(api, found).get("min_serving_copies") is not None:
-        return watched.plan(api, watched.RECOVERY)
-    return watched.instance(api, found["instance"])
-
-
-def _pod_of(api: Connection, found: dict[str, Any]) -> dict[str, Any]:
-    """Return the definition of the pod that the backup is of; empty if svc.yml has none."""
-    pod_type = found["instance"].rpartition("-")[0]
-    pods = api.get("definitions", "target").data["pods"]
-    return next((pod for pod in pods if pod["type"] == pod_type), {})
-
-
-def _effect(pod: dict[str, Any], as_of: str) -> str:
-    """Return what an instance of the pod starts with, and what becomes of its data."""
-    parts = (*pod.get("tasks", ()), *pod.get("resource_sets", ()))
-    if pod.get("shared_volumes") or any(each["volumes"] for each in parts):
-        return (
-            f"with data {as_of}, without later writes. The current volumes are kept, so agents need"
-            " the same room again for the new ones. Addresses may change: see `holdfast endpoints`."
-        )
-    return (
-        f"after its command `restore` has written the data {as_of}. It has no persistent volume:"
-        " the documentation of the service says where the data goes."
-    )
-
-
-def _find(api: Connection, id: str) -> dict[str, Any]:
-    body = api.get("backups").data
-    for found in body["backups"]:
-        if found["id"] == id:
-            backup: dict[str, Any] = found
-            return backup
-    raise Failure(f"There is no backup {id}. `holdfast backup list` shows all.")
-
-
-@click.command()
-@click.argument("id", metavar="BACKUP")
-@click.option(
-    "--time",
-    "moment",
-    metavar="TIME",
-    help="Return to this time after the backup, such as 2026-11-24T07:30:00Z (UTC).",
-)
-@click.option("--yes", is_flag=True, help="Do not ask.")
-@click.option(
-    "--yes-all",
-    metavar="TYPE",
-    help="Do not ask. Repeat the pod type to confirm that all its instances are restored.",
-)
-@click.option(
-    "--force",
-    is_flag=True,
-    help="Ignore max-unavailable, the disruption check, and a lack of disk.",
-)
-@click.pass_obj
-@watched.orders(_restored)
-def restore(
-    api: Connection, id: str, moment: str | None, yes: bool, yes_all: str | None, force: bool
-) -> Reply:
-    """Restore the data of a pod instance from BACKUP.
-
-    Instances that hold copies of each other's data are restored together. The current volumes are
-    kept; `holdfast volumes restore` returns to them.
-    """
-    if yes_all is None and not yes:
-        found = _find(api, id)
-        if found.get("unsupported"):
-            raise Refused(f"Nothing was changed: {found['unsupported']}.")
-        spec = _pod_of(api, found)
-        as_of = f"as of {moment}" if moment else f"from {output.age(time.time() - found['at'])} ago"
-        data = _effect(spec, as_of)
-        if spec.get("min_serving_copies") is not None:
-            together = spec["type"]
-            text = f"ALL instances of {together} stop, and start {data}"
-            question = f"Type {together} to restore all of them"
-            output.confirm_by_name(text, question, "type", together, f"--yes-all {together}")
-            yes_all = together
-        else:
-            pod = found["instance"]
-            text = f"{pod} stops, and starts {data}"
-            output.confirm(text, f"Restore {pod}?", "--yes")
-    given = {"time": moment, "all": yes_all, "force": "true" if force else None}
-    query = {name: value for name, value in given.items() if value is not None}
-    return api.post("backups", id, "restore", query=query or None)

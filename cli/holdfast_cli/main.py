@@ -3,7 +3,7 @@
 import click
 
 from holdfast_cli.access import access
-from holdfast_cli.backup import backup, restore
+from holdfast_cli.backup import backup
 from holdfast_cli.certificates import certificates
 from holdfast_cli.completion import completion
 from holdfast_cli.connection import DEFAULT_URL
@@ -24,6 +24,7 @@ from holdfast_cli.pausing import debug_pod, pause, resume
 from holdfast_cli.plans import plan
 from holdfast_cli.pods import explain, pod
 from holdfast_cli.recover import recover
+from holdfast_cli.restore import restore
 from holdfast_cli.run import playground_module, run
 from holdfast_cli.service import describe, endpoints, health
 from holdfast_cli.terminal import accept_all_characters

@@ -136,6 +136,9 @@ def _show(body: dict[str, Any]) -> None:
         click.echo("Nothing is broken.")
     elif not body["actions"]:
         click.echo(f"No command is needed. The service is {body['status']}: {body['message']}.")
+    for text in body.get("restores", ()):
+        click.echo()
+        click.echo(f"{text[0].upper()}{text[1:]}.")
     if body["recovered"]:
         click.echo()
         click.echo("These are well, and failed within the last day.")

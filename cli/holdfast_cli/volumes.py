@@ -137,7 +137,7 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
     """
     if not yes:
         volume = api.get("volumes", id).data
-        if volume["state"] == "retired":
+        if volume["state"] == "retired" and not volume.get("half_restored"):  # that is refused
             output.confirm(_what_restoring_means(api, volume), "Give it back?", "--yes")
     return api.post("volumes", id, "restore", query={"force": "true"} if force else None)
 
@@ -152,7 +152,9 @@ def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
         )
     text = f"{_description(volume)}\n{pod} stops, if it runs, and starts on this volume."
     present = [v for v in api.get("volumes").data if (v["pod"], v["state"]) == (pod, "in-use")]
-    if present:
+    if any(one.get("half_restored") for one in present):
+        text += "\nIts present volumes are half restored. They are kept until you destroy them."
+    elif present:
         kept = ", ".join(f"{one['id']} on agent {one['agent']}" for one in present)
         text += (
             f"\nNewer data is on {kept}. It is kept as a retired volume, which you can restore in"

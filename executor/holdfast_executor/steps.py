@@ -10,6 +10,7 @@ from holdfast_executor.hook_gate import HookGate
 from holdfast_executor.output import Sink
 from holdfast_executor.preparation import StartingTask, Step
 from holdfast_executor.reactor import Reactor
+from holdfast_executor.volumes.half_restored import HalfRestored
 from holdfast_executor.volumes.locks import VolumeLocks
 
 
@@ -19,6 +20,7 @@ def preparation_steps(
     """Return the steps of an executor. They are released in reverse order."""
     return [
         VolumeLocks(reactor, log),
+        HalfRestored(log),
         FetchedFiles(reactor, environment, stderr.write),
         TaskFiles(log),
         HookGate(),

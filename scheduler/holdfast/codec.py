@@ -17,6 +17,9 @@ SortedSet = Annotated[frozenset[T], PlainSerializer(lambda items: sorted(items))
 OMIT_EMPTY = Field(exclude_if=lambda value: not value)
 """Annotates a field whose key is only written if it has a value."""
 
+OMIT_NONE = Field(exclude_if=lambda value: value is None)
+"""The same where False or 0 is a value."""
+
 
 class Codec(Generic[T]):
     """The record of one class. A reader requires each key that is written, also if its field has a

@@ -6,7 +6,7 @@ docs/upgrading.md describes the rules; tests/records/ has what each release stor
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-RELEASES: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0"}
+RELEASES: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.4.0"}
 """The first release that wrote each format."""
 
 FORMAT = max(RELEASES)
@@ -37,6 +37,8 @@ DECLARED: Mapping[str, Feature] = {
     "read-by": Feature(
         3, ("PodSpec.read_by", "ReadBy.FIRST_RELEASE", "ReadBy.FIRST_RELEASE_MULTI")
     ),
+    "backup-limits": Feature(4, ("BackupSpec.timeout", "BackupSpec.check_every")),
+    "backup-hooks": Feature(4, ("BackupSpec.restore_check", "BackupSpec.prune")),
 }
 """Declare each new feature here."""
 

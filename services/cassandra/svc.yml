@@ -15,6 +15,8 @@
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (512 MB): for a backup or a restore
 #
 # Secret: <service>/password, that of the user cassandra.
 name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}cassandra{{/FRAMEWORK_NAME}}
@@ -153,13 +155,18 @@ backups:
     pod: cassandra
     to: {{{BACKUP_REPOSITORY}}}
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
-    before: exec python3 server.py snapshot
+    before: |
+      echo "VERSION=$(echo */bin/cassandra | cut -d/ -f1)" >>"$BACKUP_NOTES"
+      exec python3 server.py snapshot
     command: exec python3 server.py backup
     after: exec python3 server.py clear
     # The node has its former place in the ring again, so all must go back together.
     restore: exec tar --extract --directory data
     keep: {daily: 14, weekly: 8}
-    memory: 512
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}512{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: name

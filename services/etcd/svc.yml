@@ -6,6 +6,8 @@
 #   CLIENT_PORT (2379), PEER_PORT (2380)
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (256 MB): for a backup or a restore
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #
 # The agents need etcd and etcdctl 3.4 or later in PATH. Traffic is not encrypted.
@@ -89,6 +91,7 @@ backups:
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     # Every member has all data, so one backup does for all.
     member: exec sh ./member.sh ready
+    before: echo "VERSION=$(etcd --version | sed -n 1p)" >>"$BACKUP_NOTES"
     command: >-
       etcdctl --endpoints "http://$MESOS_CONTAINER_IP:$CLIENT_PORT" snapshot save copy >&2 &&
       cat copy && rm copy
@@ -97,4 +100,8 @@ backups:
     # Restoring always makes a new cluster, with new ids and one member.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}

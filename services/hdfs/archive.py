@@ -144,6 +144,7 @@ def entries() -> Iterator[Tuple[tarfile.TarInfo, Optional[IO[bytes]]]]:
             archive.members.clear()  # type: ignore[attr-defined]  # it would keep all in memory
             yield entry, archive.extractfile(entry)
             if entry.name == ROOT:
+                sys.stdin.buffer.read()  # the input ends only if its digest is right
                 return
     raise OSError("the archive is incomplete")
 

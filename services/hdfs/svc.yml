@@ -17,6 +17,8 @@
 #   JOURNAL_PLACEMENT, NAME_PLACEMENT, DATA_PLACEMENT ([["hostname", "UNIQUE"]])
 #   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (256 MB): for a backup or a restore
 #   BACKUP_FOLDERS (/): what is backed up, as in "/warehouse /user"
 name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}hdfs{{/FRAMEWORK_NAME}}
 scheduler:
@@ -221,7 +223,9 @@ backups:
     pod: client
     to: {{{BACKUP_REPOSITORY}}}
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
-    before: exec env BACKUP_FOLDERS='{{#BACKUP_FOLDERS}}{{{BACKUP_FOLDERS}}}{{/BACKUP_FOLDERS}}' python3 archive.py snapshot
+    before: |
+      echo "VERSION=$(echo */share/hadoop | cut -d/ -f1)" >>"$BACKUP_NOTES"
+      exec env BACKUP_FOLDERS='{{#BACKUP_FOLDERS}}{{{BACKUP_FOLDERS}}}{{/BACKUP_FOLDERS}}' python3 archive.py snapshot
     command: exec env BACKUP_FOLDERS='{{#BACKUP_FOLDERS}}{{{BACKUP_FOLDERS}}}{{/BACKUP_FOLDERS}}' python3 archive.py backup
     after: exec env BACKUP_FOLDERS='{{#BACKUP_FOLDERS}}{{{BACKUP_FOLDERS}}}{{/BACKUP_FOLDERS}}' python3 archive.py clear
     restore: exec python3 archive.py restore
@@ -229,6 +233,10 @@ backups:
     # The backup has files, and nothing of the nodes.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: name

@@ -15,6 +15,7 @@
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
 #   BACKUP_MEM (1024 MB): for a backup, and for the broker that verifies it
 #   RESTORE_KEEP_MESSAGES (false): with true, restored topics get retention.ms=-1, so that old messages stay
 #
@@ -151,6 +152,7 @@ backups:
     pod: kafka
     to: {{{BACKUP_REPOSITORY}}}
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    before: echo "VERSION=$(echo */libs | cut -d/ -f1)" >>"$BACKUP_NOTES"
     # These settings are not variables of the broker, so that a change does not restart it.
     command: exec env NODE_COUNT={{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}} python3 backup.py save
     restore: >-
@@ -162,6 +164,9 @@ backups:
       command: exec env BACKUP_MEM={{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}1024{{/BACKUP_MEM}} python3 backup.py verify
     keep: {daily: 14, weekly: 8}
     memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}1024{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: pods.kafka.tasks.broker.env.ZOOKEEPER

@@ -6,6 +6,8 @@
 #   MYSQL_PORT (3306), GROUP_PORT (4567), IST_PORT (4568), SST_PORT (4444), WATCH_PORT (9104; for metrics and checks)
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (256 MB): for a backup or a restore
 #   SETTINGS: any of MariaDB's, as in "max_connections=500 wait_timeout=600"
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #
@@ -120,12 +122,24 @@ backups:
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     # All have the same data, and the primary has enough to do.
     member: exec python3 mariadb.py replica
+    before: echo "VERSION=$(mariadb-backup --version 2>&1 | grep -oE '[0-9]+\.[0-9]+\.[0-9]+')" >>"$BACKUP_NOTES"
     command: exec python3 mariadb.py backup
+    # mariadb-backup prepares only backups of its own series, such as 10.11.
+    restore-check: |
+      made=$(echo "$RESTORE_NOTES" | sed -n 's/.*"VERSION": "\([0-9]*\.[0-9]*\)\..*/\1/p')
+      here=$(mariadb-backup --version 2>&1 | sed -n 's/.* \([0-9]*\.[0-9]*\)\..*/\1/p')
+      [ -z "$made" ] || [ "$made" = "$here" ] && exit 0
+      echo "the backup is of MariaDB $made, and this agent has $here. Begin a new service with it on agents with $made, and copy the data with mariadb-dump"
+      exit 1
     restore: exec python3 mariadb.py restore
     verify: {every: 7d, command: 'find data/mysql -name "*.ibd" -exec innochecksum {} +'}
     # The data names no other server, and clients know the password in the secret.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: pods.mariadb.count

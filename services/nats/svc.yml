@@ -8,6 +8,8 @@
 #   SETTINGS: any of the server's, as in "max_payload=8MB write_deadline=5s"
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (256 MB): for a backup or a restore
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #
 # Secrets: <service>/password, that of the user nats; <service>/system, that of the servers among themselves.
@@ -128,12 +130,17 @@ backups:
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     # Every server reaches all streams, so one backup does for all.
     member: exec python3 server.py healthy
+    before: echo "VERSION=$(./*/nats-server --version)" >>"$BACKUP_NOTES"
     command: exec python3 server.py backup
     restore: exec python3 server.py restore
     verify: {every: 7d}
     # The restored server is a new cluster, which the others join.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: pods.nats.count

@@ -1,6 +1,6 @@
 """One member of a PostgreSQL cluster, on the volume ./data.
 
-Usage: python3 member.py create|users|run|ready|watch|replica|backup|restore
+Usage: python3 member.py create|users|run|ready|watch|replica
 
 create   hook of a first instance: only the first of all may make a database, the others copy it
 users    called by Patroni in a new database: makes the user for clients
@@ -8,8 +8,6 @@ run      Patroni, which runs PostgreSQL, and `watch`
 ready    readiness check: this member leads, or the leader streams to it
 watch    answers the disruption check, and has metrics of the archive
 replica  succeeds on a standby that is ready: backups are made there
-backup   writes a base backup to its output, once all that it needs is in the archive
-restore  reads it into an empty volume, and repeats what the archive has up to a time
 
 It needs Python 3.8 or later and nothing else.
 """
@@ -24,15 +22,12 @@ import subprocess
 import sys
 import threading
 import time
-from contextlib import contextmanager, suppress
-from datetime import datetime
 from pathlib import Path
 from typing import (
     Any,
     Callable,
     Collection,
     Dict,
-    Iterator,
     Mapping,
     NoReturn,
     Optional,
@@ -44,6 +39,7 @@ from urllib.error import HTTPError
 import instance
 import wal
 from instance import HOST, end_with_parent, in_own_group, say
+from wal_rules import SEGMENT_MB
 
 USER = "postgres"  # of the agent's machine
 SETTINGS = Path("patroni")
@@ -57,13 +53,9 @@ PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER = 4, 36
 MOST_BEHIND = 16 << 20  # bytes
 SECONDS = 5.0
 CHECKPOINT_SECONDS = 120.0
-ARCHIVE_SECONDS = 600.0
 AWAY_SECONDS = 600.0
 LEADER_SECONDS = 60.0  # after so long Patroni no longer takes a lost leader for alive
 MARK_SECONDS = 300.0
-ON_TRIAL = bool(os.environ.get("RESTORE_TRIAL"))
-LAST_WRITE = "last completed transaction was at log time"
-LOG_ENDS = "recovery ended before configured recovery target was reached"
 WAITING = "FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"
 
 
@@ -180,9 +172,9 @@ def write_settings() -> None:
     parameters = {
         "shared_buffers": f"{memory // 4}MB",
         "effective_cache_size": f"{memory // 2}MB",
-        "max_wal_size": f"{max(disk // 8, 2 * wal.SEGMENT_MB)}MB",
+        "max_wal_size": f"{max(disk // 8, 2 * SEGMENT_MB)}MB",
         # A standby or subscriber that is gone must not fill the leader's disk.
-        "max_slot_wal_keep_size": f"{max(disk // 4, 4 * wal.SEGMENT_MB)}MB",
+        "max_slot_wal_keep_size": f"{max(disk // 4, 4 * SEGMENT_MB)}MB",
     }
     recovery = {}
     if wal.ARCHIVE:
@@ -374,141 +366,12 @@ def follows(member: Mapping[str, Any], timeline: int, streaming: Collection[str]
     return member.get("timeline") == timeline and isinstance(lag, int) and lag <= MOST_BEHIND
 
 
-def backup() -> None:
-    """Write a base backup to the output. It can be restored without the archive, too."""
-    copy = ("--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast")
-    with keeping_wal():
-        subprocess.run((program("pg_basebackup"), *copy, f"--dbname={here()}"), check=True)
-    if wal.ARCHIVE:
-        wait_for_archive()
-
-
-@contextmanager
-def keeping_wal() -> Iterator[None]:
-    """Have this member keep all WAL from now on: the backup ends with it, however long it takes."""
-    slot = f"SELECT pg_create_physical_replication_slot('backup_{os.getpid()}', true, true);\n"
-    pipe = subprocess.PIPE
-    with subprocess.Popen(psql_command(here()), stdin=pipe, stdout=pipe, text=True) as session:
-        assert session.stdin is not None
-        assert session.stdout is not None
-        session.stdin.write(slot)
-        session.stdin.flush()
-        if not session.stdout.readline():
-            sys.exit("no replication slot could be made for the backup")
-        yield  # the slot is gone with the session
-
-
-def wait_for_archive() -> None:
-    """Wait until the archive has all that was written so far, so that it continues the backup."""
-    peers = (peer.partition("=")[2] for peer in os.environ["POD_PEERS"].split(",") if peer)
-    hosts = ",".join((os.environ["MESOS_CONTAINER_IP"], *peers))
-    leader = connection_string(hosts) + " target_session_attrs=read-write"
-    last = psql(leader, "SELECT pg_walfile_name(pg_switch_wal())")
-    deadline = time.monotonic() + ARCHIVE_SECONDS
-    while int(psql(leader, f"SELECT count(*) {WAITING} AND name <= '{last}.ready'")):
-        if time.monotonic() > deadline:
-            sys.exit(f"WAL up to {last} is not in the archive after {ARCHIVE_SECONDS:g} s")
-        time.sleep(1)
-
-
-def restore(until: str) -> None:
-    """Make the database from a backup, as it was at that time, if one is given."""
-    if until and not wal.ARCHIVE:
-        sys.exit("without an archive there is only the time of the backup itself")
-    if os.geteuid() == 0:
-        become_user()
-    read_backup(until)
-    if not ON_TRIAL:
-        forget_members(os.environ["FRAMEWORK_NAME"])
-
-
-def read_backup(until: str) -> None:
-    """Read a base backup, and repeat what was written after it."""
-    if DATABASE.exists():  # left by an interrupted run
-        shutil.rmtree(DATABASE)
-    DATABASE.mkdir(mode=0o700)
-    subprocess.run(("tar", "--extract", "--directory", str(DATABASE)), check=True)
-    (DATABASE / "standby.signal").unlink(missing_ok=True)
-    (DATABASE / "recovery.signal").touch()
-    if until:
-        repeat_log(until)
-    else:  # PostgreSQL would want a way from the backup to the newest timeline
-        recover(recovery_target="immediate", recovery_target_timeline="current")
-
-
-def repeat_log(until: str) -> None:
-    """Repeat what the archive has up to that time."""
-    wanted = datetime.fromisoformat(until)
-    timeline = str(wal.Reader(os.environ["RESTORE_FROM"], DATABASE).timeline_at(wanted))
-    say(f"the database was on timeline {timeline} at {until}")
-    try:
-        recover(recovery_target_timeline=timeline, recovery_target_time=until)
-    except LogEnds as error:
-        if error.last != wanted:
-            sys.exit(str(error))
-        recover(recovery_target_timeline=timeline)  # to the end, which is the wanted write
-
-
-class LogEnds(Exception):
-    """The log has no write after the wanted time, so that later ones may be missing."""
-
-    def __init__(self, last: Optional[datetime]) -> None:
-        self.last = last
-        time = f" --time {last.isoformat()}" if last else ""
-        super().__init__(  # `holdfast explain` shows up to 240 characters
-            "FATAL: the archive has nothing after that time, so earlier changes may be missing,"
-            f" too. It is tried again. For all that is there, type `holdfast restore BACKUP{time}`"
-        )
-
-
-def recover(**settings: str) -> None:
-    """Have PostgreSQL repeat the log up to a target, set the password, and end. Raises LogEnds."""
-    # On trial there is no network. Otherwise the archive tells which timelines there are, too.
-    archived = bool(wal.ARCHIVE) and not ON_TRIAL
-    usual = {
-        # That of Patroni has recovery settings of its own.
-        "config_file": str((DATABASE / "postgresql.base.conf").absolute()),
-        "hot_standby": "off",  # otherwise it asks for as many connections as the leader had
-        "archive_mode": "always" if wal.ARCHIVE else "off",  # notes what is to be archived later
-        "recovery_target_action": "promote",
-        "restore_command": (
-            wal.strict_restore_command(os.environ["RESTORE_FROM"]) if archived else "false"
-        ),
-        "synchronous_standby_names": "",
-        "lc_messages": "C",
-        "log_timezone": "UTC",
-    }
-    options = [
-        word for name, value in {**usual, **settings}.items() for word in ("-c", f"{name}={value}")
-    ]
-    command = (program("postgres"), "--single", "-D", str(DATABASE), *options, "postgres")
-    password = os.environ["SUPERUSER_PASSWORD"].replace("'", "''")
-    pipe, last, ends = subprocess.PIPE, None, False
-    with subprocess.Popen(
-        command, stdin=pipe, stdout=subprocess.DEVNULL, stderr=pipe, text=True
-    ) as server:
-        assert server.stdin is not None
-        assert server.stderr is not None
-        with suppress(BrokenPipeError):  # it has ended, and says why
-            server.stdin.write(f"ALTER ROLE postgres PASSWORD '{password}'\n")
-            server.stdin.close()
-        for line in server.stderr:
-            sys.stderr.write(line)
-            if LAST_WRITE in line:
-                last = wal.read_time(line.partition(LAST_WRITE)[2])
-            ends = ends or LOG_ENDS in line
-    if ends:
-        raise LogEnds(last)
-    if server.returncode:
-        sys.exit("nothing was restored: PostgreSQL tells why")
-
-
 if __name__ == "__main__":
     # libpq looks for files in the home folder, and that of the agent's user may be closed.
     os.environ["HOME"] = os.getcwd()
     commands: Dict[str, Callable[..., None]] = {
         **{"create": create, "users": users, "run": run, "watch": watch},
-        **{"ready": ready, "replica": replica, "backup": backup, "restore": restore},
+        **{"ready": ready, "replica": replica},
     }
     if len(sys.argv) < 2 or sys.argv[1] not in commands:
         sys.exit(f"usage: python3 member.py {'|'.join(commands)}")

@@ -9,6 +9,8 @@
 #   MAX_CONNECTIONS (100)
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (256 MB): for a backup or a restore
 #   WAL_ARCHIVE (s3://bucket/folder): where all changes go, to restore any point in time
 #   WAL_FOLDER (/mnt/wal): instead, a folder that all agents share
 #   WAL_ARCHIVE_OPTIONS: more options for barman-cloud, such as --endpoint-url https://s3.example.org
@@ -107,6 +109,18 @@ pods:
             template: wal.py
             dest: wal.py
             render: false
+          wal-rules:
+            template: wal_rules.py
+            dest: wal_rules.py
+            render: false
+          wal-store:
+            template: wal_store.py
+            dest: wal_store.py
+            render: false
+          backups:
+            template: backups.py
+            dest: backups.py
+            render: false
           patroni:
             template: patroni.yml
             dest: patroni/member.yml
@@ -148,11 +162,17 @@ backups:
     late-after: 26h
     # All have the same data, and the leader has enough to do.
     member: exec python3 ./member.py replica
-    command: exec python3 ./member.py backup
-    restore: exec python3 ./member.py restore "$RESTORE_TIME"
+    command: exec python3 ./backups.py backup
+    restore-check: exec python3 ./backups.py check "$RESTORE_TIME"
+    restore: exec python3 ./backups.py restore "$RESTORE_TIME"
     # Members know each other by the name of the service, and clients by the password in its secret.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    prune: exec python3 ./backups.py prune
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: name

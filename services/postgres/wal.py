@@ -9,17 +9,22 @@ It needs Python 3.8 or later and nothing else.
 import gzip
 import os
 import re
+import shlex
+import shutil
 import subprocess
 import sys
-import tempfile
 import zlib
 from datetime import datetime, timezone
 from pathlib import Path
 from shlex import quote
-from typing import Callable, Dict, NamedTuple, Optional
+from typing import Callable, Dict, List, NamedTuple, Optional, Sequence
+
+from wal_rules import Segment, number_at, offset
 
 ARCHIVE = os.environ.get("WAL_ARCHIVE", "")
-SEGMENT_MB = 16
+OPTIONS = os.environ.get("WAL_ARCHIVE_OPTIONS", "")
+LIST_SECONDS = 90.0
+DELETE_SECONDS = 3600.0
 PROMOTED = "no recovery target specified"
 """The reason in the history of a timeline that continues all of the former one."""
 
@@ -30,15 +35,17 @@ SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_xact_id() END;
 followed by a write: so it is known that nothing is missing before."""
 
 TIME = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)(?:\.(\d+))?(?: UTC|\+00)")
+ENDED = re.compile(r"desc: (COMMIT|ABORT)")
+"""The records at which recovery can stop for a time, as pg_waldump prints them."""
 
 
 def archive_command(service: str) -> str:
     return f"{_command('archive', service)} %p"
 
 
-def restore_command(service: str) -> str:
+def restore_command(service: str, system: str = "") -> str:
     """Return a command that ends with 1 if the archive has no such file, and above if it fails."""
-    return f"{_command('restore', service)} %f %p"
+    return f"{_command('restore', service, system)} %f %p"
 
 
 def strict_restore_command(service: str) -> str:
@@ -47,19 +54,26 @@ def strict_restore_command(service: str) -> str:
     return f"{restore_command(service)}; code=$?; [ $code -lt 2 ] || code=255; exit $code"
 
 
-def _command(action: str, service: str) -> str:
+def _command(action: str, service: str, system: str = "") -> str:
     """Return a command for the archive of that service, to run in the folder of the database.
 
     The archive's folder has the identifier of the database, too, which pg_control begins with:
-    another one of that name cannot overwrite it.
+    another one of that name cannot overwrite it. With that identifier as `system`, the command
+    runs in any folder.
     """
-    folder = f"{service}-$(od -An -tu8 -N8 global/pg_control | tr -d ' ')"
+    system = system or "$(od -An -tu8 -N8 global/pg_control | tr -d ' ')"
+    folder = f"{service}-{system}"
     if ARCHIVE.startswith("/"):
         program = f"{sys.executable} {quote(os.path.abspath(__file__))}"
         return f"{program} {action} {quote(ARCHIVE)}/{folder}"
     compress = "--gzip " if action == "archive" else ""
-    options = os.environ.get("WAL_ARCHIVE_OPTIONS", "")
-    return f"barman-cloud-wal-{action} {compress}{options} {ARCHIVE} {folder}"
+    return f"barman-cloud-wal-{action} {compress}{OPTIONS} {ARCHIVE} {folder}"
+
+
+def system_of(database: Path) -> str:
+    """Return the system identifier of the database in that folder."""
+    with (database / "global/pg_control").open("rb") as control:
+        return str(int.from_bytes(control.read(8), sys.byteorder))
 
 
 def archive(folder: str, file: str) -> None:
@@ -97,59 +111,119 @@ def read_time(text: str) -> Optional[datetime]:
     return whole.replace(microsecond=int((found[2] or "0").ljust(6, "0")), tzinfo=timezone.utc)
 
 
-class Reader(NamedTuple):
-    """Reads the archive of a service for a database that was restored from a base backup."""
+class Unreachable(Exception):
+    """The archive did not do what it was asked. The text is the cause."""
+
+
+class Archive(NamedTuple):
+    """The archive of the database `system` of a service. Files are fetched to the folder `place`.
+
+    All methods raise Unreachable.
+    """
 
     service: str
-    database: Path
+    system: str
+    place: Path
 
-    def timeline_at(self, wanted: datetime) -> int:
-        """Return the timeline that the database was on at that time.
+    def files(self) -> List[str]:
+        """Return the paths of all its files."""
+        if not ARCHIVE.startswith("/"):
+            return self._ask_store("list", "", LIST_SECONDS).splitlines()
+        try:
+            return [str(file) for file in Path(ARCHIVE, self._folder).iterdir()]
+        except OSError as error:
+            raise Unreachable(str(error)) from error
+
+    def delete(self, files: Sequence[str]) -> None:
+        if not ARCHIVE.startswith("/"):
+            self._ask_store("delete", "\n".join(files), DELETE_SECONDS)
+            return
+        try:
+            for file in files:
+                Path(file).unlink(missing_ok=True)
+        except OSError as error:
+            raise Unreachable(str(error)) from error
+
+    def timeline_at(self, timeline: int, wanted: datetime) -> int:
+        """Return the timeline that the database was on at that time: this one, or a later one.
 
         A restore begins a new one, and what it took back remains on the former one. PostgreSQL by
         itself follows the newest.
         """
-        label = (self.database / "backup_label").read_text()
-        found = re.search(r"START TIMELINE: (\d+)", label)
-        assert found is not None
-        timeline = int(found[1])
-        with tempfile.TemporaryDirectory(dir=self.database.parent) as place:
-            while True:
-                history = self._fetch(f"{timeline + 1:08X}.history", place)
-                if history is None or self._begins_later(timeline + 1, history, wanted, place):
-                    return timeline
-                timeline += 1
+        while True:
+            history = self.history(timeline + 1)
+            if not history or self._begins_later(timeline + 1, history, wanted):
+                return timeline
+            timeline += 1
 
-    def _begins_later(self, timeline: int, history: Path, wanted: datetime, place: str) -> bool:
+    def history(self, timeline: int) -> str:
+        """Return the history file of a timeline; "" without one."""
+        file = self._fetch(f"{timeline:08X}.history")
+        return file.read_text() if file else ""
+
+    def commits(self, segment: Segment) -> List[datetime]:
+        """Return the times of the transactions that end in a segment."""
+        return self._times(segment, ENDED, "--rmgr=Transaction")
+
+    @property
+    def _folder(self) -> str:
+        return f"{self.service}-{self.system}"
+
+    def _begins_later(self, timeline: int, history: str, wanted: datetime) -> bool:
         """Return whether a restore after that time began the timeline."""
-        _, position, reason = history.read_text().strip().splitlines()[-1].split("\t")
+        _, position, reason = history.strip().splitlines()[-1].split("\t")
         if reason == PROMOTED:
             return False
-        high, low = (int(half, 16) for half in position.split("/"))
-        segment = ((high << 32) + low) // (SEGMENT_MB << 20)
-        names = divmod(segment, (1 << 32) // (SEGMENT_MB << 20))
-        first = self._fetch("{:08X}{:08X}{:08X}".format(timeline, *names), place)
-        begun = first and first_time(first, position)
-        return not begun or begun > wanted
+        first = Segment(timeline, number_at(offset(position)))
+        times = self._times(first, TIME, f"--start={position}")
+        return not times or times[0] > wanted
 
-    def _fetch(self, name: str, place: str) -> Optional[Path]:
+    def _times(self, segment: Segment, kind: "re.Pattern[str]", option: str) -> List[datetime]:
+        """Return the times in one kind of records; none if the archive lacks the segment."""
+        file = self._fetch(segment.name)
+        if file is None:
+            return []
+        command = (f"{os.environ['POSTGRES_BIN']}/pg_waldump", option, str(file))
+        # Its exit code tells nothing: it fails at a record that goes on in the next segment.
+        with subprocess.Popen(
+            command, stdout=subprocess.PIPE, errors="replace", env={**os.environ, "TZ": "UTC"}
+        ) as dump:
+            assert dump.stdout is not None
+            times = [read_time(line) for line in dump.stdout if kind.search(line)]
+        file.unlink()
+        return [each for each in times if each]
+
+    def _fetch(self, name: str) -> Optional[Path]:
         """Return a file of the archive; None if it has none of that name."""
-        file = Path(place, name).absolute()
-        command = restore_command(self.service).replace("%f", name).replace("%p", quote(str(file)))
-        code = subprocess.run(command, shell=True, cwd=self.database).returncode
-        if code > 1:
-            sys.exit("The archive cannot be read, and nothing was started")
-        return None if code else file
+        file = (self.place / name).absolute()
+        command = restore_command(self.service, self.system)
+        command = command.replace("%f", name).replace("%p", quote(str(file)))
+        done = _run(("sh", "-c", f"exec {command}"), "", LIST_SECONDS, (0, 1))
+        return None if done.returncode else file
+
+    def _ask_store(self, action: str, text: str, seconds: float) -> str:
+        barman = shutil.which("barman-cloud-wal-restore")
+        if barman is None:
+            raise Unreachable("this agent lacks barman-cli-cloud")
+        with open(barman) as script:
+            python = script.readline()[len("#!") :].split()
+        program = str(Path(__file__).with_name("wal_store.py"))
+        command = (*python, program, action, *shlex.split(OPTIONS), ARCHIVE, self._folder)
+        return _run(command, text, seconds, (0,)).stdout
 
 
-def first_time(segment: Path, position: str) -> Optional[datetime]:
-    """Return the first time in a file of WAL after that position."""
-    command = (f"{os.environ['POSTGRES_BIN']}/pg_waldump", f"--start={position}", str(segment))
-    with subprocess.Popen(
-        command, stdout=subprocess.PIPE, text=True, env={**os.environ, "TZ": "UTC"}
-    ) as dump:
-        assert dump.stdout is not None
-        return next(filter(None, map(read_time, dump.stdout)), None)
+def _run(
+    command: Sequence[str], text: str, seconds: float, good: Sequence[int]
+) -> "subprocess.CompletedProcess[str]":
+    """Run a program on the archive. Raises Unreachable unless it ends with a `good` code."""
+    try:
+        done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=seconds)
+    except subprocess.TimeoutExpired:
+        raise Unreachable(f"no answer in {seconds:g} s") from None
+    sys.stderr.write(done.stderr)
+    if done.returncode not in good:
+        raise Unreachable(done.stderr.strip().rpartition("\n")[2] or f"exit code {done.returncode}")
+    return done
 
 
 if __name__ == "__main__":

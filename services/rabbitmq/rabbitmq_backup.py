@@ -27,6 +27,7 @@ from rabbitmq_node import (
     START_COORDINATOR,
     ask,
     evaluate,
+    release,
     require_caught_up,
     use_node,
     without_clients,
@@ -123,6 +124,13 @@ def write_manifest() -> None:
     draft.replace(MANIFEST)
 
 
+def before() -> None:
+    """Write the manifest, and note the release in that of Holdfast."""
+    write_manifest()
+    with open(os.environ["BACKUP_NOTES"], "a") as notes:
+        notes.write(f"VERSION={'.'.join(map(str, release()))}\n")
+
+
 def manifest_of(volumes: Volumes, now: float) -> Dict[str, Any]:
     """Return a new manifest. It is later than all others, also if this agent's clock is slow."""
     return {
@@ -144,6 +152,16 @@ def verify() -> None:
 
 
 # Restore -------------------------------------------------------------------------------------
+
+
+def check_release() -> None:
+    """End the program if the backup is of a later release: RabbitMQ has no downgrade."""
+    noted, installed = json.loads(os.environ["RESTORE_NOTES"]).get("VERSION"), release()
+    if noted and installed and tuple(map(int, noted.split("."))) > installed:
+        instance.fail(
+            f"the backup is of RabbitMQ {noted}, and this agent has an earlier release. Install"
+            f" {noted} on the agents first."
+        )
 
 
 def prepare() -> None:

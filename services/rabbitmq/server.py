@@ -1,6 +1,6 @@
 """One RabbitMQ node, on the volume ./data.
 
-Usage: python3 server.py create|replace|run|ready|health|alive|watch|manifest|verify
+Usage: python3 server.py create|replace|run|ready|health|alive|watch|manifest|verify|restore-check
 
 create   hook of a first instance: only the first of all begins a cluster, the others join it
 replace  hook of an instance that takes over from a lost one: removes the lost node from the cluster
@@ -13,6 +13,8 @@ alive    succeeds while the node answers
 watch    answers the disruption check
 manifest before a backup: notes on the volume which nodes and queues the cluster has
 verify   checks a backup that was restored on trial
+restore-check
+         fails for a backup of a later release of RabbitMQ
 
 Nodes are named after their instances, which Erlang finds by a file of its own. So a node keeps its
 name wherever it runs. No epmd is needed: all nodes of a service have the same port.
@@ -358,7 +360,8 @@ if __name__ == "__main__":
             "watch": lambda: instance.watch(
                 may_stop, {"/node": NODE.read_text, "/volume": backup.describe}
             ),
-            "manifest": backup.write_manifest,
+            "manifest": backup.before,
             "verify": backup.verify,
+            "restore-check": backup.check_release,
         },
     )

@@ -10,6 +10,7 @@
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made. A backup restarts each node
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (3h): how long a node may be down for its backup, and the time for a test restore
 #   BACKUP_MEM (512 MB): for a backup, and for the node that verifies it
 #
 # Secrets: <service>/password, that of the user rabbitmq; <service>/cookie, that of the nodes among themselves.
@@ -147,7 +148,10 @@ backups:
     # RabbitMQ cannot export messages, and its files are consistent only while the node is stopped.
     snapshot: stop
     before: exec python3 server.py manifest
-    restore: tar --extract --keep-directory-symlink && touch data/restoring
+    restore-check: exec python3 server.py restore-check
+    restore: >-
+      tar --extract --keep-directory-symlink --numeric-owner --same-permissions
+      --xattrs --xattrs-include='*' && touch data/restoring
     verify:
       every: 7d
       command: MESOS_CONTAINER_IP=127.0.0.1 python3 server.py verify
@@ -155,6 +159,9 @@ backups:
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
     memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}512{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: pods.rabbitmq.count

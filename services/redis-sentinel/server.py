@@ -363,7 +363,9 @@ def backup() -> None:
     subprocess.run(
         (*client(instance.HOST, "REDIS_PORT"), "--rdb", str(copy)), stdout=sys.stderr, check=True
     )
-    with copy.open("rb") as file:
+    with copy.open("rb") as file, open(os.environ["BACKUP_NOTES"], "ab") as notes:
+        notes.write(b"FORMAT=%s\n" % file.read(len("REDIS0010")))
+        file.seek(0)
         shutil.copyfileobj(file, sys.stdout.buffer)
     copy.unlink()
 

@@ -7,6 +7,8 @@
 #   DOWN_AFTER_MS (5000): after so long without an answer another server takes the lead
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (256 MB): for a backup or a restore
 #   SETTINGS: any line of redis.conf, as in "maxmemory-policy=allkeys-lru timeout=300"
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #
@@ -120,12 +122,25 @@ backups:
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     # All have the same data, and the leader has enough to do.
     member: exec python3 server.py replica
+    before: echo "VERSION=$(redis-server --version)" >>"$BACKUP_NOTES"
     command: exec python3 server.py backup
+    # Redis reads no RDB file of a later format. An empty one of the backup's format tells.
+    restore-check: |
+      format=$(echo "$RESTORE_NOTES" | sed -n 's/.*"FORMAT": "\([A-Z0-9]*\)".*/\1/p')
+      [ -n "$format" ] || exit 0
+      printf '%s\377\0\0\0\0\0\0\0\0' "$format" >empty.rdb
+      redis-check-rdb empty.rdb && exit 0
+      echo "Redis on this agent cannot read the backup's format $format. Upgrade Redis on the agents first"
+      exit 1
     restore: exec python3 server.py restore
     verify: {every: 7d, command: exec redis-check-aof data/appendonlydir/appendonly.aof.manifest}
     # The data names no other server.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: pods.redis.count

@@ -7,6 +7,8 @@
 #   PASSWORD_SECRET: path of the secret that clients authenticate with
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (256 MB): for a backup or a restore
 #   PLACEMENT_CONSTRAINT ([]: anywhere)
 #
 # There is one copy of the data. While its agent is away Redis waits for it, and `pod replace` begins
@@ -78,9 +80,18 @@ backups:
     pod: redis
     to: {{{BACKUP_REPOSITORY}}}
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    before: echo "VERSION=$(redis-server --version)" >>"$BACKUP_NOTES"
     command: >-
       redis-cli -h "$MESOS_CONTAINER_IP" -p "$REDIS_PORT" --no-auth-warning --rdb copy >&2 &&
-      cat copy && rm copy
+      echo "FORMAT=$(head -c 9 copy)" >>"$BACKUP_NOTES" && cat copy && rm copy
+    # Redis reads no RDB file of a later format. An empty one of the backup's format tells.
+    restore-check: |
+      format=$(echo "$RESTORE_NOTES" | sed -n 's/.*"FORMAT": "\([A-Z0-9]*\)".*/\1/p')
+      [ -n "$format" ] || exit 0
+      printf '%s\377\0\0\0\0\0\0\0\0' "$format" >empty.rdb
+      redis-check-rdb empty.rdb && exit 0
+      echo "Redis on this agent cannot read the backup's format $format. Upgrade Redis on the agents first"
+      exit 1
     # The copy becomes the first part of the append-only file.
     restore: |
       set -e
@@ -92,6 +103,10 @@ backups:
     # The data names no other server.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 endpoints:
   connect: {template: connect.txt}

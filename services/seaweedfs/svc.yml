@@ -15,6 +15,8 @@
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (512 MB): for a backup or a restore
 #
 # Secret: <service>/secret-key, the secret access key of the user admin.
 name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}seaweedfs{{/FRAMEWORK_NAME}}
@@ -198,7 +200,9 @@ backups:
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     # Names and objects must be of the same moment, so one instance saves those of all.
     member: exec python3 server.py ready
-    before: exec python3 server.py keep-deleted
+    before: |
+      echo "VERSION=$(./weed version | sed -n 1p)" >>"$BACKUP_NOTES"
+      exec python3 server.py keep-deleted
     command: exec python3 server.py backup
     after: exec python3 server.py free-deleted
     restore: exec python3 server.py restore
@@ -206,7 +210,10 @@ backups:
     # A backup has no addresses: etcd and the masters always begin as new clusters.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: 512
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}512{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: pods.seaweedfs.count

@@ -11,6 +11,8 @@
 #   JVM_OPTIONS: more options for Java
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
+#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
+#   BACKUP_MEM (256 MB): for a backup or a restore
 #   SETTINGS: any line of zoo.cfg, as in "maxSessionTimeout=60000 snapCount=50000"
 #   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
 #
@@ -138,11 +140,16 @@ backups:
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     # Every member has all data, so one backup does for all.
     member: exec python3 server.py alive
+    before: echo "VERSION=$(echo */lib/zookeeper-*.jar | cut -d/ -f1)" >>"$BACKUP_NOTES"
     command: exec python3 server.py backup
     restore: exec python3 server.py restore
     # The restored member begins an ensemble of its own, which the others join.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
+    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    {{#BACKUP_TIMEOUT}}
+    timeout: {{BACKUP_TIMEOUT}}
+    {{/BACKUP_TIMEOUT}}
 {{/BACKUP_REPOSITORY}}
 validation:
   - path: pods.zookeeper.count

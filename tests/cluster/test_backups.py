@@ -87,7 +87,7 @@ def programs(cluster: Cluster, backup: str) -> list[psutil.Process]:
         for process in psutil.process_iter(["name", "cmdline"])
         if process.info["name"].startswith("python")
         and "holdfast.backup.on_agent" in (words := " ".join(process.info["cmdline"] or ()))
-        and f'"backup": "{backup}"' in words
+        and f'"name": "{backup}"' in words
         and Path(process.cwd()).is_relative_to(cluster.directory)
     ]
 
@@ -117,9 +117,8 @@ def test_one_member_backs_up_for_all_and_what_it_did_for_that_is_undone(
         (program,) = programs(cluster, "nightly")
         program.kill()
         wait_until("it is undone", lambda: chosen.lines("hooks")[3:4] == ["after"])
-        (chosen.folder / "hold").unlink()
-        wait_until("it is tried again", lambda: backups(service) == ["node-1"] * 2)
-        assert chosen.lines("hooks")[4:] == ["before", "after"]
+        wait_until("the other one makes it", lambda: backups(service) == ["node-0", "node-1"])
+        assert other.lines("hooks") == ["before", "after"]
 
 
 VAULT = """
@@ -204,7 +203,7 @@ backups:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("weed") is None, reason="needs root and weed")
-@pytest.mark.slow
+@pytest.mark.long
 def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
     cluster: Cluster, folder: Path
 ) -> None:
@@ -241,14 +240,15 @@ def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
                 (node.folder / "hold").unlink()
                 program[0].kill()
                 told("connection refused")
-                assert "connection refused" in holdfast(service.url, "backup", "list", warns=True)
+                assert "connection refused" in holdfast(service.url, "backup", "list", fails=True)
                 s3.start()
-                wait_until("it is tried again", lambda: len(backups(service)) == 2)
+                holdfast(service.url, "backup", "now", "remote", *watched)
 
-                holdfast(service.url, "backup", "now", "small")
-                told("no space left on device")
+                said = holdfast(service.url, "backup", "now", "small", *watched, fails=True)
+                assert "the repository is full" in said
+                told("the repository is full")
                 subprocess.run(["mount", "-o", "remount,size=64M", str(tiny)], check=True)
-                wait_until("it is tried again", lambda: len(backups(service)) == 3)
+                holdfast(service.url, "backup", "now", "small", *watched)
 
                 holdfast(service.url, "backup", "now", "local", *watched)
                 for pack in (folder / "archive/safe/node-0/local/data").glob("*/*"):
@@ -257,7 +257,7 @@ def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
                     pack.chmod(0o600)
                     pack.write_bytes(content)
                 holdfast(service.url, "plan", "start", "verify-local")
-                told("could not be read")
+                told("is not good")
 
             secrets.write_text(secrets.read_text().replace("a-password", "another"))
             with scheduler(cluster, folder, FAULTY, 8082).start() as service:
@@ -266,6 +266,6 @@ def test_each_failure_has_a_clear_cause_and_the_next_backup_works(
                 wait_until(
                     "it is told", lambda: "wrong password" in holdfast(service.url, "explain")
                 )
-                assert "wrong password" in holdfast(service.url, "backup", "list", warns=True)
+                assert "wrong password" in holdfast(service.url, "backup", "list", fails=True)
     finally:
         subprocess.run(["umount", "--lazy", str(tiny)], check=True)

@@ -299,10 +299,10 @@ backups:
   dump:
     pod: node
     to: archive
-    before: test -e /etc/marker && echo before >>data/hooks
+    before: test -e /etc/marker && echo before >>data/hooks && echo IN=image >"$BACKUP_NOTES"
     command: while [ -e data/hold ]; do sleep 0.1; done; cat /etc/marker data/log
     after: test -e /etc/marker && echo after >>data/hooks
-    restore: test -e /etc/marker && cat >data/log
+    restore: test -e /etc/marker && cat >data/log && echo "$RESTORE_NOTES" | grep -q image
     verify: {command: "grep 'of the image' data/log && test -e /proc/self && ! test -e data/hooks"}
   files: {pod: node, to: archive, snapshot: stop, verify: {command: cat /etc/marker data/log}}
 """

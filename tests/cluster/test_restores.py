@@ -42,9 +42,11 @@ backups:
     to: archive
     command: cat data/log
     new-identity: echo "$RESTORE_FROM" >data/copied-from
+    restore-check: '[ ! -e "$JOURNAL.short" ] || { echo no log until "$RESTORE_TIME"; exit 1; }'
     restore: |
       set -e
       cat >data/log
+      [ ! -e "$JOURNAL.broken" ] || { echo the journal is broken >&2; exit 1; }
       [ -z "$RESTORE_TIME" ] ||
         awk -v after="$(tail -n 1 data/log)" -v to="$(date -d "$RESTORE_TIME" +%s%3N)" \\
           '$1 > after && $1 <= to' "$JOURNAL" >>data/log
@@ -84,6 +86,7 @@ def back_up(url: str, name: str) -> str:
     return str(json.loads(holdfast(url, "backup", "list", "--json"))["backups"][0]["id"])
 
 
+@pytest.mark.slow
 def test_data_returns_to_a_point_in_time(cluster: Cluster, folder: Path) -> None:
     journal = folder / "journal"
     with scheduler(cluster, folder, CLOCK_YML, JOURNAL=str(journal)).start() as service:
@@ -100,9 +103,22 @@ def test_data_returns_to_a_point_in_time(cluster: Cluster, folder: Path) -> None
             service.url, "restore", backup, "--time", "2026-01-01T00:00:00Z", "--yes", fails=True
         )
         assert "no earlier backup" in too_early
-        holdfast(
-            service.url, "restore", backup, "--time", moment, "--yes", "--watch", "--timeout", "60"
-        )
+        command = "restore", backup, "--time", moment, "--yes", "--watch", "--timeout", "90"
+        short, broken = journal.with_suffix(".short"), journal.with_suffix(".broken")
+        short.touch()
+        assert f"no log until {moment}" in holdfast(service.url, *command, fails=True)
+        assert "retired" not in holdfast(service.url, "volumes", "list")
+
+        short.rename(broken)
+        failed = holdfast(service.url, *command, fails=True)
+        assert "`restore` ended with exit code 1" in failed
+        logs = "logs", "clock-0", "backup-base"
+        wait_until("the cause", lambda: "is broken" in holdfast(service.url, *logs, warns=True))
+        assert f"`holdfast volumes restore {former.volume}`" in failed
+        assert f"volumes restore {former.volume}" in holdfast(service.url, "recover")
+
+        broken.unlink()
+        assert "No address has changed" in holdfast(service.url, *command)
         service.wait_well()
         now = place(service, "clock-0", "clock")
         assert now.volume != former.volume

@@ -241,6 +241,21 @@ class Upgrade:
         value = self.state.files[self.replaced.name, "value"]
         assert (self.replaced / "value").read_text() == value
 
+    def go_back_with_the_runs_of_backups(self):
+        """The old release makes a backup on the records of this one, which then goes on."""
+        self.back_up()
+        self.state, before = State.of(self.service), self.listed_backups()
+        self.scheduler.stop()
+        self.take_over(self.old)
+        assert self.service.is_complete("backup-copy")
+        self.back_up()
+        self.scheduler.stop()
+        self.take_over(PRESENT)
+        last = self.service.get("backup-runs")["runs"][0]
+        assert [each["result"] for each in last["instances"]] == ["made", "made"]
+        new = [each for each in self.service.get("backups")["backups"] if each["id"] not in before]
+        assert [each["run"] for each in new] == [last["run"]] * 2
+
     def roll_back_in_vain(self):
         self.scheduler.stop()
         stored = nodes(self.cluster, self.framework)
@@ -267,6 +282,8 @@ def test_a_service_is_taken_over_given_back_and_restored(release, old, cluster, 
         upgrade.restore_the_retired_volume()
         if release.is_converted:
             upgrade.roll_back_in_vain()
+        else:
+            upgrade.go_back_with_the_runs_of_backups()
 
 
 @pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed")

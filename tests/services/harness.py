@@ -332,6 +332,7 @@ def return_to_backup(service: Service, damage: Callable[[], object]) -> None:
     before, and to the data of the backup again."""
     holdfast(service.url, "backup", "now", "nightly", "--watch", "--timeout", "100")
     backup, *_ = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
+    assert re.fullmatch(r"[^*]+", backup["manifest"]["notes"]["VERSION"]), backup
     damage()
     pod_type = backup["instance"].rpartition("-")[0]
     had = [volumes(service)]

@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import minio
 import psycopg
 import pytest
 import requests
@@ -253,6 +254,7 @@ def is_complete(service: Scheduler, plan: str) -> bool:
     return bool(service.get(f"plans/{plan}")["status"] == "COMPLETE")
 
 
+@pytest.mark.timeout(900)
 def test_deleted_rows_come_back_from_the_second_before(service: Scheduler) -> None:
     with psycopg.connect(connection(service), autocommit=True) as client:
         client.execute("CREATE TABLE accounts AS SELECT generate_series(1, 1000) AS number")
@@ -261,7 +263,7 @@ def test_deleted_rows_come_back_from_the_second_before(service: Scheduler) -> No
             holdfast(service.url, "backup", *word.split())
             complete = partial(is_complete, service, plan)
             wait_until(f"{plan} is complete", complete, DEPLOY_SECONDS)
-        (backup,) = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
+        (backup,) = backups(service)
         with psycopg.connect(connection(service), autocommit=True) as client:
             client.execute("INSERT INTO accounts SELECT generate_series(1001, 2000)")
             (moment,) = client.execute("SELECT clock_timestamp()").fetchall()[0]
@@ -284,3 +286,69 @@ def test_deleted_rows_come_back_from_the_second_before(service: Scheduler) -> No
     wait_until("it is restored", service.is_well, DEPLOY_SECONDS)
     with psycopg.connect(connection(service)) as client:
         assert client.execute("SELECT count(*) FROM accounts").fetchone() == (500,)
+
+
+def archived() -> set[str]:
+    """The names of the files in the archive."""
+    store = minio.Minio(f"{own_address()}:8333", access_key=KEY, secret_key=PASSWORD, secure=False)
+    found = store.list_objects("wal", recursive=True)
+    return {str(each.object_name).rpartition("/")[2] for each in found}
+
+
+def backups(service: Scheduler) -> Any:
+    return json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
+
+
+def back_up(service: Scheduler) -> Any:
+    """Make a backup, and return it as it is listed."""
+    former = {each["id"] for each in backups(service)}
+    holdfast(service.url, "backup", "now", "nightly")
+    harness.wait_complete(service, "backup-nightly")
+    (made,) = (each for each in backups(service) if each["id"] not in former)
+    return made
+
+
+def refusal(service: Scheduler, backup: str) -> str:
+    """Return why the backup is not restored to this moment. No member may stop for that."""
+    before = processes(service)
+    order = ("restore", backup, "--time", datetime.now(UTC).isoformat(), "--yes-all", "postgres")
+    told = holdfast(service.url, *order, fails=True)
+    assert processes(service) == before
+    assert replicating(service) == set(service.instances())
+    return told
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_wal_is_pruned_and_a_time_without_it_is_refused(service: Scheduler, tmp_path: Path) -> None:
+    def update_members(**changed: str) -> None:
+        before = processes(service)
+        variables = settings(f"http://{own_address()}:8333") | changed
+        holdfast(service.url, "update", "start", str(definition), variables=variables)
+        wait_until(
+            "all members were restarted",
+            lambda: service.is_well() and before.isdisjoint(processes(service)),
+            DEPLOY_SECONDS,
+        )
+
+    for folder in ("postgres", "shared"):
+        shutil.copytree(SERVICE.parents[1] / folder, tmp_path / folder)
+    definition = tmp_path / "postgres/svc.yml"
+    definition.write_text(SERVICE.read_text().replace("{daily: 14, weekly: 8}", "{last: 1}"))
+    update_members(MAX_CONNECTIONS="130")
+
+    first = back_up(service)["manifest"]["notes"]
+    assert f"{first['FIRST_WAL']}.gz" in archived()
+    histories = {name for name in archived() if "history" in name}
+    with psycopg.connect(connection(service), autocommit=True) as client:
+        client.execute("CREATE TABLE later AS SELECT 1")
+        client.execute("CHECKPOINT")
+    second = back_up(service)
+    notes = second["manifest"]["notes"]
+    assert (notes["SYSTEM_ID"], notes["VERSION"][:3]) == (first["SYSTEM_ID"], "15.")
+    segments = {name[8:24] for name in archived() - histories if "backup" not in name}
+    assert min(segments) == notes["FIRST_WAL"][8:] > first["FIRST_WAL"][8:]
+    assert histories <= archived()
+
+    update_members(WAL_ARCHIVE="")
+    assert "there is no WAL archive" in refusal(service, second["id"])

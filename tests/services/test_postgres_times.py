@@ -1,18 +1,21 @@
 """services/postgres returns to any time that its archive has, with a real PostgreSQL."""
 
+import json
 import os
 import re
 import shutil
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import IO
 
 import pytest
+from wal import MARK
 
-from holdfast.ready_made.services.postgres.wal import MARK
 from holdfast_executor.output import telling_line
+from tests.cluster.running_service import wait_until
 
 SERVICE = Path(__file__).parents[2] / "services/postgres"
 BIN = Path("/usr/lib/postgresql/15/bin")
@@ -30,9 +33,18 @@ class Database:
         self.sandbox, self.archive = folder / "sandbox", folder / "archive"
         self.data = self.sandbox / "data/postgres"
         self.backup = folder / "backup.tar"
+        self.notes: dict[str, str] = {}
+        self.began = 0
+        self.variables: dict[str, str] = {}
         self.data.mkdir(parents=True)
         self.archive.mkdir()
-        for program in ("member.py", "wal.py", "../shared/instance.py"):
+        for program in (
+            "member.py",
+            "backups.py",
+            "wal.py",
+            "wal_rules.py",
+            "../shared/instance.py",
+        ):
             shutil.copy(SERVICE / program, self.sandbox)
         if USER:
             subprocess.run(("chown", "--recursive", USER, folder), check=True)
@@ -52,6 +64,7 @@ class Database:
             **{"POSTGRES_BIN": str(BIN), "WAL_ARCHIVE": str(self.archive), "POD_INSTANCE": "one"},
             **{"SUPERUSER_PASSWORD": "it's", "RESTORE_FROM": "ledger", "PYTHONPATH": "."},
             **{"POD_INSTANCE_INDEX": "0", "MESOS_CONTAINER_IP": "127.0.0.1"},
+            **{"FRAMEWORK_NAME": "ledger", "BACKUP_NOTES": "notes", **self.variables},
         }
         done = subprocess.run(
             [str(word) for word in command],
@@ -88,10 +101,32 @@ class Database:
         return self.sql("SET timezone = 'UTC'; SELECT to_json(clock_timestamp())").strip('"')
 
     def back_up(self) -> None:
+        self.began = int(time.time()) + 1
+        time.sleep(self.began - time.time())
         with self.backup.open("wb") as copy:
-            options = ("-D", "-", "-Ft", "-X", "fetch", "-c", "fast")
-            command = (BIN / "pg_basebackup", "-h", self.sandbox, "-U", "postgres", *options)
-            self.run(*command, stdout=copy)
+            self.command("backup", stdout=copy)
+        self.notes = dict(each.split("=") for each in (self.sandbox / "notes").read_text().split())
+
+    def command(self, *words: str, stdout: Stream = subprocess.PIPE, **variables: str) -> None:
+        """Run a command of backups.py. This server has no certificates, and is its own leader."""
+        own = f"host={self.sandbox} user=postgres"
+        text = f"import backups as b; b.here = b.leader = lambda: {own!r}; b.main(*{words!r})"
+        self.variables = variables
+        try:
+            self.run("/usr/bin/python3", "-c", text, stdout=stdout)
+        finally:
+            self.variables = {}
+
+    def refusal(self, until: str, notes: dict[str, str] | None = None, **variables: str) -> str:
+        """Return the last line of `restore-check` for the backup; "" if it succeeds."""
+        noted = json.dumps(self.notes if notes is None else notes)
+        try:
+            self.command(
+                "check", until, RESTORE_NOTES=noted, RESTORE_BEGAN=str(self.began), **variables
+            )
+        except RuntimeError as error:
+            return str(error).splitlines()[-1]
+        return ""
 
     def restore(self, until: str = "") -> str:
         """Restore the backup to a time; return all words."""
@@ -99,7 +134,7 @@ class Database:
             self.stop()
         self.run("rm", "-rf", self.data)
         with self.backup.open("rb") as copy:
-            self.python(f"import member; member.read_backup({until!r})", stdin=copy)
+            self.python(f"import backups; backups.read_backup({until!r})", stdin=copy)
         self.start()
         return self.sql("SELECT string_agg(word, ' ') FROM words")
 
@@ -129,6 +164,7 @@ def test_each_time_has_what_was_there_then(database: Database) -> None:
     assert database.restore(one) == "one"
     three = database.write("three")
 
+    assert database.refusal(three) == database.refusal(two) == ""
     assert database.restore(two) == "one two", "it is from before the first restore"
     assert database.restore(three) == "one three", "it is from after that"
     assert database.restore() == ""
@@ -143,14 +179,90 @@ def test_a_log_that_ends_too_early_is_told_and_not_taken_for_all(database: Datab
         if word == "five":
             middle = segment
     database.run(BIN / "pg_ctl", "stop", "-w", "-D", database.data)
+    refusal = database.refusal(words[-1])
     with pytest.raises(RuntimeError, match="nothing after that time") as told:
         database.restore(words[-1])
     explained = telling_line(f"{told.value}\nnothing was started: exit code 1".encode())
     (last,) = re.findall(r"`holdfast restore BACKUP --time (\S+)`", explained)
+    assert f"does not reach that time. Use --time {last} or earlier" in refusal
+    assert database.refusal(last) == ""
     assert database.restore(last) == "four five six"
 
     database.stop()  # it archives again what it has restored
     (kept,) = database.archive.glob(f"*/{middle}.gz")
     kept.unlink()
+    assert f"lacks segment {middle}" in database.refusal(words[-1])
     with pytest.raises(RuntimeError, match="nothing after that time"):
         database.restore(words[-1])
+
+
+@pytest.mark.slow
+def test_a_restore_that_would_fail_is_refused(database: Database) -> None:
+    database.restore()
+    now = database.write("seven")
+
+    assert "Leave out --time" in database.refusal(now, WAL_ARCHIVE="")
+    assert database.refusal("", WAL_ARCHIVE="") == ""
+    for until in ("", now):
+        assert "does not answer" in database.refusal(until, WAL_ARCHIVE=f"{database.sandbox}/no")
+    assert "of PostgreSQL 14" in database.refusal("", database.notes | {"VERSION": "14.9"})
+    assert database.refusal(now) == "", "the leader archives what it has"
+    assert database.refusal(now, notes={}) == "", "a backup of an earlier release"
+
+
+@pytest.mark.slow
+def test_a_backup_of_an_idle_standby_is_restored_without_the_archive(database: Database) -> None:
+    """Its WAL ends with the very record that makes it consistent."""
+    database.restore()
+    standby, own = database.sandbox / "standby", ("-h", database.sandbox, "-U", "postgres")
+    database.run(BIN / "pg_basebackup", *own, "-D", standby, "-R", "-c", "fast", "--no-sync")
+    database.run(BIN / "pg_ctl", "start", "-w", "-D", standby, "-o", "-p 5433", "-l", "log2")
+    backup = database.backup.with_name("standby.tar")
+    try:
+        database.write("idle")
+        database.sql("CHECKPOINT")
+        replayed = f"SELECT pg_last_wal_replay_lsn() > '{database.sql('SELECT pg_switch_wal()')}'"
+        ask = (BIN / "psql", *own, "-p", "5433", "-XAtc", replayed)
+        wait_until("the standby has all", lambda: database.run(*ask) == "t\n")
+        with backup.open("wb") as copy:
+            options = ("-p", "5433", "-D", "-", "-Ft", "-X", "fetch", "-c", "fast")
+            database.run(BIN / "pg_basebackup", *own, *options, stdout=copy)
+    finally:
+        database.run(BIN / "pg_ctl", "stop", "-w", "-m", "immediate", "-D", standby)
+    database.stop()
+    with backup.open("rb") as copy:
+        text = "import backups, wal; wal.ARCHIVE = ''; backups.read_backup('')"
+        database.python(text, stdin=copy)
+    options = ("-o", "-c archive_mode=off", "-l", "log2")  # its timeline may be in use there
+    database.run(BIN / "pg_ctl", "start", "-w", "-D", database.data, *options)
+    assert database.sql("SELECT word FROM words") == "idle"
+
+
+@pytest.mark.slow
+def test_wal_goes_with_the_backups_that_need_it(database: Database) -> None:
+    """This test comes last: it removes WAL that the others need."""
+    database.restore()
+    early = database.write("eight")
+    old = {"id": "old", "by_keep": False, "notes": database.notes}
+    old_backup, old_began = database.backup, database.began
+    database.backup = old_backup.with_name("new.tar")
+    database.back_up()
+    new = {"id": "new", "by_keep": True, "notes": database.notes}
+    late = database.write("nine")
+    before = {file.name for file in database.archive.glob("*/*")}
+
+    with pytest.raises(RuntimeError, match="holdfast backup delete old"):
+        database.command("prune", BACKUPS_KEPT=json.dumps([old | {"notes": None}, new]))
+    assert database.refusal(early, old["notes"]) == ""
+    database.command("prune", BACKUPS_KEPT=json.dumps([old, new]))
+
+    gone = before - {file.name for file in database.archive.glob("*/*")}
+    assert f"{old['notes']['FIRST_WAL']}.gz" in gone
+    assert not [name for name in gone if "history" in name]
+    assert database.refusal(late) == ""
+    assert database.restore(late) == "eight nine"
+    database.backup, database.began, database.notes = old_backup, old_began, old["notes"]
+    assert "Leave out --time" in database.refusal(early)
+    assert "Leave out --time" in database.refusal(early, notes={})
+    assert database.refusal("") == ""
+    assert database.restore() == ""

@@ -145,6 +145,9 @@ def test_deleted_keys_come_back_from_a_backup(service: Scheduler) -> None:
     holdfast(service.url, "backup", "now", "nightly", "--watch", "--timeout", "60")
     (backup,) = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
     assert (backup["name"], backup["instance"]) == ("nightly", "redis-0")
+    notes = backup["manifest"]["notes"]
+    assert client(service).info()["redis_version"] in notes["VERSION"]
+    assert notes["FORMAT"].startswith("REDIS00")
     holdfast(service.url, "backup", "verify", "--watch", "--timeout", "60")
 
     client(service).delete("colour")

@@ -6,6 +6,7 @@ from typing import Any
 
 from holdfast.core.framework.config import framework_of
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
+from holdfast.core.records.half_restored import REPLACES_LABEL, RESTORE_LABEL, is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.daemon.first_start import FirstStart
 from holdfast.mesos.messages import FrameworkSeen, Held, Presence
@@ -13,7 +14,7 @@ from holdfast.mesos.parse import parse_resource
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
-from holdfast.service.model import ServiceSpec
+from holdfast.service.model import ServiceSpec, backup_task
 from tests.simulation import resources
 from tests.simulation.clock import START
 from tests.simulation.machine import Task
@@ -21,6 +22,7 @@ from tests.simulation.mesos import Master
 from tests.simulation.registry import Known
 
 LATER_LABELS = {"reservation", "pod_configuration", "paused", "done", "run", "certificate"}
+LATER_LABELS |= {RESTORE_LABEL, REPLACES_LABEL}
 """The labels of volumes and tasks that release 0.1.0 did not set."""
 
 
@@ -135,8 +137,26 @@ def wrongly_rebuilt(
             made = rebuild(lost.service, parse_cluster(answer), START, Choices(ignored))
         except CannotRebuild:
             continue
-        for text in _misplaced(master, lost, made.services[lost.service.name].ledger):
+        ledger = made.services[lost.service.name].ledger
+        for text in _misplaced(master, lost, ledger):
             yield f"with {labels}, {text}"
+        if answer is told:
+            yield from _taken_for_data(lost, ledger)
+
+
+def _taken_for_data(lost: Ledger, made: Ledger) -> Iterator[str]:
+    """A restore that runs is known again, with its backup, and no volume is taken for its data."""
+    for name, pod in made.pods.items():
+        before = lost.pods.get(name)
+        if before is None or before.source is None or not is_half_restored(before):
+            continue
+        task = before.task(backup_task(before.source.backup))
+        if task is None or not any(each.id == task.id and each.live for each in pod.tasks):
+            continue
+        if not is_half_restored(pod):
+            yield f"the half restored volumes of {name} count as data"
+        elif pod.source != before.source:
+            yield f"{name} would get {pod.source} in place of {before.source}"
 
 
 def _misplaced(master: Master, lost: Ledger, made: Ledger) -> Iterator[str]:

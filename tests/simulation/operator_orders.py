@@ -12,6 +12,7 @@ from tests.simulation.victims import chosen, seconds_of
 from tests.simulation.world import NEIGHBOUR, World
 
 # -- the operator ---------------------------------------------------------------------------------
+from tests.unit.core.backups.saved import listed, saved
 
 
 def pod_restart(world: World, pick: int) -> None:
@@ -57,13 +58,10 @@ def restore_backup(world: World, pick: int) -> None:
     if found is None:
         return
     pod, backup = found
-    parameters = {"backup": backup.name, "snapshot": f"{pick:08x}", "force": True}
-    if pod.min_serving_copies is not None:
-        parameters["all"] = pod.type
-        if not pod.first_fills_others(backup.name):
-            names = (f"{pod.type}-{index}" for index in range(pod.count))
-            parameters["own"] = {name: f"{pick:07x}{i}" for i, name in enumerate(names)}
-    world.order(ev.Verb.POD_RESTORE, f"{pod.type}-0", **parameters)
+    said = {"name": backup.name, "count": pod.count, "for_all": bool(backup.member)}
+    run = [saved(f"{pick:07x}{n}"[-8:], f"{pod.type}-{n}", **said) for n in range(pod.count)]
+    together = pod.type if pod.min_serving_copies is not None else ""
+    world.order(ev.Verb.POD_RESTORE, run[0].id, found=listed(*run), force=True, all=together)
 
 
 def insist(world: World, pick: int) -> None:

@@ -319,6 +319,8 @@ class PlanJudge:
             orders = view.orders.get(plan.name)
             if plan.status is not Status.COMPLETE or orders is None or orders.forced:
                 continue
+            if plan.name in view.runs:  # one instance may back up for all; see backups/run_judge.py
+                continue
             first = self._first_of_run.get((plan.name, orders.run))
             if first is None or plan.name not in {own.name for own in view.service.plans}:
                 continue

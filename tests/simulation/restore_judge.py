@@ -1,15 +1,19 @@
 """Judges what is restored from backups.
 
 RESTORE: nothing runs on new volumes before the backup is on them. Where the first instance fills
-the others, no other one begins before that.
+the others, no other one begins before that. Whatever the records say, only the restore may pass
+the executor, and the disks that it fills name their backup.
 """
 
 from collections.abc import Callable
 
 from holdfast.core.records import encode as records
+from holdfast.core.records.half_restored import made_for
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import ServiceSpec, backup_task
 from holdfast.state.store import Writes
+from holdfast_executor.contract.launch import TaskLaunch
+from holdfast_executor.contract.restore_mark import ENV_RESTORES
 from tests.simulation.machine import Task, label_of
 from tests.simulation.resources import Json
 
@@ -40,14 +44,21 @@ class RestoreJudge:
         short = str(info["name"]).removeprefix(f"{name}-")
         if pod is None or not _is_of(pod, short, info["task_id"]["value"]):
             return  # it was decided before
-        if pod.source is not None and short == backup_task(pod.source.backup):
+        restores = pod.source is not None and short == backup_task(pod.source.backup)
+        if restores != (ENV_RESTORES in TaskLaunch.decode(info["data"]).environment):
+            self._violate("RESTORE", f"the executor is not told right what {short} of {name} is")
+        if restores and _volumes(pod) and not made_for(pod):
+            self._violate("RESTORE", f"the new volumes of {name} do not name their backup")
+        if restores:
             return
+        if made_for(pod) and self._lacks(pod):
+            self._violate("RESTORE", f"{short} of {name} starts on half restored volumes")
         assert self.target is not None
         spec = next((each for each in self.target.pods if each.type == pod.type), None)
         for other in (pod, self._pods.get(f"{pod.type}-0")):
             if other is None or other.source is None or spec is None:
                 continue
-            needed = other is pod or spec.first_fills_others(other.source.backup)
+            needed = other is pod or other.source.fills_others(spec)
             if needed and self._lacks(other):
                 self._violate("RESTORE", f"{short} of {name} starts before {other.name} has data")
 

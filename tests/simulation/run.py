@@ -1,6 +1,7 @@
 """Runs seeds of the simulation, on all cores, and shrinks what fails.
 
 python -m tests.simulation.run --seeds 1000 [--start 0] [--jobs 2]
+python -m tests.simulation.run --seeds 1000 --service backups
 python -m tests.simulation.run --start 17 --seeds 1 --trace
 python -m tests.simulation.run --start 17 --seeds 1 --faults 12.50:crash:3,40.00:removed:1
 """
@@ -11,7 +12,7 @@ import multiprocessing
 import sys
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from holdfast.service.model import ServiceSpec
@@ -31,6 +32,7 @@ from tests.simulation.services import (
 from tests.simulation.world import World, quiet
 
 MANY = "many in one framework"
+BACKUPS = "backups"
 POLICY, CHECK = " with a policy", " with a check"
 
 
@@ -46,6 +48,8 @@ class Outcome:
     trace: tuple[str, ...]
     seconds: float
     """Virtual seconds."""
+    seen: frozenset[str] = frozenset()
+    """The situations that have occurred, in a seed of BACKUPS."""
 
 
 def run(
@@ -60,6 +64,10 @@ def run(
     """
     wait = (5.0, 5.0, 60.0, 300.0)[seed // 7 % 4] if patience is None else patience
     service = service or service_of(seed)
+    if service == BACKUPS:
+        from tests.simulation.backups.run import run_backups  # only these seeds need greenlet
+
+        return run_backups(seed, faults, patience)
     chosen = tuple(plan(seed) if faults is None else faults)
     if faults is None and service == BACKED_UP:
         chosen = tuple(with_restores(seed, chosen))
@@ -72,24 +80,31 @@ def run(
             world = HandoverWorld(seed)
         else:  # each fifth has a machine in another region, which no service may use
             world = World(seed, _spec(service, seed), abroad=seed % 5 == 1)
-        for fault in chosen:
-            world.clock.at(fault.at, lambda fault=fault: _do(world, fault))  # type: ignore[misc]
         world.gives_back = any(fault.kind in OF_DATA for fault in chosen)
-        end = (chosen[-1].at if chosen else 0.0) + wait
-        try:
-            while world.clock.now < end and not world.judge.violations:
-                world.clock.run_until(min(end, world.clock.now + 5.0))
-            if not world.judge.violations:
-                world.heal()
-                world.settle()
-        except Exception as error:  # noqa: BLE001 - a crash of the core is a finding like any other
-            import traceback
-
-            world.judge.violate("EXCEPTION", f"{error!r}")
-            world.trace.extend(traceback.format_exc().splitlines())
+        play(world, chosen, wait, _do)
     violations = tuple(world.judge.violations)
     trace = tuple(world.trace) if violations or faults is not None else ()
     return Outcome(seed, service, chosen, world.clock.steps, violations, trace, world.clock.now)
+
+
+def play(
+    world: World, faults: Sequence[Fault], wait: float, do: Callable[[World, Fault], None]
+) -> None:
+    """Let the faults happen, mend all `wait` seconds after the last, and judge the end."""
+    for fault in faults:
+        world.clock.at(fault.at, functools.partial(do, world, fault))
+    end = (faults[-1].at if faults else 0.0) + wait
+    try:
+        while world.clock.now < end and not world.judge.violations:
+            world.clock.run_until(min(end, world.clock.now + 5.0))
+        if not world.judge.violations:
+            world.heal()
+            world.settle()
+    except Exception as error:  # noqa: BLE001 - a crash of the core is a finding like any other
+        import traceback
+
+        world.judge.violate("EXCEPTION", f"{error!r}")
+        world.trace.extend(traceback.format_exc().splitlines())
 
 
 def service_of(seed: int) -> str:

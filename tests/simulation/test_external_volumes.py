@@ -20,6 +20,7 @@ from tests.simulation.conformance.cluster import Cluster
 from tests.simulation.run import report, run
 from tests.simulation.world import World, quiet
 from tests.simulation.writer_judge import FENCING
+from tests.unit.core.backups.saved import listed, saved
 
 PLAIN = ExternalVolumeSpec("disk", "plain", "disk")
 UNDECLARED = replace(PLAIN, driver_name=FENCING)
@@ -245,7 +246,7 @@ def test_a_restore_waits():
     pod = replace(DB, tasks=(WITH_DATA, services._backup("nightly")), min_serving_copies=None)
     spec = replace(service(pod), plans=services.backup_plans("db", "nightly"))
     cluster = Storage(spec=spec).deployed().cut()
-    status, text = cluster.answer(Verb.POD_RESTORE, backup="nightly", snapshot="1234abcd")
+    status, text = cluster.answer(Verb.POD_RESTORE, "1a2b3c4d", found=listed(saved()), force=True)
     assert (status, "--yes-stopped db-0" in text) == (200, True)
     cluster.waits()
 

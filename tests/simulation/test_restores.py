@@ -5,13 +5,33 @@ from collections.abc import Callable
 import pytest
 
 from holdfast.core.instances import pod_plans
+from holdfast.core.offers import evaluator
 from holdfast.core.plans.start_order import StartOrder
+from holdfast.core.records.encode import pod_from_json
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.pods import Pod
+from holdfast.rebuild import service as rebuilt_service
 from holdfast.service.model import ServiceSpec
+from holdfast.state.store import Writes
 from tests.simulation.run import report, run, shrink
 from tests.simulation.services import BACKED_UP
+from tests.simulation.world import World
 
 SEEDS = range(12)
+
+
+@pytest.fixture(autouse=True)
+def rebuilds_during_restores(monkeypatch: pytest.MonkeyPatch) -> None:
+    """`--rebuild` is judged shortly after each record of an instance that is being restored."""
+    right = World._stored
+
+    def stored(world: World, writes: Writes) -> None:
+        right(world, writes)
+        pods = (pod_from_json(data) for path, data in writes if data and path.startswith("pods/"))
+        if any(pod.has_live_tasks and is_half_restored(pod) for pod in pods):
+            world.clock.after(0.2, world.try_rebuild)
+
+    monkeypatch.setattr(World, "_stored", stored)
 
 
 def test_nothing_serves_before_its_data_is_restored() -> None:
@@ -35,10 +55,26 @@ def lets_the_others_begin_empty(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(StartOrder, "awaits_data", lambda self, name, spec: self._predecessor(name))
 
 
-@pytest.mark.parametrize("plant", [serves_before_the_data_is_there, lets_the_others_begin_empty])
+def labels_no_volume(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(evaluator, "restore_labels", lambda ledger, name: {})
+
+
+def rebuilds_without_the_restore(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(rebuilt_service, "last_restore", lambda service, instance, held: None)
+
+
+@pytest.mark.parametrize(
+    ("plant", "invariant"),
+    [
+        (serves_before_the_data_is_there, "RESTORE"),
+        (lets_the_others_begin_empty, "RESTORE"),
+        (labels_no_volume, "RESTORE"),
+        (rebuilds_without_the_restore, "REBUILD"),
+    ],
+)
 def test_a_planted_bug_is_seen(
-    plant: Callable[[pytest.MonkeyPatch], None], monkeypatch: pytest.MonkeyPatch
+    plant: Callable[[pytest.MonkeyPatch], None], invariant: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     plant(monkeypatch)
     found = (run(seed, service=BACKED_UP).violations for seed in SEEDS)
-    assert any("RESTORE" in text for violations in found for text in violations)
+    assert any(invariant in text for violations in found for text in violations)

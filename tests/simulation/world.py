@@ -24,7 +24,7 @@ from holdfast.core.recovery.proposal import REPLACE_POD
 from holdfast.core.volumes.named import held_by
 from holdfast.service.encode import config_id
 from holdfast.service.hosted import Hosted
-from holdfast.service.model import Goal, ServiceSpec
+from holdfast.service.model import Goal, ServiceSpec, backup_task, trial_plan
 from holdfast.state.store import Writes
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import command_for
@@ -56,6 +56,7 @@ class World:
     """The cluster. `trace` holds what happened, one line each."""
 
     scheduler_type: type[Scheduler] = Scheduler
+    agent_type: type[Agent] = Agent
     _backup: Mapping[str, bytes] = {}
     gives_back = False
     """Whether the operator wants a volume back in the end, if one is retired."""
@@ -71,7 +72,7 @@ class World:
         self.judge = Judge(self.clock, self.records, self.log, self.coordinator)
         self.master = Master(self.clock, self.judge, self.log, (spec.role,))
         self.agents = [
-            Agent(number, self.clock, self.judge, self.log, f"zone-{number % 3}")
+            self.agent_type(number, self.clock, self.judge, self.log, f"zone-{number % 3}")
             for number in range(1, machines + 1)
         ]
         if abroad:
@@ -152,7 +153,7 @@ class World:
 
     def lose_records(self, seconds: float) -> None:
         """ZooKeeper is wiped, which the scheduler does not survive, and restored after a while."""
-        if not self.newest.alive or self.uninstalling:
+        if not self.newest.alive or self.uninstalling or self._backup:
             return
         self.log("the records are lost")
         self.try_rebuild()
@@ -305,7 +306,7 @@ class World:
                     self.judge.plans.overruled.add(pod)
                 self._get_other_data(together)
             case ev.Verb.POD_RESTORE:
-                self._get_other_data(command.all, pod)
+                self._get_other_data(command.all, command.instance)
             case ev.Verb.RECOVER:  # it is about what has failed, and asks nobody
                 self.judge.plans.overruled.update(_replaced_by(command.seen))
                 self.judge.recovery.ordered.update(_replaced_by(command.seen))
@@ -543,8 +544,8 @@ class World:
         Plans of one's own that were interrupted stay so.
         """
         view = self.newest.view
-        if any(plan.errors for plan in view.plans):  # it was changed before the refused one came
-            self.update_to(self.target, leads=False)
+        if any(plan.errors and not _has_runs(plan.name) for plan in view.plans):
+            self.update_to(self.target, leads=False)  # it was changed before the refused one came
         self._go_back()  # from an order that was given before all faults ended, and taken up after
         for pod in view.paused:
             self.order(ev.Verb.POD_RESUME, pod)
@@ -682,8 +683,12 @@ class World:
         return True
 
     def _rests(self, plan: Plan) -> bool:
-        """Whether it is a plan of one's own that nobody has started, or that was interrupted."""
-        return plan.name in self.own_plans() and plan.interrupted
+        """Whether it is a plan of one's own that nobody has started, or that was interrupted.
+
+        A run of a backup that has failed is over, too.
+        """
+        failed = _has_runs(plan.name) and plan.status is Status.ERROR
+        return failed or (plan.name in self.own_plans() and plan.interrupted)
 
     def _running(self) -> set[str]:
         return {task.id for a in self.agents for task in a.tasks.values() if task.alive}
@@ -766,6 +771,11 @@ class World:
                 yield f"{name} has volumes on record that do not exist: {sorted(missing)}"
 
 
+def _has_runs(plan: str) -> bool:
+    """Whether it is the plan of a backup, or of its test restores."""
+    return plan.startswith((backup_task(""), trial_plan("")))
+
+
 def _replaced_by(orders: tuple[str, ...]) -> list[str]:
     """The pod instances that an order to recover replaces."""
     return [o.removeprefix(f"{REPLACE_POD} ") for o in orders if o.startswith(REPLACE_POD)]
@@ -798,6 +808,8 @@ class Promises:
     def _keep(self, command: ev.Command, outcome: Outcome | None) -> None:
         if command.verb is ev.Verb.RECOVER:
             self._interrupted[RECOVERY] = None  # to have it go on may be among what is agreed to
+        if command.verb is ev.Verb.BACKUP_VERIFY:  # it starts its plan
+            self._interrupted[trial_plan(command.backup)] = None
         effect = {
             ev.Verb.PLAN_START: False,
             ev.Verb.PLAN_STOP: True,
@@ -806,8 +818,10 @@ class Promises:
             ev.Verb.PLAN_RESTART: False,
         }.get(command.verb)
         if effect is None or (command.phase is not None and outcome is not None):
-            if command.verb is ev.Verb.PLAN_RESTART:
-                self._interrupted[command.target] = None  # a restarted phase may go on, too
+            # A restarted phase may go on, too. The only phase of a backup stands for its plan.
+            of_backup = effect is not None and _has_runs(command.target)
+            if command.verb is ev.Verb.PLAN_RESTART or of_backup:
+                self._interrupted[command.target] = None
         elif outcome is None:  # nobody knows whether it was stored
             self._interrupted[command.target] = None
         elif outcome is Outcome.DONE:

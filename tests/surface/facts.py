@@ -19,6 +19,7 @@ FROZEN = Path(__file__).with_name("released")
 AT_MOST = " <="
 _KEYS = ("answer ", "json ")
 _ID = re.compile(r"[0-9a-f]{8}[0-9a-f-]{8,}")
+_RELEASE_AS_KEY = re.compile(r"(?<=\.executors\.)[0-9.]+")
 _TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", type(None): "null"}
 
 
@@ -50,13 +51,15 @@ def with_value(subject, value):
 
 def broken(released, present):
     """Return the released facts that no longer hold, each with what holds in its place."""
-    present = set(present)
+    released, present = (
+        {_RELEASE_AS_KEY.sub("*", line) for line in each} for each in (released, present)
+    )
     present |= {f"{line.rpartition(' ')[0]} null" for line in present if line.startswith(_KEYS)}
     by_subject = defaultdict(list)
     for line in sorted(present):
         by_subject[_subject(line)].append(line)
     found = {}
-    for line in set(released) - present:
+    for line in released - present:
         instead = by_subject[_subject(line)]
         if not (AT_MOST in line and any(_words(other) <= _words(line) for other in instead)):
             found[line] = instead

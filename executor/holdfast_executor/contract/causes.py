@@ -11,12 +11,15 @@ CAUSES_LABEL = "holdfast.causes"
 """The codes, separated by commas. It is there even without any."""
 FULL_VOLUME_LABEL = "holdfast.full-volume"
 """The path of a volume that is full; one label for each."""
+RESTORE_MARK_LABEL = "holdfast.restore-mark"
+"""The mark of a half restored volume, unless that is empty."""
 
 OUT_OF_MEMORY = "out_of_memory"
 HEALTH_CHECK = "health_check"
 DISK_FULL = "disk_full"
 PORT_IN_USE = "port_in_use"
 NOT_STARTED = "not_started"
+HALF_RESTORED = "half_restored"
 
 
 class Causes(NamedTuple):
@@ -24,10 +27,13 @@ class Causes(NamedTuple):
 
     codes: tuple[str, ...] = ()
     full_volumes: tuple[str, ...] = ()
+    restore_mark: str = ""
 
     def labels(self) -> dict[str, Any]:
         """Return them as mesos.v1.Labels."""
         volumes = [{"key": FULL_VOLUME_LABEL, "value": path} for path in self.full_volumes]
+        if self.restore_mark:
+            volumes.append({"key": RESTORE_MARK_LABEL, "value": self.restore_mark})
         return {"labels": [{"key": CAUSES_LABEL, "value": ",".join(self.codes)}, *volumes]}
 
 

@@ -20,6 +20,9 @@ REST = 20
 busy.
 """
 
+COPIES = ".holdfast-snapshot"
+"""The folder of a backup with `snapshot: clone`. Its files share their blocks with the data."""
+
 _MARK = "holdfast-volume-use"
 """The owner of the process: it belongs to no task."""
 
@@ -59,7 +62,7 @@ class VolumeMeter:
             return
         output: list[bytes] = []
         pump = Pump(self._reactor, output.append)
-        command = ("nice", "-n", "19", "du", "-Dskx", "--", *counted)
+        command = ("nice", "-n", "19", "du", "-Dskx", f"--exclude={COPIES}", "--", *counted)
         environment = {"PATH": os.environ.get("PATH", os.defpath)}
         nowhere = os.open(os.devnull, os.O_WRONLY)
         try:

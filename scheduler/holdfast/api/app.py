@@ -22,6 +22,8 @@ from holdfast.api.auth.credentials import CredentialsFile
 from holdfast.api.context import Context, Unanswered, context_of
 from holdfast.api.routes import (
     artifacts,
+    backup_list,
+    backup_runs,
     backups,
     certificates,
     configurations,
@@ -39,6 +41,8 @@ from holdfast.api.routes import (
     plans,
     pods,
     recover,
+    repositories,
+    restore,
     services,
     state,
     uninstall,
@@ -61,6 +65,7 @@ MESSAGE_LENGTH = 10_000
 OF_BOTH = (
     maintenance.router,
     orphans.router,
+    repositories.router,
     endpoints.shared,
     definitions.shared,
     events.router,
@@ -82,6 +87,9 @@ OF_SERVICE = (
     recover.router,
     certificates.router,
     volumes.router,
+    backup_list.router,
+    backup_runs.router,
+    restore.router,
     backups.router,
     uninstall.router,
     endpoints.router,

@@ -13,13 +13,14 @@ from starlette.requests import HTTPConnection
 from holdfast.api.answers import as_json, look_up
 from holdfast.api.auth.access import caller
 from holdfast.api.server.sessions import NO_EXECUTORS, Executors
-from holdfast.backup.choice import FindBackups
-from holdfast.backup.restic import no_backups
+from holdfast.backup.listing import Lister
+from holdfast.backup.store import BackupStore
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
 from holdfast.core.events import Command, Order
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.records.catalog import Found
 from holdfast.core.view import View
 from holdfast.discovery.leader_watch import NO_LEADERS, Leaders
 from holdfast.engine.event_log import EventLog
@@ -39,6 +40,9 @@ STATUS = {
 
 AskMaster = Callable[[Collection[str]], Inventory]
 """Asks the leading master once about these roles. Raises NoInventory."""
+
+FindBackups = Callable[[ServiceSpec, str], Found]
+"""Lists the backups of a service: its own, or those of the service that is named."""
 
 Read = Callable[[Hosted], ServiceSpec]
 """Reads a definition. Raises ServiceError, or SettingsError if a setting is missing."""
@@ -114,7 +118,8 @@ class Context:
     agents: Agents = NO_AGENTS
     executors: Executors = NO_EXECUTORS
     vitals: Callable[[], Vitals] = Vitals
-    find_backups: FindBackups = no_backups
+    find_backups: FindBackups = Lister().find
+    backup_store: BackupStore = field(default_factory=BackupStore)
     leaders: Leaders = NO_LEADERS
     streams: set[object] = field(default_factory=set)
     """The open streams of events."""

@@ -1,27 +1,32 @@
 """Copies the scheduler's own records to a repository, and reads them back when they are lost."""
 
-import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 from threading import Event
 from typing import Any
 
 import orjson
 import structlog
 
-from holdfast.backup.agent.commands import Failed
-from holdfast.backup.agent.restic import Restic, repository_of
+from holdfast.backup.agent.restic import Restic
 from holdfast.backup.repositories import Repositories
+from holdfast.backup.restic import open_folder
+from holdfast.core.backups.repositories import why_unread
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
-from holdfast.service.instance_names import service_key
+from holdfast.core.repository import retention, upkeep
+from holdfast.core.repository.trouble import Failed
+from holdfast.service.hosted import index_folder, records_folder
 from holdfast.state.format import OldestReader, check_features, read_schema
 from holdfast.state.store import Record, SchemaMismatch, StoreError, Writes
 from holdfast.upgrade.errors import CannotUpgrade
 from holdfast.upgrade.formats import converted, format_of
 
 FILE = "records.json"
-KEEP = ("--keep-last", "24", "--keep-hourly", "48", "--keep-daily", "30")
+KEEP = {"last": 24, "hourly": 48, "daily": 30}
+SECONDS = 600.0
+"""The time for each step of restic."""
+
 FIRST_SECONDS = 5.0
 """The delay of the first copy after the start of a scheduler."""
 
@@ -45,50 +50,61 @@ class RecordsArchive:
     repositories: Repositories
     framework: str
 
-    @property
-    def _restic(self) -> Restic:
-        """Return restic for the folder of the framework, where no service of that name has one."""
-        known = {each.name: each for each in self.repositories.repositories}
-        repository = known[self.repositories.records]
-        folder = f"{service_key(self.framework)}/records"
-        environment = {**os.environ, **repository_of(repository.environment, folder)}
-        return Restic(str(self.repositories.restic), environment, repository.masked)
+    def _folder(self, folder: str = "", writes: bool = False) -> Restic:
+        known, folder = self.repositories, folder or records_folder(self.framework)
+        return open_folder(known, known.records, folder, limit=SECONDS, writes=writes)
 
-    def save(self, records: Mapping[str, Record]) -> None:
-        """Store a copy, and remove old ones. Raises Failed."""
-        restic = self._restic
-        restic.open()
+    def save(self, records: Mapping[str, Record], witnesses: Iterable[str] = ()) -> None:
+        """Store a copy, and remove old ones. Raises Failed.
+
+        The first copy needs a password that opens the index, or else the first of the folders
+        `witnesses` that exists.
+        """
+        folder = self._folder(writes=True)
+        if folder.snapshots() is None:
+            for witness in (index_folder(self.framework), *witnesses):
+                if self._folder(witness).snapshots() is not None:
+                    break
+            folder.create()
         schema = str(OldestReader(list(records.items())).format)
-        restic.run(
-            *("backup", "--quiet", "--no-cache", "--stdin", "--stdin-filename", FILE),
-            *("--host", self.framework),
-            input=orjson.dumps({"schema": schema, "records": dict(records)}),
-        )
-        restic.run("forget", "--no-cache", "--prune", "--group-by", "host", *KEEP)
+        new = folder.save(FILE, (), [orjson.dumps({"schema": schema, "records": dict(records)})])
+        copies = upkeep.listed(folder)
+        kept = (new, *(each.id for each in retention.by_policy(copies, KEEP)))  # `new` may be short
+        if old := [each for each in copies if not each.id.startswith(kept)]:
+            upkeep.remove(folder, old)
 
-    def times(self) -> dict[str, str]:
-        """Return when each copy was made, by its id, the latest first. Raises NoCopy."""
+    def times(self, whole: bool = True) -> dict[str, str]:
+        """Return when each copy was made, by its id, the latest first. Raises NoCopy, with `whole`
+        also if only some can be read."""
         try:
-            told = self._restic.snapshots()
+            copies = (upkeep.listed if whole else upkeep.readable)(self._folder())
         except Failed as error:
-            raise NoCopy(str(error)) from error
-        made = {each["short_id"]: datetime.fromisoformat(each["time"]) for each in told}
-        latest_first = sorted(made.items(), key=lambda each: each[1], reverse=True)
-        return {id_: f"{at:%Y-%m-%d %H:%M:%S %Z}" for id_, at in latest_first}
+            raise self._unreadable(error) from error
+        return {
+            each.short_id: f"{datetime.fromtimestamp(each.at, UTC):%Y-%m-%d %H:%M:%S %Z}"
+            for each in reversed(copies)
+        }
+
+    def _unreadable(self, error: Failed) -> NoCopy:
+        name = self.repositories.records
+        return NoCopy(f"repository {name} cannot be read: {why_unread(error, name)}")
 
     def load(self, id_: str) -> dict[str, Record]:
         """Return the records of a copy or of the `latest`, in the present format. Raises NoCopy."""
-        made = self.times()
+        made = self.times(whole=id_ == LATEST)
         if not made:
-            raise NoCopy(f"there is no copy of the records of {self.framework}")
+            raise NoCopy(
+                f"there is no copy of the records of {self.framework} in repository"
+                f" {self.repositories.records}. Check its `url`"
+            )
         chosen = next(iter(made)) if id_ == LATEST else id_
         if chosen not in made:
             listed = ", ".join(f"{one} ({at})" for one, at in made.items())
             raise NoCopy(f"expected `{LATEST}` or one of {listed}, found {id_!r}")
         try:
-            raw = self._restic.run("dump", "--no-lock", "--no-cache", chosen, FILE)
+            raw = b"".join(self._folder().read(chosen, FILE))
         except Failed as error:
-            raise NoCopy(str(error)) from error
+            raise self._unreadable(error) from error
         records = records_of_copy(chosen, raw)
         log.info(f"the records of {made[chosen]} were found", copy=chosen, records=len(records))
         return records
@@ -101,8 +117,10 @@ def records_of_copy(id_: str, raw: str | bytes) -> dict[str, Record]:
         schema = read_schema(copy["schema"].encode(), f"of copy {id_}")
         check_features(copy["records"], f"of copy {id_}")
         return converted(copy["records"], format_of(schema.number, copy["records"]))
-    except (SchemaMismatch, CannotUpgrade) as error:
-        raise NoCopy(str(error).partition(" Nothing was changed")[0].rstrip(".")) from error
+    except SchemaMismatch as error:
+        raise NoCopy(f"{error.cause}. Use the release that made it, or an earlier copy") from error
+    except CannotUpgrade as error:
+        raise NoCopy(str(error)) from error
     except (orjson.JSONDecodeError, KeyError, TypeError, AttributeError) as error:
         raise NoCopy(f"copy {id_} is damaged ({error!r}); name an earlier one") from error
 
@@ -118,7 +136,10 @@ def replacing(stored: Mapping[str, Record], copy: Mapping[str, Mapping[str, Any]
 
 
 def keep_copies(
-    archive: RecordsArchive, read: Callable[[], Mapping[str, Record]], stop: Event
+    archive: RecordsArchive,
+    read: Callable[[], Mapping[str, Record]],
+    stop: Event,
+    witnesses: Callable[[], Iterable[str]] = tuple,
 ) -> None:
     """Copy the records every ten minutes until `stop` is set. A failure is logged, and tried again.
 
@@ -131,7 +152,7 @@ def keep_copies(
             records = read()
             if not records.get(FRAMEWORK_PATH, {}).get("id"):
                 continue
-            archive.save(records)
+            archive.save(records, witnesses())
         except (Failed, StoreError) as error:
             log.warning("the records could not be copied to the repository", reason=str(error))
             pause = AGAIN_SECONDS

@@ -3,34 +3,32 @@
 import hashlib
 import json
 import shutil
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import structlog
-
-from holdfast.backup.on_agent import SHARED
+from holdfast.backup.agent.restic import URL
+from holdfast.backup.urls import plain_url, why_refused
+from holdfast.core.repository.work import PASSWORD
 from holdfast.secrets.delivery import RepositoryAccess
 from holdfast.service.document import Null, parse
 from holdfast.service.env_file import EnvFileError, read_env_file
+from holdfast.service.hosted import index_folder
 from holdfast.service.problems import Report, Stopped
 from holdfast.service.section import Entry, Keys, Section, open_section
 from holdfast_executor.contract.masking import Mask
 
 FILE = Keys(("repositories", "records"))
 REPOSITORY = Keys(("url", "env-file", "services"))
-PASSWORD = "RESTIC_PASSWORD"
 ANY_SERVICE = "*"
-
-log = structlog.get_logger("holdfast")
 
 
 class BadRepositories(Exception):
     """The file cannot be used; the text has all that is wrong with it."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Repository:
     """`environment` is what restic needs to work on it, and holds its credentials. `services` of a
     framework of many may use it; a single service may use all repositories. `env_file` is
@@ -41,6 +39,23 @@ class Repository:
     environment: Mapping[str, str] = field(repr=False)
     services: frozenset[str] = frozenset()
     env_file: Path | None = None
+
+    @property
+    def path(self) -> Path | None:
+        """Its folder; None for other storage."""
+        url = self.environment[URL]
+        return Path(url) if url.startswith("/") else None
+
+    def reload(self) -> str:
+        """Read the env-file again. Return why it cannot be used; then the credentials stay."""
+        if self.env_file is None:
+            return ""
+        try:
+            told = _credentials(self.env_file)
+        except EnvFileError as error:
+            return str(error)
+        self.environment = {**told, URL: self.environment[URL]}
+        return ""
 
     def masked(self, text: str) -> str:
         """Return a message of restic without the credentials."""
@@ -65,14 +80,16 @@ class Repositories:
         """The name under which agents fetch restic, which tells its content."""
         return f"restic-{self.restic_sha256}"
 
-    def for_agents(self, artifacts: str, many: bool = False) -> dict[str, RepositoryAccess]:
+    def named(self, name: str) -> Repository:
+        """Return one of them. Raises KeyError."""
+        return {each.name: each for each in self.repositories}[name]
+
+    def for_agents(self, artifacts: str, many: str = "") -> Mapping[str, RepositoryAccess]:
         """Return what the program on agents is told of each, by name; `artifacts` is the URL of the
-        folder where it finds restic. `many`: for a framework of many services."""
-        allowed = self.allowed(many)
-        return {
-            each.name: self._access(each, artifacts, allowed[each.name])
-            for each in self.repositories
-        }
+        folder where it finds restic. `many` is the name of a framework of many services. Its
+        index vouches for the password with which a new service begins."""
+        witnesses = (index_folder(many),) if many else ()
+        return _ForAgents(self, artifacts, self.allowed(bool(many)), witnesses)
 
     def allowed(self, many: bool) -> dict[str, frozenset[str] | None]:
         """Return which services may use each, by name; None for all."""
@@ -81,30 +98,31 @@ class Repositories:
             for each in self.repositories
         }
 
-    def mark_folders(self) -> None:
-        """Make the folders among them, with a file by which agents know that they have the same
-        disk. That disk may not answer, and the scheduler must start all the same."""
-        for each in self.repositories:
-            if (url := each.environment["RESTIC_REPOSITORY"]).startswith("/"):
-                try:
-                    Path(url).mkdir(parents=True, exist_ok=True)
-                    if not Path(url, SHARED).exists():
-                        Path(url, SHARED).touch()
-                except OSError as error:
-                    log.warning(
-                        f"Backup repository {each.name}: {error}. Agents make no backups there"
-                        f" until {url} has a file {SHARED}"
-                    )
 
-    def _access(
-        self, repository: Repository, artifacts: str, services: frozenset[str] | None
-    ) -> RepositoryAccess:
+@dataclass(frozen=True, slots=True)
+class _ForAgents(Mapping[str, RepositoryAccess]):
+    """Has the credentials as the env-files were last read."""
+
+    known: Repositories
+    artifacts: str
+    allowed: Mapping[str, frozenset[str] | None]
+    witnesses: tuple[str, ...]
+
+    def __getitem__(self, name: str) -> RepositoryAccess:
+        environment = self.known.named(name).environment
         told = {
-            "environment": dict(repository.environment),
-            "restic_url": f"{artifacts}/{self.artifact}",
-            "restic_sha256": self.restic_sha256,
+            "environment": dict(environment),
+            "restic_url": f"{self.artifacts}/{self.known.artifact}",
+            "restic_sha256": self.known.restic_sha256,
+            "witnesses": self.witnesses,
         }
-        return RepositoryAccess(json.dumps(told).encode(), services, repository.environment)
+        return RepositoryAccess(json.dumps(told).encode(), self.allowed[name], environment)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.allowed)
+
+    def __len__(self) -> int:
+        return len(self.allowed)
 
 
 NONE = Repositories((), Path(), "")
@@ -152,19 +170,25 @@ def _read(path: Path, report: Report) -> tuple[list[Repository], str]:
 
 
 def _repository(name: str, section: Section, folder: Path) -> Repository:
-    url = section.words("url").rstrip("/")
+    url = section.words("url")
     environment: dict[str, str] = {}
-    env_file = folder / section.words("env-file")
+    env_file = folder.absolute() / section.words("env-file")
     try:
-        environment = read_env_file(env_file)
+        environment = _credentials(env_file)
     except EnvFileError as error:
         section.error("env-file", str(error))
-    else:
-        if not environment.get(PASSWORD):
-            section.error(
-                "env-file",
-                f"has no {PASSWORD}, which backups are encrypted with. Keep a copy of it: nobody"
-                " can read a backup without it",
-            )
+    if url and (why := why_refused(url, environment)):
+        section.error("url", why)
     services = frozenset(text for _, _, text in section.texts("services"))
-    return Repository(name, {**environment, "RESTIC_REPOSITORY": url}, services, env_file)
+    return Repository(name, {**environment, URL: plain_url(url)}, services, env_file)
+
+
+def _credentials(env_file: Path) -> dict[str, str]:
+    """Return the variables of the file. Raises EnvFileError."""
+    found = read_env_file(env_file)
+    if not found.get(PASSWORD):
+        raise EnvFileError(
+            f"{env_file} has no {PASSWORD}, which backups are encrypted with. Keep a copy of it:"
+            " nobody can read a backup without it"
+        )
+    return found

@@ -1,194 +1,136 @@
-"""Lists the backups in repositories, which restic reads."""
+"""Opens folders of repositories for the scheduler, and measures and removes single backups."""
 
-import json
+import hashlib
 import os
-import subprocess
-from collections.abc import Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
-from functools import partial
+import stat
+import tempfile
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
 
-from holdfast.backup.agent.restic import MISSING, last_words, repository_of
-from holdfast.backup.agent.snapshots import (
-    UNMARKED,
-    format_of,
-    is_report,
-    required_by,
-    results,
-    run_of,
-    seconds,
-    why_unsupported,
-)
-from holdfast.backup.repositories import NONE, Repositories, Repository
-from holdfast.core.backups.faults import repository_fault
-from holdfast.service.hosted import backup_folder
-from holdfast.service.model import ServiceSpec
+from holdfast.backup import folders
+from holdfast.backup.agent.restic import STALL_SECONDS, URL, Options, Restic, json_in
+from holdfast.backup.repositories import Repositories
+from holdfast.core.records.catalog import Backup
+from holdfast.core.repository import upkeep
+from holdfast.core.repository.contents import Partial
+from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
 
-UNKNOWN = "the scheduler does not know it: add it to the file of --backup-repositories"
-AT_ONCE = 4
-SECONDS = 20.0
-"""The time in which a repository must answer."""
+SECONDS = 18.0
+"""The time in which a repository must answer. The command line waits 30 s."""
 
 REMOVE_SECONDS = 600.0
 """The same for what removes data, and packs the rest anew."""
 
+LOCK_SECONDS = 15.0
+"""How long a deletion waits for a lock, or for restic to get further."""
 
-@dataclass(frozen=True, slots=True)
-class Backup:
-    """A complete backup: `name` is that of svc.yml, `at` when it began, in seconds since the epoch.
+NOT_INHERITED = (
+    *("RESTIC_REPOSITORY_FILE", "RESTIC_PASSWORD_FILE", "RESTIC_PASSWORD_COMMAND"),
+    FORMER_PASSWORD,
+)
+"""Variables of the scheduler that would override those of `env-file`."""
 
-    `verified` tells whether it could be restored on trial, None if nobody has tried. `run` is the
-    number of the plan's run that made it, which is the same for all instances. A reader must know
-    its `format` and the features that it `requires`; `unsupported` says why this release does not.
+
+def open_folder(
+    repositories: Repositories,
+    name: str,
+    folder: str,
+    *,
+    limit: float | None = SECONDS,
+    stall: float = STALL_SECONDS,
+    writes: bool = False,
+    password: str = "",
+) -> Restic:
+    """Return a folder of the repository of that name. It needs no cache, and so no HOME.
+
+    `limit` and `stall` are as in `Options`. With a `password`, only that one is tried.
+    What it `writes` in a repository that is a folder locks no service out. Raises Failed.
     """
-
-    id: str
-    name: str
-    instance: str
-    at: float
-    repository: str
-    verified: bool | None = None
-    run: int = 0
-    format: int | None = UNMARKED
-    requires: tuple[str, ...] = ()
-    unsupported: str = ""
-
-    def is_like(self, other: "Backup") -> bool:
-        """Return whether both are of the same instance, made in the same way."""
-        return (self.name, self.instance) == (other.name, other.instance)
-
-
-@dataclass(frozen=True, slots=True)
-class Found:
-    """All backups in the `repositories`, the latest first, and why some could not be read."""
-
-    backups: tuple[Backup, ...] = ()
-    unreadable: Mapping[str, str] = field(default_factory=dict)
-    repositories: Repositories = field(default=NONE, repr=False)
+    repository = repositories.named(name)
+    inherited = {key: value for key, value in os.environ.items() if key not in NOT_INHERITED}
+    environment = {**inherited, **repository.environment}
+    if password:
+        environment |= {PASSWORD: password, FORMER_PASSWORD: ""}
+    owner = None
+    if writes and repository.path is not None:
+        folders.make_service_folder(repository.path, folder.partition("/")[0])
+        owner = folders.owner_of(repository.path / folder)
+    if owner is not None and "TMPDIR" not in repository.environment:
+        environment.pop("TMPDIR", None)  # it may be open to root alone
+    options = Options(
+        limit=limit,
+        stall=stall,
+        own=folder.count("/") == 1,  # the index, or the copies of the records
+        note=_note_of(f"{environment[URL]}/{folder}") if writes else os.devnull,
+        masked=repository.masked,
+        of_service=False,
+        owner=owner,
+    )
+    return Restic(str(repositories.restic), environment, folder, options)
 
 
-def find_backups(
-    repositories: Repositories, service: ServiceSpec, made_by: str, many: bool = False
-) -> Found:
-    """Look into the repositories that the instances of the service have.
-
-    They have its own backups, or those `made_by` another service if that is not "". As one of
-    `many` services it gets nothing from a repository that does not list it.
-    """
-    known = {each.name: each for each in repositories.repositories}
-    asked = [
-        (task.backup.repository, f"{pod.type}-{index}", task.backup.name)
-        for pod, index in service.instances()
-        for task in pod.tasks
-        if task.backup is not None
-    ]
-    backups: list[Backup] = []
-    unreadable = {name: UNKNOWN for name, _, _ in asked if name not in known}
-    allowed = repositories.allowed(many)
-    for name in known.keys() & {name for name, _, _ in asked}:
-        if why := repository_fault(name, service.name, allowed):
-            unreadable[name] = why
-    wanted = [
-        (known[name], instance, backup)
-        for name, instance, backup in asked
-        if name not in unreadable
-    ]
-
-    def look(place: tuple[Repository, str, str]) -> None:
-        try:
-            folder = backup_folder(made_by or service.name, place[1], place[2])
-            backups.extend(_in(repositories, *place, folder))
-        except Unavailable as error:
-            unreadable[place[0].name] = str(error)
-
-    with ThreadPoolExecutor(AT_ONCE) as threads:
-        list(threads.map(look, wanted))
-    return Found(tuple(sorted(backups, key=lambda each: -each.at)), unreadable, repositories)
-
-
-no_backups = partial(find_backups, NONE)
-"""What a scheduler without repositories finds."""
-
-
-class Unavailable(Exception):
-    """A repository cannot be read, or a backup not be removed; the text says why."""
+def _note_of(url: str) -> str:
+    """Return the file by which the next scheduler on this machine knows the locks of a killed one.
+    Without it, they end after half an hour."""
+    with suppress(OSError):
+        notes = Path(tempfile.gettempdir(), f"holdfast-locks-{os.getuid()}")
+        notes.mkdir(0o700, exist_ok=True)
+        found = notes.lstat()
+        if (found.st_uid, found.st_mode) == (os.getuid(), stat.S_IFDIR | 0o700):
+            note = notes / hashlib.sha256(url.encode()).hexdigest()
+            note.touch()
+            return str(note)
+    return os.devnull
 
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """The bytes of a backup: as its command wrote them, and in the repository without it. Blocks
-    that other backups have, too, count for each."""
+    """The bytes of a backup: as its command wrote them, and in the repository. Blocks that other
+    backups have, too, count for each. None for what could not be measured."""
 
-    data: int
-    stored: int
-
-
-def measure(found: Found, service: str, backup: Backup) -> Size:
-    """Return the size of a backup of the service. Raises Unavailable."""
-    data, stored = (
-        json.loads(_of_it(found, service, backup, "stats", "--json", "--no-lock", "--mode", mode))
-        for mode in ("restore-size", "raw-data")
-    )
-    return Size(data["total_size"], stored["total_size"])
+    data: int | None
+    stored: int | None
 
 
-def remove(found: Found, service: str, backup: Backup) -> None:
-    """Delete a backup of the service. Raises Unavailable; then it is still there."""
-    _of_it(found, service, backup, "forget", "--prune", timeout=REMOVE_SECONDS)
-
-
-def _of_it(
-    found: Found, service: str, backup: Backup, *words: str, timeout: float = SECONDS
-) -> bytes:
-    """Return what a command of restic says of a backup."""
-    known = found.repositories
-    repository = next(each for each in known.repositories if each.name == backup.repository)
-    folder = backup_folder(service, backup.instance, backup.name)
-    return _run(known, repository, folder, *words, backup.id, timeout=timeout)
-
-
-def _in(
-    repositories: Repositories, repository: Repository, instance: str, backup: str, folder: str
-) -> Iterator[Backup]:
-    words = ("snapshots", "--json", "--no-lock", "--no-cache")
+def measure(repositories: Repositories, backup: Backup) -> Size:
+    """Return the size of a backup. Raises Failed."""
+    place, made = backup.place, backup.manifest
+    data = made.length if made else None
+    if backup.stored.damaged:
+        return Size(data, None)
+    folder = open_folder(repositories, place.repository, place.folder)
     try:
-        found = json.loads(_run(repositories, repository, folder, *words))
-    except Unavailable as error:
-        if not MISSING.search(str(error)):
+        data = folder.length(backup.stored.id) if data is None else data
+        told = folder.run("stats", "--json", "--no-lock", "--mode", "raw-data", backup.stored.id)
+    except Failed:  # if the repository answers, it is the backup that cannot be read
+        open_folder(repositories, place.repository, place.folder, limit=SECONDS / 3).snapshots()
+        return Size(data, None)
+    return Size(data, int(json_in(told)["total_size"]))
+
+
+def remove(repositories: Repositories, backup: Backup) -> str:
+    """Delete a backup. Return why its room is not free yet; "" if it is. Raises Failed unless it is
+    seen to be gone."""
+    place = backup.place
+    folder = open_folder(
+        repositories,
+        place.repository,
+        place.folder,
+        limit=REMOVE_SECONDS,
+        stall=LOCK_SECONDS,
+        writes=True,
+    )
+    try:
+        upkeep.remove(folder, [backup.stored])
+    except Failed as error:
+        if error.trouble in (Trouble.UNREACHABLE, Trouble.WRONG_PASSWORD):
             raise
-        return iter(())  # nothing was backed up yet
-    tried = results(found)
-    return (
-        Backup(
-            *(each["short_id"], backup, instance, seconds(each["time"]), repository.name),
-            verified=tried.get(each["short_id"]),
-            run=run_of(each),
-            format=format_of(each),
-            requires=tuple(required_by(each)),
-            unsupported=why_unsupported(each),
-        )
-        for each in found
-        if not is_report(each)
-    )
-
-
-def _run(
-    repositories: Repositories,
-    repository: Repository,
-    folder: str,
-    *words: str,
-    timeout: float = SECONDS,
-) -> bytes:
-    """Return what restic says of a folder."""
-    try:
-        ended = subprocess.run(
-            [str(repositories.restic), *words],
-            env={**os.environ, **repository_of(repository.environment, folder)},
-            capture_output=True,
-            timeout=timeout,
-        )
-    except subprocess.TimeoutExpired:
-        raise Unavailable(f"it did not answer within {timeout:g} s") from None
-    if ended.returncode != 0:
-        raise Unavailable(repository.masked(last_words(ended.stderr, ended.returncode)))
-    return ended.stdout
+        left = open_folder(repositories, place.repository, place.folder).snapshots()
+        if left is None or isinstance(left, Partial):
+            raise
+        if any(each["id"] == backup.stored.id for each in left):
+            raise
+        return str(error)
+    return ""

@@ -9,6 +9,10 @@ from dataclasses import replace
 from functools import partial
 
 from holdfast.core import events as ev
+from holdfast.core.backups.checks import BackupChecks
+from holdfast.core.backups.give_way import give_way_to_restores
+from holdfast.core.backups.repositories import RepositoryTroubles
+from holdfast.core.backups.restore_order import RestoreOrders
 from holdfast.core.backups.schedule import BackupSchedule
 from holdfast.core.certificate_renewal import CertificateRenewal
 from holdfast.core.commands.handler import CommandHandler
@@ -94,9 +98,13 @@ class Core:
         self._waits = Waits(ledger, self._demand)
         self._readiness = Readiness(ledger, self._reconciler)
         checks = DisruptionChecks(ledger, self._out, settings.domains, new_id)
+        self._backup_checks = BackupChecks(ledger, self._out, new_id)
         self._inspections = Inspections(self._out)
         self._headroom = Headroom(ledger, settings.executor, self._inspections)
-        self._gate = Gate(ledger, checks, self._headroom.refusal, partial(recovery_pause, ledger))
+        paused = partial(recovery_pause, ledger)
+        self._gate = Gate(
+            ledger, checks, self._headroom.refusal, paused, self._backup_checks.refusal
+        )
         self._stopper = TaskStopper(ledger, self._out, new_id, self._gate)
         self._tasks = TaskTracker(
             *(ledger, self._out, self._reconciler, self._readiness, self._failed_calls),
@@ -125,6 +133,7 @@ class Core:
             self._evaluator.unexpected,
             self._uninstall,
             self._restores,
+            RestoreOrders(ledger, settings.executor, self._backup_checks),
             self._unreachable,
             new_id,
             self._tasks.kill,
@@ -133,8 +142,9 @@ class Core:
             self._errors,
         )
         self._schedule = BackupSchedule(
-            ledger, self._coordinator, self._commands.carry_out, conduct.repositories
+            ledger, self._backup_checks, self._commands.carry_out, conduct.repositories
         )
+        self._repositories = RepositoryTroubles()
         self._update_fails = False
         self.unfinished = False
         """Whether offers are left to be used, so that the next step is wanted at once."""
@@ -191,6 +201,8 @@ class Core:
             former_ids=ledger.framework.former,
             notes=tuple(ledger.unrecorded.notes),
             backups=dict(ledger.backups),
+            runs=ledger.runs,
+            results=ledger.results,
             used=ledger.used,
             sizes=ledger.sizes,
             upkeep=Upkeep(
@@ -203,7 +215,9 @@ class Core:
         if self._uninstall.begun:
             return replace(view, plans=(self._uninstall.plan(now),))
         plans, explanations = self._explained(view, now)
-        faults = self._schedule.faults
+        faults = self._schedule.faults | self._repositories.faults(ledger.service)
+        failures = self._schedule.failures
+        notes = (*failures.values(), *faults.values(), *self._schedule.remarks)
         return replace(
             view,
             plans=plans,
@@ -213,7 +227,8 @@ class Core:
             starting=self._waits.starting(),
             growth=self._growth.proposed,
             backup_faults=faults,
-            notes=(*view.notes, *faults.values()),
+            backup_failures=failures,
+            notes=(*view.notes, *notes, *self._repositories.notes(ledger.service)),
         )
 
     def impossible_backups(self) -> Iterable[str]:
@@ -293,8 +308,15 @@ class Core:
         self._readiness.step(now)
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
-        for event in sorted(taken, key=lambda event: isinstance(event, ev.Command)):
-            self._take(event, now)
+        for event in taken:
+            if not isinstance(event, ev.Command):
+                self._take(event, now)
+        if not self._uninstall.begun:
+            self._schedule.observe(now)
+            self._backup_checks.step(now)
+        for event in taken:
+            if isinstance(event, ev.Command):
+                self._take(event, now)
         self._tasks.step(now)
         self._unreachable.look(self._offers.values(), now)
         self._unmounts.look(self._offers.values(), self._subscribed_at, now)
@@ -357,6 +379,8 @@ class Core:
                 self._evaluator.launcher.signer = shortage.signer
             case ev.VolumesMeasured(volumes):
                 self.ledger.note_use(volumes)
+            case ev.RepositoriesChecked():
+                self._out.send(*self._repositories.take(event))
             case ev.Tick():
                 pass
             case ev.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():
@@ -423,7 +447,8 @@ class Core:
         if self._connected:
             self._renewal.step(now)
             self._growth.step(now)
-            self._out.send(*self._schedule.step(now))
+        give_way_to_restores(self.ledger, now)
+        self._out.send(*self._schedule.step(self._connected, now))
         going = self._inverse_offers.going(now) | self._unreachable.silent
         if self._coordinator.update(going, now):
             self._demand.sweep(now)
@@ -435,6 +460,7 @@ class Core:
             self._out.log("the service is deployed")
         for name, outcome in self._coordinator.moves(now).items():
             self._waits.note(name, outcome, now)
+        self._schedule.observe(now)  # the deadline of a server that stops is stored with its stop
         self._inverse_offers.answer(now)
 
     def _tell_of_update(self) -> None:

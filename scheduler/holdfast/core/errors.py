@@ -35,3 +35,15 @@ class Conflict(CommandRefused):
     """The state of the service does not allow the command."""
 
     outcome = Outcome.CONFLICT
+
+
+class NotYet(Conflict):
+    """The command has waited for as long as it may. Given again, it may be carried out."""
+
+    def __init__(self, text: str, waits_for: str) -> None:
+        super().__init__(text)
+        self.waits_for = waits_for
+
+
+class CannotRestore(Conflict):
+    """A backup cannot be restored as asked. The text says why, and what to do."""

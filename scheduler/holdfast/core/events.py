@@ -1,11 +1,13 @@
 """Events: everything that the core learns about the world."""
 
+import math
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field, fields
 from enum import StrEnum
 from typing import ClassVar
 
 from holdfast.core.effects import Call
+from holdfast.core.records.catalog import Found
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.roles.election import Answer
@@ -19,6 +21,7 @@ from holdfast.mesos.messages import (
     Quota,
     TaskStatus,
 )
+from holdfast.mesos.room import Room
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 from holdfast_executor.contract.volume_use import VolumeUse
@@ -153,6 +156,16 @@ class ShortageChanged:
 
 
 @dataclass(frozen=True, slots=True)
+class RepositoriesChecked:
+    """The `troubles` of the repositories of a service in words, by name, and those whose password
+    is `changing`."""
+
+    service: str
+    troubles: Mapping[str, str]
+    changing: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class FrameworkRemoved:
     """The framework is torn down; the master has nothing of it any more."""
 
@@ -170,6 +183,7 @@ class Verb(StrEnum):
     POD_RESTORE = "restore"
     BACKUP_VERIFY = "backup verify"
     BACKUP_DELETE = "backup delete"
+    BACKUP_CHANGE_PASSWORD = "backup change-password"
     RECOVER = "recover"
     POD_PAUSE = "pod pause"
     POD_RESUME = "pod resume"
@@ -256,19 +270,32 @@ class Recover(Command):
 
 @dataclass(frozen=True)
 class RestorePod(Command):
-    """Start an instance from a `snapshot` that `backup` made of `instance`, at a point in `time`.
+    """Restore the backup whose id is `target`, at a point in `time` as the operator typed it.
 
-    `all` names a pod type to restore as a whole, `own` the snapshot of each of its instances.
+    `all` confirms the pod type if all its instances must go back together. `found` is the listing
+    of backups, `room` what the agents have. It is refused from `until` on, in the time of the view.
     """
 
     verb = Verb.POD_RESTORE
-    backup: str
-    snapshot: str
+    found: Found = field(repr=False)
+    room: Room = field(default=Room(unknown="nobody has asked"), repr=False)
     force: bool = False
     all: str = ""
-    instance: str = ""
-    own: Mapping[str, str] | None = None
     time: str = ""
+    until: float = math.inf
+
+    @property
+    def instance(self) -> str:
+        """The instance that the backup is of, or the first of `all`; "" if it is not listed."""
+        backup = self.found.with_id(self.target)
+        return f"{self.all}-0" if self.all else backup.instance if backup else ""
+
+    def subject(self) -> list[str]:
+        return [self.verb, self.instance or self.target]
+
+    def arguments(self) -> list[str]:
+        given = [name for name in ("force", "all", "time") if getattr(self, name)]
+        return ["backup", "snapshot", *given]
 
 
 @dataclass(frozen=True)
@@ -280,10 +307,27 @@ class VerifyBackup(Command):
 
 @dataclass(frozen=True)
 class DeleteBackup(Command):
-    """Journal that a backup of `instance` is about to be deleted, or the `failure` to do so."""
+    """Allow and journal that a backup of `instance` is deleted, or journal the `failure` to do so.
+
+    `found` is the listing. `last` names the instance whose last good backup may go.
+    """
 
     verb = Verb.BACKUP_DELETE
     instance: str = ""
+    failure: str = ""
+    last: str = ""
+    found: Found = field(default=Found(), repr=False)
+
+    def arguments(self) -> list[str]:
+        return [name for name in super().arguments() if name != "found"]
+
+
+@dataclass(frozen=True)
+class ChangePassword(Command):
+    """Journal that the password of a repository is about to be changed, or how that has ended."""
+
+    verb = Verb.BACKUP_CHANGE_PASSWORD
+    result: str = ""
     failure: str = ""
 
 
@@ -476,6 +520,7 @@ Event = (
     | FetchErrorRead
     | VolumesMeasured
     | ShortageChanged
+    | RepositoriesChecked
     | FrameworkRemoved
     | Tick
     | Command

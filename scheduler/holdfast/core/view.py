@@ -12,6 +12,7 @@ from holdfast.core.records.maintenance import Answered, Cordon
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Plan
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
+from holdfast.core.records.runs import AllResults, RunLog
 from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import RecoveryDecision
@@ -60,6 +61,7 @@ class View:
     ready, each since when; `at` is the moment of all this. `policy` says which commands may run on
     the scheduler's machine. `roles` has the leaders of endpoints, where they are known.
     `clashes` has an alarm for each name that leads to nobody, because something else has it, too.
+    `runs` and `results` are those of backups, and `backup_failures` their last tries that failed.
     """
 
     service: ServiceSpec
@@ -97,6 +99,9 @@ class View:
     growth: Sequence[ProposedGrowth] = ()
     sizes: Mapping[str, OrderedSize] = field(default_factory=dict)
     backup_faults: Mapping[BackupOf, str] = field(default_factory=dict)
+    backup_failures: Mapping[BackupOf, str] = field(default_factory=dict)
+    runs: Mapping[str, RunLog] = field(default_factory=dict)
+    results: AllResults = field(default_factory=dict)
     starting: Mapping[str, float] = field(default_factory=dict)
     at: float = 0.0
     policy: Policy = DEFAULT_POLICY

@@ -14,12 +14,12 @@ import structlog
 from holdfast.api.dcos.codahale import MetricsBody, metrics_body
 from holdfast.api.routes.version import version_body
 from holdfast.api.server.server import AddressError, ApiServer
-from holdfast.backup.choice import CannotRestore, first_sources
 from holdfast.backup.program import program_text
 from holdfast.backup.records import RecordsArchive, keep_copies, replacing
 from holdfast.backup.repositories import NONE
-from holdfast.backup.restic import find_backups
 from holdfast.core import effects as ef
+from holdfast.core.backups.choice import first_sources, maker_of
+from holdfast.core.errors import CannotRestore
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import MULTI_PATH, FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
@@ -61,6 +61,7 @@ from holdfast.notify.notifier import Notifier
 from holdfast.notify.sender import Sender
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.settings import SettingsError
+from holdfast.service.hosted import backup_folders
 from holdfast.service.problems import ServiceError
 from holdfast.state.store import Record
 from holdfast.state.zookeeper import ZooKeeperStore
@@ -93,6 +94,9 @@ class Leader:
     def run(self) -> None:
         """Run the framework until a signal, an error or the end of an uninstall stops it."""
         gc_tuning.fill()
+        for repository in self.prepared.backup_store.repositories.repositories:
+            if why := repository.reload():  # a password may have been changed while it stood by
+                log.warning(f"repository {repository.name}: {why}")
         stored, first = self._records()
         if self.ending.stop.is_set():
             return
@@ -203,21 +207,24 @@ class Leader:
 
     def _sources(self) -> Mapping[str, BackupSource]:
         """Return the backups that a new service begins with. Raises Fatal if it cannot."""
-        options, known = self.options, self.prepared.repositories or NONE
+        options = self.options
         if options.from_backup is None or self.start is None or options.uninstall:
             return {}
         service = self.start.definition
-        find = partial(find_backups, known)
+        find = self.prepared.backup_store.lister.find
         try:
-            sources = first_sources(
-                service, options.from_backup, options.from_time or "", find, time.time()
+            found = find(service, maker_of(service, options.from_backup))
+            begins = first_sources(
+                service, options.from_backup, options.from_time or "", found, time.time()
             )
         except CannotRestore as error:
             text = f"--from-backup {options.from_backup}: {error}. Nothing was started"
             raise Fatal(text, EXIT_BAD_INPUT) from error
-        for name, source in sources.items():
+        for name, source in begins.sources.items():
             log.info(f"{name} begins with backup {source.snapshot}")
-        return sources
+        for note in begins.notes:
+            log.warning(note)
+        return begins.sources
 
     @property
     def _archive(self) -> RecordsArchive | None:
@@ -261,7 +268,9 @@ class Leader:
             return self.options.secrets.delivery(
                 *(self.framework.name, stored, self.records, os.environ),
                 many=self.start is None,
-                repositories=known.for_agents(self._artifacts, many=self.start is None)
+                repositories=known.for_agents(
+                    self._artifacts, "" if self.start else self.framework.name
+                )
                 if known is not None
                 else {},
             )
@@ -369,10 +378,11 @@ class Leader:
         threading.Thread(
             target=self.store.follow, args=follow, name="standbys", daemon=True
         ).start()
-        if known := self.prepared.repositories:
-            threading.Thread(target=known.mark_folders, name="folders", daemon=True).start()
+        if self.prepared.repositories is not None and core.launches:
+            watch = partial(self.prepared.backup_store.watch.run, engine.post, ending.stop)
+            threading.Thread(target=watch, name="repositories", daemon=True).start()
         if self._archive is not None and core.launches:
-            copied = (self._archive, self.store.copy, ending.stop)
+            copied = (self._archive, self.store.copy, ending.stop, partial(_folders, engine))
             threading.Thread(target=keep_copies, args=copied, name="records", daemon=True).start()
         gc_tuning.keep()
         try:
@@ -402,6 +412,11 @@ class Leader:
         for name, view in engine.view.services.items():
             body = metrics_body({"": view}, view.connected, engine.offers_timer, time.time())
             yield "" if self.start else name, body
+
+
+def _folders(engine: Engine) -> list[str]:
+    """Return the folders that the services back up to."""
+    return [each for view in engine.view.services.values() for each in backup_folders(view.service)]
 
 
 def _lacks_id(stored: Mapping[str, Record]) -> bool:

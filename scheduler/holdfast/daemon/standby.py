@@ -6,7 +6,6 @@ standby does it while another scheduler leads.
 
 import tempfile
 from collections.abc import Callable, Collection, Mapping
-from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -15,7 +14,7 @@ from holdfast.api.auth.credentials import CredentialsFile
 from holdfast.api.context import Context, Read, Vitals
 from holdfast.api.server.sessions import Executors
 from holdfast.backup.repositories import NONE, Repositories
-from holdfast.backup.restic import find_backups
+from holdfast.backup.store import BackupStore
 from holdfast.core.framework.config import Framework
 from holdfast.discovery.announcer import Announcer
 from holdfast.discovery.leader_watch import LeaderWatch
@@ -94,6 +93,9 @@ class Prepared:
         self.leaders = LeaderWatch(lambda: source.view.services)
         self.announcer = Announcer(lambda: source.view.services, self.leaders)
         self.agents = Agents(access, agent_access, lambda: self.awaited.master_url)
+        self.backup_store = BackupStore(
+            repositories or NONE, framework.name, many, lambda: source.view.services
+        )
         context = Context(
             source,
             framework,
@@ -105,7 +107,8 @@ class Prepared:
             agents=self.agents,
             executors=Executors(self.awaited.call_master, *where),
             vitals=vitals,
-            find_backups=partial(find_backups, repositories or NONE, many=many),
+            find_backups=self.backup_store.lister.find,
+            backup_store=self.backup_store,
             leaders=self.leaders,
         )
         self.app = create_app(context, credentials, names)

@@ -3,7 +3,7 @@
 https://mesos.apache.org/documentation/latest/operator-http-api/#get_state
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit, urlunsplit
@@ -14,6 +14,7 @@ from holdfast.http_session import CONNECT_SECONDS
 from holdfast.mesos.access import Access
 from holdfast.mesos.messages import Held, Json
 from holdfast.mesos.parse import parse_resource
+from holdfast.mesos.room import Room, parse_room
 from holdfast.mesos.service_account import LoginRefused
 from holdfast.mesos.stream import connection_problem
 
@@ -53,14 +54,14 @@ class Inventory:
     """Reservations and tasks; `silent` has the hostnames of agents that have not yet registered
     with this master.
 
-    `disk_left` has by agent id the MB of its root disk that no persistent volume takes.
+    `room` is what the agents have left.
     """
 
     held: tuple[Held, ...]
     running: tuple[Running, ...]
     agents: frozenset[str]
     silent: tuple[str, ...]
-    disk_left: Mapping[str, float]
+    room: Room
 
 
 def ask_master(access: Access, master_url: str | None, roles: Collection[str]) -> Inventory:
@@ -117,20 +118,18 @@ def parse_state(state: Json, roles: frozenset[str]) -> Inventory:
     known = state.get("get_agents", {})
     agents = known.get("agents", [])
     hosts = {a["agent_info"]["id"]["value"]: a["agent_info"]["hostname"] for a in agents}
-    held, disk_left = [], dict.fromkeys(hosts, 0.0)
+    held = []
     for agent in agents:
         agent_id = agent["agent_info"]["id"]["value"]
         for resource in map(parse_resource, agent.get("total_resources", [])):
             if resource.role in roles and not resource.is_static:
                 held.append(Held(agent_id, hosts[agent_id], resource))
-            if resource.name == "disk" and resource.is_root_disk and not resource.persistence_id:
-                disk_left[agent_id] += resource.amount
     return Inventory(
         tuple(held),
         tuple(_running(state, hosts)),
         frozenset(hosts),
         tuple(sorted(one["hostname"] for one in known.get("recovered_agents", []))),
-        disk_left,
+        parse_room(known),
     )
 
 

@@ -21,6 +21,7 @@ class Sign(StrEnum):
     DISK_FULL = causes.DISK_FULL
     PORT_IN_USE = causes.PORT_IN_USE
     NOT_STARTED = causes.NOT_STARTED
+    HALF_RESTORED = causes.HALF_RESTORED
     FETCH_FAILED = "fetch_failed"
     UNKNOWN_USER = "unknown_user"
     EXECUTOR_TERMINATED = "executor_terminated"
@@ -38,11 +39,13 @@ class Sign(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Signs:
-    """`memory_limit_mb` is the limit that the task exceeded, `full_volumes` are paths."""
+    """`memory_limit_mb` is the limit that the task exceeded, `full_volumes` are paths.
+    `restore_mark` is that of a half restored volume."""
 
     codes: frozenset[Sign] = frozenset()
     memory_limit_mb: int | None = None
     full_volumes: tuple[str, ...] = ()
+    restore_mark: str = ""
 
     def __contains__(self, sign: Sign) -> bool:
         return sign in self.codes
@@ -54,6 +57,9 @@ _MEMORY_LIMIT = re.compile(r"Memory limit exceeded: Requested: (\d+)([KMGT]?B)")
 _BYTES = {"B": 1, "KB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40}
 """Mesos prints a size in the largest unit that divides it (stout/bytes.hpp)."""
 _FULL_VOLUME = re.compile(r"volume (\S+) is full")
+_EXIT_CODE = re.compile(r"exit code (\d{1,3})\b")
+_BACKUP_ID = r" ([0-9a-f]{8}) of "
+"""The word before it is masked if a secret has it."""
 
 _OF_MESOS = (
     (Sign.OUT_OF_MEMORY, r"Memory limit exceeded: "),  # with cgroups v2, no limit follows
@@ -75,7 +81,7 @@ _OF_RELEASES = (
     (Sign.DISK_FULL, r"(volume \S+|disk of the agent) is full"),
     (Sign.PORT_IN_USE, r"port \d+ is used by"),
     (Sign.NOT_STARTED, r"could not (be started|start)\b"),
-    (Sign.BACKUP_MADE, r" [0-9a-f]{8} of "),  # the word before it is masked if a secret has it
+    (Sign.BACKUP_MADE, _BACKUP_ID),
 )
 """The executors of 0.1.0 and 0.2.0 send no labels. Servers use some of these phrases, too."""
 
@@ -96,6 +102,18 @@ def signs_in(text: str) -> Signs:
     return Signs(codes, limit_mb, tuple(_FULL_VOLUME.findall(text)))
 
 
+def exit_code_in(message: str) -> int:
+    """Return the exit code at the beginning of an executor's message; 0 without one."""
+    found = _EXIT_CODE.match(message)
+    return int(found[1]) if found else 0
+
+
+def backup_id_in(message: str) -> str:
+    """Return the id of the backup in a message with Sign.BACKUP_MADE."""
+    found = re.search(_BACKUP_ID, message)
+    return found[1] if found else ""
+
+
 def signs_of(message: str, labels: Sequence[tuple[str, str]]) -> Signs:
     """Return what a status with that message and those labels tells.
 
@@ -107,4 +125,5 @@ def signs_of(message: str, labels: Sequence[tuple[str, str]]) -> Signs:
         return signs
     codes = {_BY_CODE[code] for code in sent.split(",") if code in _BY_CODE}
     volumes = tuple(value for key, value in labels if key == causes.FULL_VOLUME_LABEL)
-    return replace(signs, codes=signs.codes | codes, full_volumes=volumes)
+    mark = next((value for key, value in labels if key == causes.RESTORE_MARK_LABEL), "")
+    return replace(signs, codes=signs.codes | codes, full_volumes=volumes, restore_mark=mark)

@@ -3,17 +3,14 @@
 from collections.abc import Iterator
 from enum import IntEnum
 
-from holdfast.core.backups.faults import last_made
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.backups import BackupOf
-from holdfast.core.records.pods import Task
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.recovery.decision import Choice, needs_operator
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
 from holdfast.core.volumes.use import filling
-from holdfast.mesos.messages import TaskState
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 from holdfast.printable import printable
 from holdfast.service.instance_names import type_of
@@ -62,8 +59,9 @@ def _levels(view: View) -> Iterator[tuple[Subject, Level]]:
         never_served = name not in view.upkeep.down
         if pod is None or (never_served and (not pod.tasks or _is_asked_about(view, name))):
             yield Subject(service, name), _level(view, name)
-    for (plan, owner), task in _failing_backups(view):
-        level = Level.FAILURE if task.dead else Level.UNSETTLED
+    for plan, owner in view.backup_failures:
+        is_told = view.upkeep.down.get(owner) is False and not _is_backed_up(view, owner)
+        level = Level.UNSETTLED if is_told else Level.FAILURE  # its instance is down itself
         yield Subject(service, plan, SubjectKind.BACKUP, owner), level
     for plan, owner in view.backup_faults:
         yield Subject(service, plan, SubjectKind.BACKUP, owner), Level.FAILURE
@@ -74,20 +72,10 @@ def _levels(view: View) -> Iterator[tuple[Subject, Level]]:
         yield Subject(service, growth.path, SubjectKind.VOLUME, growth.pod), Level.ACTION_REQUIRED
 
 
-def _failing_backups(view: View) -> Iterator[tuple[BackupOf, Task]]:
-    """Yield the backups that failed last, of instances that are not down themselves."""
-    for spec, index in view.service.instances():
-        pod = view.pods.get(f"{spec.type}-{index}")
-        if pod is None or pod.name in view.upkeep.down:
-            continue
-        for wanted in spec.tasks:
-            task = pod.task(wanted.name)
-            if wanted.backup is None or task is None or task.failed is None:
-                continue
-            record = view.backups.get(task.name)
-            last = last_made(wanted.backup, record, pod.name) if record is not None else 0.0
-            if task.state is not TaskState.FINISHED and last < task.failed.at:
-                yield BackupOf(task.name, pod.name), task
+def _is_backed_up(view: View, name: str) -> bool:
+    """Return whether the instance is stopped for a backup that is still under way."""
+    results = (view.results.get((plan, name)) for plan in view.service.backups)
+    return is_stopped_for_backup(view.pods.get(name)) and any(r and r.running for r in results)
 
 
 def _is_asked_about(view: View, name: str) -> bool:
@@ -99,7 +87,7 @@ def _level(view: View, name: str) -> Level:
     pod, decision = view.pods.get(name), view.verdicts.get(name)
     held = pod.reservation if pod else None
     closed = held is not None and held.hostname in view.upkeep.cordons
-    if name in view.paused or name in view.upkeep.going or closed or is_stopped_for_backup(pod):
+    if name in view.paused or name in view.upkeep.going or closed or _is_backed_up(view, name):
         return Level.PLANNED
     if decision is not None and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
         return Level.PLANNED
@@ -137,8 +125,7 @@ def _reason(view: View, subject: Subject) -> str:
             return texts.get((subject.owner, name), "")
         case SubjectKind.BACKUP:
             backup = BackupOf(name, subject.owner)
-            task = dict(_failing_backups(view)).get(backup)
-            return str(task.failed or task.message) if task else view.backup_faults.get(backup, "")
+            return view.backup_failures.get(backup) or view.backup_faults.get(backup, "")
     if name in view.failing:
         return view.failing[name]
     decision, pod = view.verdicts.get(name), view.pods.get(name)

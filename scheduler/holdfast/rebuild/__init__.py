@@ -7,6 +7,7 @@ option of the operator (`choices`) is refused, and then no record is made at all
 
 `cluster` reads what the master tells. `framework` finds the framework and returns all records,
 `service` those of one service. `instances` sorts what Mesos has by pod instance, `holdings` groups
-the resources of one, `present` decides which of them it uses, and `pod` and `configs` make its
-records. None of them does any input or output. Nothing is started, stopped or destroyed.
+the resources of one, `present` decides which of them it uses, `restores` finds what is being
+restored, and `pod` and `configs` make its records. None of them does any input or output. Nothing
+is started, stopped or destroyed.
 """

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from holdfast.core.placement.owner import FRAMEWORK_ID, RESERVATION, RESOURCE_ID
+from holdfast.core.records.half_restored import REPLACES_LABEL, RESTORE_LABEL
 from holdfast.mesos.messages import Resource
 from holdfast.rebuild.cluster import SeenAgent, SeenTask
 from holdfast.rebuild.instances import Instance
@@ -48,6 +49,17 @@ class Holding:
     def names(self) -> frozenset[str]:
         """The ids by which an operator can name it."""
         return frozenset({self.id, *self.volumes})
+
+    @property
+    def made_for(self) -> str:
+        """The backup that its volumes were created for, as JSON; "" if they began empty."""
+        return max(resource.labels.get(RESTORE_LABEL, "") for resource in self.resources)
+
+    @property
+    def replaces(self) -> list[str]:
+        """Volumes with the data from before that restore."""
+        ids = max(resource.labels.get(REPLACES_LABEL, "") for resource in self.resources)
+        return ids.split(",") if ids else []
 
     @property
     def option(self) -> str:

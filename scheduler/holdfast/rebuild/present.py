@@ -10,8 +10,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.records.pods import NEVER_STARTED
-from holdfast.core.records.step_status import RESTART
-from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster, SeenExecutor, SeenTask
 from holdfast.rebuild.holdings import Holding
@@ -48,7 +46,6 @@ class Evidence:
             chosen = self._with_loose(max(whole, key=self._launched_on), ())
         else:
             return None
-        self._refuse_half_restored(chosen)
         if not named:
             self._refuse_outdated(chosen, executor)
             self._refuse_lacking(chosen)
@@ -193,36 +190,13 @@ class Evidence:
             )
             raise CannotRebuild(f"{self._name}: {why}") if self._runs else self._undecided(why)
 
-    def _refuse_half_restored(self, chosen: Holding) -> None:
-        """The task of a backup that is launched outside of a plan's run restores the volumes."""
-        backups = {task.name for task in self.spec.tasks if task.backup is not None}
-        tasks = [task for task in self.instance.tasks if chosen.has_run(task)]
-        last = max(reversed(tasks), key=lambda task: task.launched, default=None)
-        if (
-            last is None
-            or self.instance.short_name(last) not in backups
-            or last.labels.get("run", "") not in ("", RESTART)
-            or last.state is TaskState.FINISHED
-        ):
-            return
-        if last.is_active:
-            raise CannotRebuild(
-                f"{self._name} is being restored from a backup. Try again when its task"
-                f" {last.name} has ended"
-            )
-        raise self._undecided(
-            f"its restore from a backup did not finish, so its volumes on {chosen.agent.hostname}"
-            " are incomplete",
-            without=chosen,
-        )
-
     @property
     def _runs(self) -> bool:
         return bool(self.instance.executors)
 
-    def _undecided(self, why: str, without: Holding | None = None) -> Undecided:
-        others = [each for each in self.holdings if without is None or each.id != without.id]
-        return Undecided(f"{self._name}: {why}. {what_to_add(self._name, others, self.choices)}")
+    def _undecided(self, why: str) -> Undecided:
+        options = what_to_add(self._name, self.holdings, self.choices)
+        return Undecided(f"{self._name}: {why}. {options}")
 
 
 def what_to_add(name: str, holdings: Sequence[Holding], choices: Choices) -> str:
@@ -232,7 +206,8 @@ def what_to_add(name: str, holdings: Sequence[Holding], choices: Choices) -> str
     if not offered:
         return f"To start it {empty}"
     listed = " or ".join(
-        f"{each.option} ({_quoted(each.paths) or 'no volume'} on {each.agent.hostname})"
+        f"{each.option} ({_quoted(each.paths) or 'no volume'} on {each.agent.hostname}"
+        f"{', created for a restore' if each.made_for else ''})"
         for each in offered
     )
     return (

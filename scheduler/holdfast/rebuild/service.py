@@ -6,12 +6,15 @@ All or nothing: a pod instance without a record would be started a second time, 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from holdfast.core.instances.pod_plans import spared_tasks
+from holdfast.core.instances.replace import REPLACE, from_backup
 from holdfast.core.placement.owner import role_for
 from holdfast.core.plans.derive import DEPLOY
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import BackupSource, Pod, Predecessor, Reservation, Retired
+from holdfast.core.records.step_status import planned_tasks
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.configs import Definition, add_configs, definition_of
@@ -19,6 +22,7 @@ from holdfast.rebuild.holdings import Holding, holdings_of, left_behind
 from holdfast.rebuild.instances import Instance, find_instances
 from holdfast.rebuild.pod import Launches, last_launches, pod_record, retired_record, unconfirmed
 from holdfast.rebuild.present import Evidence, what_to_add
+from holdfast.rebuild.restores import being_restored, broke_off, last_restore, left_for
 from holdfast.service.encode import config_id
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.instance_names import type_and_index, type_of
@@ -44,7 +48,8 @@ class RebuiltService:
 
 
 def _instance_line(pod: Pod) -> str:
-    assert pod.reservation is not None, "what holds nothing is not found"
+    if pod.reservation is None:
+        return f"{pod.name} has left its data for a restore of all instances, and waits"
     running = ", ".join(task.name for task in pod.tasks if task.live) or "nothing"
     line = f"{pod.name} on {pod.reservation.hostname}: {running} runs; {_volumes(pod.reservation)}"
     paused = ", ".join(task.name for task in pod.tasks if task.paused)
@@ -78,13 +83,44 @@ class FoundService:
                     problems.append(str(error))
         if problems:
             raise CannotRebuild(".\n".join(problems))
+        self._left_for = left_for(service.name, self.present)
+        self._restores = {
+            name: found[0]
+            for name, held in self.present.items()
+            if (found := last_restore(service, self.instances[name], held))
+        }
+        self._joining = self._take_former_data_away()
         self._refuse_missing()
+
+    def _take_former_data_away(self) -> dict[str, BackupSource | None]:
+        """Keep instances that are restored together off their data from before.
+
+        Return those that have no new volumes yet while that restore is under way: None if the first
+        fills them, else a source without an id, since only the lost records had that.
+        """
+        joining: dict[str, BackupSource | None] = {}
+        under_way = {type_of(name): source for name, source in self._restores.items()}
+        for name in self._wanted:
+            instance, held = self.instances[name], self.present.get(name)
+            former = [h for h in self.holdings[name] if not h.names.isdisjoint(self._left_for)]
+            if not former or instance.executors or name in self._choices.lost:
+                continue
+            if held is not None:
+                if held.names.isdisjoint(self._left_for) or held.names & set(self._choices.used):
+                    continue
+                del self.present[name]
+                self._restores.pop(name, None)
+            source, spec = under_way.get(type_of(name)), self._service.pod(type_of(name))
+            if source is not None and not (instance.away and self._may_write(instance)):
+                fills = source.fills_others(spec)
+                joining[name] = None if fills else BackupSource(source.backup, "")
+        return joining
 
     def _choose(self, name: str) -> None:
         service, spec = self._service, self._service.pod(type_of(name))
         instance, holdings = self.instances[name], self.holdings[name]
         held = Evidence(instance, spec, holdings, self._cluster, self._choices).present()
-        if held is None:
+        if held is None or (name in self._choices.lost and broke_off(service, instance, held)):
             return
         role, principal = held.resources[0].role, held.resources[0].principal
         if role != role_for(service, spec.pre_reserved_role):
@@ -139,7 +175,8 @@ class FoundService:
         writers = {n for n, each in self.instances.items() if each.away and self._may_write(each)}
         if there := [name for name in lost if name in self.present and name not in writers]:
             raise CannotRebuild(f"{', '.join(there)} are there: leave out --rebuild-lost for them")
-        missing = [name for name in self._wanted if name not in self.present and name not in lost]
+        known = {*self.present, *self._joining, *lost}
+        missing = [name for name in self._wanted if name not in known]
         writers |= {name for name in missing if self._may_write(self.instances[name])}
         if unstopped := sorted(writers - set(lost)):
             raise CannotRebuild(
@@ -194,12 +231,18 @@ class FoundService:
         notes: list[str] = []
         for name, seen in launches.items():
             pod = pod_record(ledger, self.instances[name], self.present[name], seen)
-            ledger.put_pod(
-                replace(pod, deployed=target) if ledger.is_deployed(pod, target) else pod
-            )
+            deployed = ledger.is_deployed(pod, target)
+            if (source := self._restores.get(name)) is not None:
+                pod = being_restored(pod, source)
+                deployed = deployed or bool(self.present[name].replaces)
+                of = f"backup {source.snapshot}" if source.snapshot else "an unknown backup"
+                notes.append(f"{name} is being restored from {of}, and starts when that is done")
+            ledger.put_pod(replace(pod, deployed=target) if deployed else pod)
             if paused := frozenset(task.name for task in pod.tasks if task.paused):
                 ledger.put_paused(name, paused)
             notes += unconfirmed(ledger, pod, seen)
+        for name, source in self._joining.items():
+            ledger.put_pod(self._without_place(name, source, target))
         for name in self.instances:
             notes += self._retire(ledger, name, now)
         if away := [task.id for each in self.instances.values() for task in each.away]:
@@ -214,13 +257,32 @@ class FoundService:
             ledger.set_deployed()
         return RebuiltService(ledger, tuple(notes))
 
+    def _without_place(self, name: str, source: BackupSource | None, target: str) -> Pod:
+        """Return the record of an instance that has left its volumes for a restore of all."""
+        pod = Pod(*type_and_index(name), deployed=target, hook=None if source else REPLACE)
+        spec = self._service.pod(pod.type)
+        planned = planned_tasks(self._service, pod.type, pod.index)
+        done = {task: target for task in planned if spec.ends(task)}
+        spared = done if source else spared_tasks(self._service, pod, done)
+        agent = next(h.agent for h in self.holdings[name] if h.names & self._left_for.keys())
+        return replace(pod, spared=spared, replaced=Predecessor(agent.ip, agent.hostname, source))
+
+    def _retired(self, name: str, held: Holding, now: float) -> Retired:
+        """Return the record of what the instance has left, with what restores tell of it."""
+        left = retired_record(self._service, name, held, now)
+        if source := broke_off(self._service, self.instances[name], held):
+            return replace(left, former=being_restored(left.former, source))
+        if named := sorted(held.names & self._left_for.keys()):
+            return replace(left, reason=from_backup(self._left_for[named[0]]))
+        return left
+
     def _retire(self, ledger: Ledger, name: str, now: float) -> list[str]:
         """Record what the instance has left behind; return notes on it."""
         notes = []
         left = list(left_behind(self.holdings[name], self.present.get(name)))
         for each in left:
             if each.framework_id in ledger.framework.all:
-                ledger.put_retired(retired_record(self._service, name, each, now))
+                ledger.put_retired(self._retired(name, each, now))
             else:
                 notes.append(
                     f"what framework {each.framework_id} reserved for {name} on"

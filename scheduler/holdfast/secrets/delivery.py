@@ -246,7 +246,9 @@ class Delivery:
         allowed = {known: access.services for known, access in self._repositories.items()}
         if why := repository_fault(name, service, allowed):
             raise Unavailable(f"for a backup: {why}")
-        yield Secret(name, REPOSITORY, content=self._repositories[name].told)
+        access = self._repositories[name]
+        self._mask.add_repository(access.environment)  # its env-file may have changed
+        yield Secret(name, REPOSITORY, content=access.told)
 
     def _certificates(self, launch: TaskLaunch) -> Iterator[Secret]:
         for wanted in launch.certificates:

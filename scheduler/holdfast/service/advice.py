@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from itertools import chain
 
 from holdfast.service.external_volumes import SHARING_RISK, shared_volumes, writable_volumes
+from holdfast.service.lost_failures import lost_failures
 from holdfast.service.model import Goal, Operator, PodSpec, ServiceSpec, TaskSpec
 from holdfast.service.one_off import WORK, launched_by_updates
 from holdfast.service.places import Locate, Path, nowhere
@@ -25,12 +26,38 @@ def advice(spec: ServiceSpec, locate: Locate = nowhere) -> tuple[Problem, ...]:
             remarks += [check(at, pod) for check in CHECKS]
             remarks.append(_runs_again(at, pod, spec))
         remarks.append(_not_fenced(at, pod, spec))
+        remarks += map(_lost_failures, pod.tasks)
     remarks.append(_several_writers(spec))
     problems = []
     for path, message in chain.from_iterable(remarks):
         line, shown = locate(path)
         problems.append(Problem(line, shown, message, kind=Kind.WARNING))
     return tuple(problems)
+
+
+def _lost_failures(task: TaskSpec) -> Remarks:
+    """`after` is left out: it goes on after any failure."""
+    if (backup := task.backup) is None:
+        return
+    commands = {
+        "member": backup.member,
+        "before": backup.before,
+        "command": task.cmd,
+        "restore-check": backup.restore_check,
+        "restore": backup.restore,
+        "new-identity": backup.new_identity,
+        "verify.command": backup.verify,
+        "prune": backup.prune,
+    }
+    for key, command in commands.items():
+        if lines := lost_failures(command):
+            which = f"line{'s' * (len(lines) > 1)} {', '.join(map(str, lines[:10]))}"
+            yield (
+                ("backups", backup.name, *key.split(".")),
+                f"in its {which}, a failure before `&&` is lost: the shell goes on, and the "
+                "command can succeed with a part of its work. Put each step on a line of its own, "
+                "or add `|| exit 1`; add `|| true` if it may fail",
+            )
 
 
 def _not_fenced(at: Path, pod: PodSpec, service: ServiceSpec) -> Remarks:

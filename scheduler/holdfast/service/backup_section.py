@@ -94,6 +94,11 @@ def _schedule(backup: Section) -> str:
     return schedule
 
 
+def _check_every(backup: Section) -> int:
+    """Return the seconds; 0 without the key, and -1 for `never`."""
+    return -1 if backup.text("check-every", "") == "never" else backup.duration("check-every", 0)
+
+
 def _task(backup: Section, name: str) -> TaskSpec:
     keep = backup.child("keep", vocabulary.KEEP)
     verify = backup.child("verify", vocabulary.VERIFY)
@@ -127,5 +132,9 @@ def _task(backup: Section, name: str) -> TaskSpec:
             late_after=backup.duration("late-after", 0),
             verify=verify.words("command", "") if verify is not None else "",
             verify_every=verify.duration("every", 0) if verify is not None else 0,
+            timeout=backup.duration("timeout", 0),
+            check_every=_check_every(backup),
+            restore_check=backup.words("restore-check", ""),
+            prune=backup.words("prune", ""),
         ),
     )

@@ -65,6 +65,27 @@ def backup_folder(service: str, instance: str, backup: str) -> str:
     return f"{service_key(service)}/{instance}/{backup}"
 
 
+def backup_folders(service: ServiceSpec, made_by: str = "") -> dict[str, str]:
+    """Return the folders that the definition backs up to, each with the name of its repository.
+    `made_by` gives those that another service with this definition has."""
+    name = made_by or service.name
+    return {
+        backup_folder(name, f"{pod.type}-{index}", backup.name): backup.repository
+        for pod, backup in service.backups.values()
+        for index in range(pod.count)
+    }
+
+
+def index_folder(service: str) -> str:
+    """Return the folder in which the scheduler notes the service's folders: restic lists none."""
+    return f"{service_key(service)}/index"
+
+
+def records_folder(framework: str) -> str:
+    """Return the folder with the copies of the scheduler's own records."""
+    return f"{service_key(framework)}/records"
+
+
 def record_path(name: str, path: str) -> str:
     """Return the path of a service's record in the store that all services share."""
     return f"{service_key(name)}:{path}"

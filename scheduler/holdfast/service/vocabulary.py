@@ -19,6 +19,7 @@ BACKUP = Keys(
     (
         *("pod", "to", "schedule", "late-after", "member", "before", "snapshot", "command"),
         *("after", "restore", "new-identity", "keep", "memory", "verify"),
+        *("timeout", "check-every", "restore-check", "prune"),
     )
 )
 VERIFY = Keys(("every", "command"))

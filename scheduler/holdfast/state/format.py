@@ -14,10 +14,7 @@ from holdfast.state.store import SchemaMismatch, Writes
 SCHEMA_PATH = "schema"
 
 _VALUE = re.compile(rb"(converting from )?([1-9][0-9]{0,5})")
-_REMEDY = (
-    "Nothing was changed; tasks keep running. Start the version that wrote the records, or a later"
-    " one."
-)
+_REMEDY = "Start the version that wrote the records, or a later one"
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,13 +45,14 @@ def read_schema(raw: bytes, where: str) -> Schema:
     if found is None:
         raise SchemaMismatch(
             f"The format of the records {where} is unknown: `{SCHEMA_PATH}` has {raw[:40]!r},"
-            " expected a number. Nothing was changed; tasks keep running. Restore that node, or"
-            " start the version that wrote it."
+            " expected a number",
+            "Restore that node, or start the version that wrote it",
         )
     if int(found[2]) > releases.FORMAT:
         raise SchemaMismatch(
             f"The records {where} have format {int(found[2])}, but Holdfast {__version__} reads"
-            f" formats 1 to {releases.FORMAT}. {_REMEDY}"
+            f" formats 1 to {releases.FORMAT}",
+            _REMEDY,
         )
     return Schema(int(found[2]), converting=bool(found[1]))
 
@@ -68,7 +66,8 @@ def check_features(records: Mapping[str, Mapping[str, Any]], where: str) -> None
         if unknown := releases.unknown_features(map(str, required)):
             raise SchemaMismatch(
                 f"The record {path} {where} requires {', '.join(unknown)}, which Holdfast"
-                f" {__version__} does not know. {_REMEDY}"
+                f" {__version__} does not know",
+                _REMEDY,
             )
 
 

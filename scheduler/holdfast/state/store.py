@@ -54,6 +54,10 @@ class RecordTooLarge(StoreError):
 class SchemaMismatch(StoreError):
     """This version does not know the format of the records, or a feature that they require."""
 
+    def __init__(self, cause: str, remedy: str) -> None:
+        super().__init__(f"{cause}. Nothing was changed; tasks keep running. {remedy}.")
+        self.cause, self.remedy = cause, remedy
+
 
 class CorruptRecord(StoreError):
     """A record is not a JSON object. `path` names it, `raw` is its content.

@@ -62,6 +62,21 @@ def as_format_2(records):
     return records
 
 
+def without_later_keys(records):
+    """Return the records without what format 2 could not say of a restore."""
+    records = deepcopy(records)
+    for record in records.values():
+        if replaced := _replaced(record):
+            replaced.pop("home", None)
+            replaced.get("source", {}).pop("for_all", None)
+    return records
+
+
+def _replaced(record):
+    pod = record["former"] if "reason" in record and "former" in record else record
+    return pod.get("replaced") if "tasks" in pod else None
+
+
 def _sentence(cause, sentences=SENTENCES):
     if cause is None:
         return None

@@ -15,7 +15,7 @@ from holdfast.core.records.pods import Pod
 from holdfast.upgrade import format2
 from tests.collecting import files, some
 from tests.releases.captured import captures
-from tests.simulation.rewording.format2_writer import as_format_2
+from tests.simulation.rewording.format2_writer import as_format_2, without_later_keys
 from tests.simulation.rewording.frozen import decide
 from tests.simulation.rewording.simulated import DRAINED, simulate
 from tests.simulation.rewording.words import PACKAGES, reword_records, sentences
@@ -66,7 +66,8 @@ def test_a_reworded_scheduler_decides_the_same_on_what_releases_stored():
 )
 def test_records_that_are_converted_from_format_2_at_each_restart(name):
     outcome = simulate(name, by_way_of_format_2)
-    assert (outcome["violations"], outcome["calls"]) == ([], plain(name)["calls"])
+    expected = simulate(name, without_later_keys)
+    assert (outcome["violations"], outcome["calls"]) == ([], expected["calls"])
 
 
 def volumes_made(outcome):

@@ -23,6 +23,7 @@ _NOT_MESSAGE_KEYS = ("attributes", "definition", "executor", "last_status", "wha
 NOT_MESSAGES = {
     "CONTINUE_PLAN": "the name of a command",
     "REPLACE_POD": "the name of a command",
+    "_CHECKS": "what the checks of backups have in the place of a plan's name",
     "_FAILED": "the text of the fetcher of Mesos",
     "_NAME": "the pattern for names of variables",
     "_START_OF_0_1_0": "the shell command of a released executor",

@@ -16,8 +16,8 @@ from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.mesos.messages import TaskState
-from holdfast.service.model import Goal, Strategy, TaskSpec
-from tests.unit.api.pictures import NOW, SERVICE, Source, all_well, backup, plan, pod, task, well
+from holdfast.service.model import Strategy
+from tests.unit.api.pictures import NOW, Source, all_well, backup, plan, pod, task, well
 from tests.unit.api.serving import client_of
 
 
@@ -74,18 +74,6 @@ def test_a_deployment_that_fails_again_and_again_is_not_called_well() -> None:
         answer = client(Source(replace(well(), pods=pods))).get("/v1/health")
         assert answer.status_code == status
     assert "etcd-0: member failed 2 times in a row (last: exit code 1)" in answer.json()["message"]
-
-
-def test_a_backup_that_another_instance_has_made_is_not_missed() -> None:
-    (spec,) = SERVICE.pods
-    saves = TaskSpec("backup-nightly", Goal.FINISH, "dump", 0.1, 32, essential=False)
-    service = replace(SERVICE, pods=(replace(spec, tasks=(*spec.tasks, saves)),))
-    failed = task(TaskState.FAILED, ready=False, reached=None, failures=3, run="backup-nightly/1")
-    pods = {**well().pods, "etcd-0": pod(0, replace(failed, name=saves.name))}
-    view = replace(well(), service=service, configs=dict.fromkeys(well().configs, service))
-    for status, code in ((Status.COMPLETE, 200), (Status.STARTED, 208)):
-        plans = (plan("backup-nightly", status),)
-        assert health(replace(view, pods=pods, plans=plans))[0] == code
 
 
 def test_without_failures_nothing_is_said() -> None:

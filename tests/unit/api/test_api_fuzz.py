@@ -23,6 +23,7 @@ from schemathesis.specs.openapi.checks import (
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.mesos.inventory import Inventory
+from holdfast.mesos.room import Room
 from tests.unit.api.agents import ToldAgents
 from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import Source, answered
@@ -65,7 +66,7 @@ def _each_code_in_turn(given: ev.Command) -> "Future[ef.Reply]":
 
 
 def _nothing(roles: object) -> Inventory:
-    return Inventory((), (), frozenset(), (), {})
+    return Inventory((), (), frozenset(), (), Room())
 
 
 def _schema(path: str, app: Any) -> BaseSchema:

@@ -1,19 +1,10 @@
 """Every route that changes something gives the core a command, which stores it in the journal."""
 
 import inspect
-from concurrent.futures import Future
-
-import pytest
 
 from holdfast.api.app import OF_FRAMEWORK, OF_SERVICE
 from holdfast.api.auth.access import READS
-from holdfast.api.routes import backups
-from holdfast.backup.restic import Found, Unavailable
-from holdfast.core.events import Verb
-from tests.unit.api.pictures import Source, answered
-from tests.unit.api.test_backup_routes import NIGHTLY, client_of
 
-DELETE = f"/v1/backups/{NIGHTLY.id}?last=etcd-0"
 CHANGE_NOTHING = {"check_definition"}
 SENDS = {"execute", "ask", "send", "order"}
 """The methods of the context and its source that pass a command to the engine."""
@@ -39,38 +30,3 @@ def test_every_changing_route_sends_a_command():
     assert {"delete_backup", "remove_service"} <= {each.__name__ for each in changing}
     silent = {each.__name__ for each in changing if not SENDS & names_used_by(each, set())}
     assert silent == CHANGE_NOTHING
-
-
-@pytest.fixture
-def removed(monkeypatch):
-    found = []
-    monkeypatch.setattr(backups, "remove", lambda *given: found.append(given[-1]))
-    return found
-
-
-def test_a_backup_is_deleted_with_a_command(removed):
-    source = Source()
-    assert client_of(source, Found((NIGHTLY,))).delete(DELETE).is_success
-    assert [(each.verb, each.target) for each in source.commands] == [
-        (Verb.BACKUP_DELETE, NIGHTLY.id)
-    ]
-    assert removed == [NIGHTLY]
-
-
-def test_no_backup_is_deleted_before_the_command_is_stored(removed):
-    never = Future()
-    never.cancel()
-    for reply, status in ((lambda _: never, 503), (answered(409), 409)):
-        client = client_of(Source(reply=reply), Found((NIGHTLY,)))
-        assert client.delete(DELETE).status_code == status
-    assert not removed
-
-
-def test_a_deletion_that_fails_is_in_the_journal_too(monkeypatch):
-    def refuse(*_):
-        raise Unavailable("it is locked")
-
-    monkeypatch.setattr(backups, "remove", refuse)
-    source = Source()
-    assert client_of(source, Found((NIGHTLY,))).delete(DELETE).status_code == 409
-    assert "was not deleted: it is locked" in source.commands[1].failure

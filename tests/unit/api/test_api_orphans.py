@@ -106,13 +106,6 @@ def client(source: Source) -> TestClient:
     return client_of(source, ask_master=ask)
 
 
-def test_the_disk_that_is_left_is_that_without_volumes() -> None:
-    root = {"type": "SCALAR", "name": "disk", "scalar": {"value": 100.0}}
-    mount = {**root, "disk": {"source": {"type": "MOUNT", "mount": {"root": "/m"}}}}
-    resources = [root, mount, reserved("r-cpus", OURS), reserved("r-disk", OURS, volume="v")]
-    assert parse_state(state(resources, []), frozenset()).disk_left == {"agent-7": 100.0}
-
-
 def test_classes(client: TestClient) -> None:
     body = client.get("/v1/orphans").json()
     found = {item["name"]: (item["class"], item["applicable"]) for item in body["items"]}

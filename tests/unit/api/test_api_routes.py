@@ -149,6 +149,7 @@ def test_instances_are_told_in_full(client: TestClient) -> None:
         ],
         "state": "running",
         "agent": "host-1",
+        "addresses": ["10.0.0.1:1025", "10.0.0.1:2379", "10.0.0.1:2380"],
         "zone": "zone-1",
         "reason": None,
         "cause": None,

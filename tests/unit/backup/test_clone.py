@@ -13,8 +13,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from holdfast.backup.agent import clone
-from tests.unit.backup.test_on_agent import Archive, needs_restic
+from holdfast.backup.agent import clone, files
+from tests.unit.backup.archive import Archive, attributes_in, give_attributes, needs_restic
 
 SERVER = """
 import os, sys
@@ -79,13 +79,18 @@ def test_a_copy_is_as_the_volume_was_at_one_moment(
     disk: Path, server: psutil.Process, tmp_path: Path
 ) -> None:
     archive = Archive(tmp_path)
-    pack = "exec tar --create --sparse --numeric-owner -- data/."
-    assert archive.run(pack, clone=["data"], after="echo x >>after") == ""
+    for name in ("folder", "lost+found"):
+        (tmp_path / "data" / name).mkdir()
+    (tmp_path / "data/folder/plain").touch()
+    attributes = give_attributes(tmp_path / "data/folder")
+    give_attributes(tmp_path / "data")  # no copy inherits this
+    assert archive.run(snapshot="clone", after="echo x >>after") == ""
     assert server.status() != psutil.STATUS_STOPPED
     assert not (disk / "volume" / clone.COPIES).exists()
-    (backup,) = archive.backups()
     (tmp_path / "back").mkdir()
-    assert archive.run(snapshot=backup.id, restore="tar --extract --directory back") == ""
+    assert archive.restore(f"cd back; {files.UNPACK}", command="", volumes=()) == ""
+    assert attributes_in(tmp_path / "back/data/folder") == attributes
+    assert not (tmp_path / "back/data/lost+found").exists()
     one, two = (int((tmp_path / "back/data" / name).read_text()) for name in ("one", "two"))
     assert one - two in (0, 1)
     assert int((tmp_path / "data/one").read_text()) > one
@@ -98,7 +103,7 @@ def test_where_blocks_cannot_be_shared_nothing_pauses(
     (kind,) = (each.fstype for each in psutil.disk_partitions(all=True) if each.mountpoint == "/")
     if kind in ("xfs", "btrfs"):
         pytest.skip(f"the tests run on {kind}")
-    why = Archive(tmp_path).run("exec tar --create -- data/.", clone=["data"])
+    why = Archive(tmp_path).run(snapshot="clone")
     assert "the service did not pause" in why
     assert "XFS" in why
     assert not (tmp_path / "data" / clone.COPIES).exists()

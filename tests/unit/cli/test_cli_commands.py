@@ -18,7 +18,6 @@ from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
-from holdfast_cli import backup
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import (
     Source,
@@ -474,16 +473,6 @@ def test_what_waits_is_no_reason_to_say_that_all_is_well(run: Run, source: Sourc
     assert source.commands == []
 
 
-def test_restore_tells_beforehand_that_it_needs_room(
-    run: Run, source: Source, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    found = {"id": "00853ee9", "instance": "etcd-0", "at": 0.0}
-    monkeypatch.setattr(backup, "_find", lambda _api, _id: found)
-    told = run("restore", "00853ee9", typed="n\n").stdout
-    assert "agents need the same room again" in told
-    assert source.commands == []
-
-
 def test_the_only_backup_needs_no_name(run: Run, source: Source) -> None:
     def define(*names: str) -> None:
         kinds = (f"{kind}-{name}" for name in names for kind in ("backup", "verify"))
@@ -495,8 +484,3 @@ def test_the_only_backup_needs_no_name(run: Run, source: Source) -> None:
     define("nightly")
     assert run("backup", "now").exit_code == 0
     assert [given.target for given in source.commands] == ["backup-nightly"]
-
-
-def test_restore_promises_no_kept_volumes_to_a_pod_without_any() -> None:
-    pod: dict[str, object] = {"shared_volumes": [], "resource_sets": [], "tasks": [{"volumes": []}]}
-    assert "volumes are kept" not in backup._effect(pod, "from 3 h ago")

@@ -261,8 +261,9 @@ def test_all_that_can_be_seen_of_a_single_service_is_below_its_path(run: Run, ur
         if "get" in operations and "{" not in path and not path.endswith("/stream")
     ]
     assert len(paths) > 20
+    required = {"hosts": "h", "service": "/team/web"}
     for path in paths:
-        answer = requests.get(f"{base}{path}", params={"hosts": "h"}, timeout=5)
+        answer = requests.get(f"{base}{path}", params=required, timeout=5)
         # Without a master there is no framework id, and nobody knows of orphans.
         allowed = {
             "/v1/health": 503,

@@ -106,4 +106,4 @@ def test_the_credentials_of_a_repository_are_warned_of(folder):
     ended = subprocess.run(
         [sys.executable, "-c", program, *words], cwd=folder, capture_output=True, timeout=60
     )
-    assert b"chmod 600 archive.env" in ended.stderr
+    assert f"chmod 600 {folder}/archive.env".encode() in ended.stderr

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from holdfast.backup.agent import clone
 from holdfast_executor.contract.volume_use import decode
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually
 
@@ -29,6 +30,8 @@ def test_it_measures_its_volumes_and_their_file_system(
         elsewhere.mkdir(parents=True)
         (sandbox / "data").symlink_to(elsewhere)
         (elsewhere / "rows").write_bytes(os.urandom(3 * MEGABYTE))
+        (elsewhere / clone.COPIES).mkdir()
+        (elsewhere / clone.COPIES / "rows").write_bytes(os.urandom(3 * MEGABYTE))
         (sandbox / "logs").mkdir()
         (sandbox / "disk").mkdir()
 

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 from immutables import Map
 
+from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.maintenance import Cordon
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
@@ -17,7 +18,6 @@ from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status
 from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast.notify.words import instances, title
-from holdfast.service.model import BackupSpec, Goal, TaskSpec
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.api.pictures import SERVICE, framework, pod, task, well
 
@@ -71,13 +71,7 @@ def test_of_a_lost_agent_the_decision_is_told() -> None:
 
 
 def test_a_backup_that_fails_is_told_unless_its_instance_is_down() -> None:
-    spec = TaskSpec(
-        *("backup-nightly", Goal.FINISH, "dump", 0.1, 256), backup=BackupSpec("nightly", "s3", "")
-    )
-    etcd = replace(SERVICE.pods[0], tasks=(*SERVICE.pods[0].tasks, spec))
-    service = replace(SERVICE, pods=(etcd,))
-    failed = task(TaskState.FAILED, name="backup-nightly", failures=1, failed=CRASH)
-    view = replace(well(), service=service, pods={"etcd-0": pod(0, task(), failed)})
+    view = replace(well(), backup_failures={BackupOf("backup-nightly", "etcd-0"): "FATAL"})
     subject = Subject(SERVICE.name, "backup-nightly", SubjectKind.BACKUP, "etcd-0")
     assert alerts(framework(view)) == {subject: Level.FAILURE}
     assert "FATAL" in reason(framework(view), subject)
@@ -89,12 +83,8 @@ def test_a_backup_that_fails_is_told_unless_its_instance_is_down() -> None:
     )
     assert instances(incident) == ("etcd-0",)
 
-    again = replace(view, pods={"etcd-0": pod(0, task(), replace(failed, state=TaskState.RUNNING))})
-    assert alerts(framework(again)) == {subject: Level.UNSETTLED}
-    done = replace(view, pods={"etcd-0": pod(0, task(), replace(failed, state=TaskState.FINISHED))})
-    assert alerts(framework(done)) == {}
     with_down = replace(view, upkeep=Upkeep(down=Map({"etcd-0": False})))
-    assert alerts(framework(with_down)) == {ETCD_0: Level.FAILURE}
+    assert alerts(framework(with_down)) == {ETCD_0: Level.FAILURE, subject: Level.UNSETTLED}
 
 
 @pytest.mark.parametrize(

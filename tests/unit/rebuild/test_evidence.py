@@ -8,6 +8,7 @@ import pytest
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.instances.replace import begin_with
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import BackupSource, Pod, Retired
 from holdfast.rebuild import present
@@ -348,21 +349,18 @@ def test_a_framework_that_mesos_has_ended_keeps_its_id(spec):
 # -- restores and ports ---------------------------------------------------------------------------
 
 
-def test_a_server_does_not_start_on_the_half_of_a_backup(tmp_path):
+def test_an_instance_whose_restore_broke_off_can_be_started_empty(tmp_path):
     text = ALONE + "backups:\n  copy: {pod: db, to: safe, command: cat a, restore: cat >a}\n"
     spec = read(tmp_path, text)
     world = deployed(spec, agents=1)
-    (old,) = world.volumes("db-0")
     ids = iter(["left"])
     source = BackupSource("copy", "snapshot")
     begin_with(world.core.ledger, world.pod("db-0"), source, ids.__next__, world.now)
     world.until(lambda: world.running() == {"db-0-backup-copy"})
-    refused(spec, world.state(), "db-0 is being restored")
     world.stop("db-0")
-    why = refused(spec, world.state(), f"did not finish.*--rebuild-use {old.id}")
-    assert world.volumes("db-0")[0].id not in why
     rebuilt(world, spec, lost=["db-0"])
-    assert len(world.core.ledger.retired) == 2
+    left = world.core.ledger.retired.values()
+    assert sorted(is_half_restored(each.former) for each in left) == [False, True]
 
 
 def test_ports_that_mesos_has_forgotten_keep_to_svc_yml_and_are_told(tmp_path):

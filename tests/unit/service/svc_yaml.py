@@ -49,6 +49,10 @@ def to_yaml(spec: ServiceSpec) -> str:
             "restore": task.backup.restore,
             "new-identity": task.backup.new_identity or None,
             "late-after": f"{task.backup.late_after}s" if task.backup.late_after else None,
+            "timeout": f"{task.backup.timeout}s" if task.backup.timeout else None,
+            "check-every": f"{task.backup.check_every}s" if task.backup.check_every else None,
+            "restore-check": task.backup.restore_check or None,
+            "prune": task.backup.prune or None,
             "schedule": task.backup.schedule,
             "memory": task.memory_mb,
             "verify": {

@@ -383,6 +383,10 @@ def backups(draw: st.DrawFn, pod: PodSpec) -> tuple[PodSpec, list[PlanSpec]]:
             verify=verify,
             verify_every=draw(st.integers(0, 9999)),
             snapshot=mode,
+            timeout=draw(st.integers(0, 9999)),
+            check_every=draw(st.integers(0, 9999)),
+            restore_check=draw(st.just("") | WORDS),
+            prune=draw(st.just("") | WORDS),
         ),
     )
     steps = (InstanceSteps(None, ((task.name,),)),)

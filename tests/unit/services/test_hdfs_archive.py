@@ -30,6 +30,13 @@ def test_an_archive_that_ends_between_two_files_is_incomplete(
         read("a", "b")
 
 
+def test_the_input_is_read_to_its_end_before_files_are_published(archive, monkeypatch):
+    given = io.BytesIO(tarfile.TarInfo(".").tobuf() + bytes(100_000))
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(given))
+    assert len(list(archive.entries())) == 1
+    assert given.read() == b""
+
+
 @pytest.mark.parametrize(
     ("folders", "names"),
     [("", ["."]), ("/a/b/c a/d/ /-e", ["a/b/c", "a/d", "-e", "a/b", "a", "."])],

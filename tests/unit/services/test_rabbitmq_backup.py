@@ -104,3 +104,18 @@ def test_a_replaced_node_becomes_its_successor(backup: ModuleType, volumes: Volu
     backup.prepare()
     assert backup.NODE.read_text() == "rabbit-17@node-1"
     assert set(backup.DATABASE.iterdir()) == {backup.MEMBERS, backup.DATABASE / "successor"}
+
+
+def test_a_backup_of_a_later_release_is_refused(backup, monkeypatch, tmp_path, capsys):
+    monkeypatch.setenv("BACKUP_NOTES", str(tmp_path / "notes"))
+    monkeypatch.setattr(backup, "write_manifest", lambda: None)
+    monkeypatch.setattr(backup, "release", lambda: (3, 10))
+    backup.before()
+    assert (tmp_path / "notes").read_text() == "VERSION=3.10\n"
+    for notes in ({}, {"VERSION": ""}, {"VERSION": "3.9"}, {"VERSION": "3.10"}):
+        monkeypatch.setenv("RESTORE_NOTES", json.dumps(notes))
+        backup.check_release()
+    monkeypatch.setenv("RESTORE_NOTES", json.dumps({"VERSION": "4.0"}))
+    with pytest.raises(SystemExit):
+        backup.check_release()
+    assert "Install 4.0" in capsys.readouterr().err

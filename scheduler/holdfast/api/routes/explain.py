@@ -19,6 +19,7 @@ from holdfast.api.routes.pod_bodies import (
     need_instance,
 )
 from holdfast.api.server.parameters import PodName
+from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.records.failures import FORGOTTEN_SECONDS
 from holdfast.core.view import View
 
@@ -101,6 +102,7 @@ def explanation_body(view: View, name: str) -> ExplanationBody:
 def explanations_body(view: View, now: float) -> ExplanationsBody:
     """Return what pod instances wait for, and why others did not serve within the last day."""
     affected = {*view.explanations, *view.paused, *(growth.pod for growth in view.growth)}
+    affected |= {name for name in view.pods if failing_restore(view, name)}
     affected |= {each["name"] for each in recovered(view, now)}
     names = [name for name in instance_names(view) if name in affected]
     return {

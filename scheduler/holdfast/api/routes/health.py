@@ -10,9 +10,12 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, new_router, ok
 from holdfast.api.auth.access import may_read
 from holdfast.api.context import Current
+from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.launch.executor_release import unmeasured
 from holdfast.core.plans.derive import BUILT_IN, DEPLOY, RECOVERY
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.plan import Plan, Status
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import keeps_failing
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.tasks.cause import how_failed
@@ -39,7 +42,8 @@ def health(view: View) -> tuple[int, HealthBody]:
     """Return the HTTP status and body. The first condition that applies wins.
 
     500 a plan has errors; 503 not subscribed to a master; 207 a disaster, or an endpoint, instance
-    or command waits for an operator; 208 waits after failures; 207 waits for an operator; 208 an
+    or command waits for an operator; 208 waits after failures, or a backup has failed;
+    207 waits for an operator; 208 an
     instance has not started for long; 202 deploying or uninstalling; 203 recovering or
     decommissioning; 200 running, or uninstalled (also without a subscription). (204 and 205 of
     dcos-commons cannot have a body; 202 and 203 replace them.)
@@ -50,7 +54,9 @@ def health(view: View) -> tuple[int, HealthBody]:
     asked = claims + [str(each) for each in view.verdicts.values() if each.choice is Choice.ASK]
     clashes = list(dict.fromkeys(view.clashes.values()))
     asked += (*map(str, view.growth), *commands, *clashes)
-    errors = [error for plan in view.plans for error in plan.errors]
+    restores = {name: each for name in view.pods if (each := failing_restore(view, name))}
+    asked += (each.text for name, each in restores.items() if _lacks_backup(view.pods[name]))
+    errors = [error for plan in view.plans if not plan.has_runs for error in plan.errors]
     left = unfinished(view)
     fails = next(iter(failing(view).values()), "") or _names(left, Status.DELAYED)
     built_in = [plan for plan in left if plan.name in BUILT_IN]
@@ -71,6 +77,8 @@ def health(view: View) -> tuple[int, HealthBody]:
         message = f"disaster: {view.disaster}" if view.disaster else asked[0]
     elif stopped := next((plan.stopped for plan in left if plan.stopped), ""):
         code, status, message = 208, "delayed", stopped
+    elif (failed := _failed_backup(view, left)) and not (failing(view) or built_in):
+        code, status, message = 208, "delayed", failed
     elif fails:
         code, status, message = 208, "delayed", f"retries after failures: {fails}"
     elif waiting := _names(left, Status.WAITING):
@@ -91,6 +99,7 @@ def health(view: View) -> tuple[int, HealthBody]:
         if any(plan.interrupted and plan.name == DEPLOY for plan in view.plans):
             message += "; updates are paused"
     notes = [*view.notes, *(alarm for alarm in claims + commands + clashes if alarm != message)]
+    notes += (each.text for each in restores.values() if each.lasting and each.text != message)
     notes += unmeasured(view.service, view.pods)
     if not may_read.get():
         message, notes = WITHOUT_CREDENTIALS, []
@@ -102,6 +111,11 @@ def health(view: View) -> tuple[int, HealthBody]:
         "connected": view.connected,
         "plans": {plan.name: plan.status.value for plan in view.plans},
     }
+
+
+def _lacks_backup(pod: Pod) -> bool:
+    """Return whether the instance is to be restored, and only an operator can say from what."""
+    return is_half_restored(pod) and pod.source is not None and not pod.source.snapshot
 
 
 def unfinished(view: View) -> list[Plan]:
@@ -116,21 +130,24 @@ def unfinished(view: View) -> list[Plan]:
 
 
 def failing(view: View) -> dict[str, str]:
-    """Return by instance how a task of it fails again and again.
-
-    A backup that another instance has made for all is not missed.
-    """
-    complete = {plan.name for plan in view.plans if plan.status is Status.COMPLETE}
+    """Return by instance how a task of it fails again and again."""
     found: dict[str, str] = {}
     for pod in view.pods.values():
         for task in pod.tasks:
-            is_done = task.name in complete and task.run.startswith(f"{task.name}/")
-            if task.failures < 2 or is_done:  # the first failure is tried again at once
+            if task.failures < 2:  # the first failure is tried again at once
                 continue
             known = {each.name: each for each in view.launched_as(pod, task).tasks}
             if task.name in known and keeps_failing(known[task.name], task):
                 found.setdefault(pod.name, f"{pod.name}: {how_failed(task)}")
     return found
+
+
+def _failed_backup(view: View, left: list[Plan]) -> str:
+    """Return how a backup or a test restore has failed, unless its plan was stopped or paused."""
+    active = {plan.name for plan in view.plans if not plan.interrupted}
+    told = [text for what, text in view.backup_failures.items() if what.plan in active]
+    told += [f"{plan.name} has failed: {plan.errors[0]}" for plan in left if plan.errors]
+    return next(iter(told), "")
 
 
 def _stalled(view: View) -> str:

@@ -22,11 +22,12 @@ from holdfast.api.answers import (
     said,
 )
 from holdfast.api.context import Context, Current
-from holdfast.api.routes.volumes import owned
+from holdfast.api.routes.volumes import HALF, made_for_restore, owned
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
 from holdfast.core import events as ev
 from holdfast.core.offers.unexpected_resources import reservation_name
 from holdfast.core.placement.owner import POD, RESOURCE_ID, foreign_owner, roles
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.pods import Reservation
 from holdfast.core.view import View
 from holdfast.mesos.inventory import Inventory, NoInventory, Running
@@ -245,10 +246,12 @@ def _owners(view: View, of: str) -> dict[str, tuple[str, str]]:
     owners: dict[str, tuple[str, str]] = {}
     for pod in view.pods.values():
         name = f"{pod.name}{of}"
-        owners.update((id_, (name, f"in use by {name}")) for id_ in _ids(pod.reservation))
+        hint = f"in use by {name}{f'; {HALF}' if is_half_restored(pod) else ''}"
+        owners.update((id_, (name, hint)) for id_ in _ids(pod.reservation))
     for left in view.retired.values():
         name = f"{left.pod}{of}"
-        hint = f"kept for {name}; see `holdfast volumes destroy` and `forget`"
+        what = f"{HALF}, left by" if is_half_restored(left.former) else "kept for"
+        hint = f"{what} {name}; see `holdfast volumes destroy` and `forget`"
         owners.update((id_, (name, hint)) for id_ in _ids(left.reservation))
     return owners
 
@@ -300,10 +303,8 @@ def _held_body(
             f"`--owner {foreign}`"
         )
     elif resource.persistence_id:
-        hint = (
-            "not in the records, but it may have the newest data. `--apply` with its name "
-            "destroys it"
-        )
+        may = f"it may have the newest data{made_for_restore(resource.labels)}"
+        hint = f"not in the records, but {may}. `--apply` with its name destroys it"
     else:
         hint = "`holdfast orphans --apply` with its name"
     return {

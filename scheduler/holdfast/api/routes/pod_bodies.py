@@ -7,8 +7,10 @@ from typing import Annotated, Any, NotRequired
 from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, need
+from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.commands.pause import shown
 from holdfast.core.instances.data_loss import loss_of
+from holdfast.core.instances.homes import addresses, home_of
 from holdfast.core.last_launch import shown_message, task_info, task_status
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.records.pods import Pod, Task
@@ -136,11 +138,22 @@ class CauseBody(TypedDict):
     over: Annotated[bool, Example(False)]
 
 
+class FailingRestoreBody(TypedDict):
+    """`text` says how a restore fails, and has the `commands` that lead out of that. If it is
+    `lasting`, do not wait for it any longer.
+    """
+
+    text: Annotated[str, Example("the restore of hello-0 has failed, and is tried again")]
+    commands: Annotated[list[str], Example(["holdfast volumes restore e19fd42d"])]
+    lasting: Annotated[bool, Example(True)]
+
+
 class InstanceBody(TypedDict):
     """`reason` says why the instance does not run as it should; null if it does. `cause` is its
     last failure, null without any. `decision` is present after a failure. `steady_at` is present
     if a server without a readiness check runs: when it will have run for `min-ready-secs`, in
-    seconds since the epoch. It may still crash before.
+    seconds since the epoch. It may still crash before. `addresses` are where it is, or was before a
+    restore that is under way. `failing_restore` is present while a restore fails.
     """
 
     name: Annotated[str, Example("hello-0")]
@@ -156,6 +169,8 @@ class InstanceBody(TypedDict):
     volumes: list[PodVolumeBody]
     steady_at: NotRequired[float]
     decision: NotRequired[VerdictBody]
+    addresses: NotRequired[Annotated[list[str], Example(["10.0.0.7:5432"])]]
+    failing_restore: NotRequired[FailingRestoreBody]
 
 
 class PodBody(TypedDict):
@@ -320,6 +335,14 @@ def instance_body(view: View, name: str) -> InstanceBody:
     }
     if pod is not None and (steady_at := _steady_at(view, pod)) is not None:
         body["steady_at"] = steady_at
+    if pod is not None and (home := home_of(pod)) is not None:
+        body["addresses"] = addresses(home)
+    if (failing := failing_restore(view, name)) is not None:
+        body["failing_restore"] = {
+            "text": failing.text,
+            "commands": list(failing.commands),
+            "lasting": failing.lasting,
+        }
     if name in view.verdicts:
         body["decision"] = verdict_body(view.verdicts[name])
     return body
@@ -411,6 +434,8 @@ def explained(view: View, name: str) -> str | None:
     reasons = [explanation.reason] if explanation else []
     if view.paused.get(name):
         reasons.append(f"it is paused; `holdfast pod resume {name}` ends that")
+    if (failing := failing_restore(view, name)) is not None:
+        reasons.append(failing.text)
     reasons += [str(growth) for growth in view.growth if growth.pod == name]
     return "; ".join(reasons) or None
 

@@ -17,6 +17,7 @@ from holdfast.api.routes.pod_bodies import FailuresBody, LossBody
 from holdfast.api.routes.pods import Empty, Stopped, names_in
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
 from holdfast.core import events as ev
+from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.records.plan import Plan, Status, Step
 from holdfast.core.recovery.decision import Choice
@@ -53,7 +54,8 @@ class RecoverBody(FailuresBody):
     failed within the last day and serve again. `status` and `message` are from the service's
     health. `retired_volumes` is the number of volumes kept after their pod instance left them,
     `quarantined` the number of resources that are not in the records. `dangers` warns if the
-    actions leave more than `max-unavailable` instances of a type without data.
+    actions leave more than `max-unavailable` instances of a type without data. `restores` tells of
+    each restore that fails, with the commands that lead out of it; an operator must choose.
     """
 
     actions: list[ActionBody]
@@ -64,6 +66,7 @@ class RecoverBody(FailuresBody):
     message: Annotated[str, Example("waits for an operator to resume deploy")]
     retired_volumes: Annotated[int, Example(1)]
     quarantined: Annotated[int, Example(0)]
+    restores: Annotated[list[str], Example([])]
 
 
 _ACTIONS = json_body(
@@ -92,6 +95,7 @@ def recover_body(view: View, now: float) -> RecoverBody:
         "message": healthy["message"],
         "retired_volumes": sum(len(left.reservation.volumes) for left in view.retired.values()),
         "quarantined": len(view.quarantined),
+        "restores": [each.text for name in view.pods if (each := failing_restore(view, name))],
     }
 
 

@@ -12,15 +12,16 @@ from holdfast.api.auth.access import caller
 from holdfast.api.context import Current, answered
 from holdfast.api.dcos import plans
 from holdfast.api.routes import pod_bodies
-from holdfast.api.routes.backups import PointInTime
 from holdfast.api.routes.definition_bodies import SERVICE_BODY, definition_in, shown_to_caller
 from holdfast.api.routes.endpoints import UNDECIDED, Format, all_with_ports, in_form
 from holdfast.api.routes.health import HealthBody, health
 from holdfast.api.routes.plans import SHOWN
 from holdfast.api.routes.pod_bodies import FailuresBody
+from holdfast.api.routes.restore import PointInTime
 from holdfast.api.server.parameters import in_path
-from holdfast.backup.choice import CannotRestore, first_sources
 from holdfast.core import events as ev
+from holdfast.core.backups.choice import first_sources, maker_of
+from holdfast.core.errors import CannotRestore
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.pods import NO_SOURCES
 from holdfast.service.instance_names import service_key
@@ -115,11 +116,12 @@ async def host_service(
     the YAML itself.
     """
     hosted, spec = await definition_in(context, request, name)
-    sources = NO_SOURCES
+    sources, notes = NO_SOURCES, ""
     if from_backup:
-        chosen = (spec, from_backup, point_in_time or "", context.find_backups, time.time())
         try:
-            sources = await run_in_threadpool(first_sources, *chosen)
+            found = await run_in_threadpool(context.find_backups, spec, maker_of(spec, from_backup))
+            begins = first_sources(spec, from_backup, point_in_time or "", found, time.time())
+            sources, notes = begins.sources, ". ".join(begins.notes)
         except CannotRestore as error:
             raise HTTPException(409, f"{error}. Nothing was changed.") from None
     by = caller.get()
@@ -127,6 +129,8 @@ async def host_service(
         lambda id_: ev.DefineService(id_, hosted, spec, by, sources=sources)
     )
     answer = await answered(future, f"service add {spec.name}", context.answer_seconds)
+    if notes and answer.status == 200:
+        answer.body["message"] = f"{answer.body['message'].rstrip('.')}. {notes}."
     return as_json(answer.body, answer.status)
 
 

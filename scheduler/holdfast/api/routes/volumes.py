@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import Annotated, NotRequired
 
@@ -25,7 +25,8 @@ from holdfast.api.answers import (
 from holdfast.api.context import Context, Current
 from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import events as ev
-from holdfast.core.records.pods import Reservation, Retired
+from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
+from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import View
 from holdfast.mesos.inventory import NoInventory
 
@@ -52,7 +53,7 @@ class VolumeBody(TypedDict):
     that is not known. Only some agents prevent that more than `size` is used. `since` (seconds
     since the epoch) and `age` (seconds) belong to its state. `owner` is present if another service
     owns it, according to its labels. `together` has the instances that left their data with this
-    one, and return only together.
+    one, and return only together. `half_restored` is present if it has only a part of a backup.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
@@ -68,6 +69,7 @@ class VolumeBody(TypedDict):
     age: Annotated[float | None, Example(3600.0)]
     owner: NotRequired[str]
     together: NotRequired[list[str]]
+    half_restored: NotRequired[bool]
 
 
 class QuarantinedBody(TypedDict):
@@ -95,6 +97,8 @@ class RetiredBody(TypedDict):
     reason: Annotated[str, Example("replaced by the operator")]
     since: Annotated[float, Example(1700000000.0)]
 
+
+HALF = "half restored"
 
 MAX_MB = 10**9
 
@@ -316,15 +320,13 @@ def volumes_body(view: View, now: float) -> list[VolumeBody]:
 
 def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
     for pod in view.pods.values():
-        yield from _held(view, pod.reservation, VolumeState.IN_USE, pod.name, None, None, now)
+        yield from _held(view, pod, VolumeState.IN_USE, None, None, now)
     groups = defaultdict(list)
     for left in view.retired.values():
         groups[left.group].append(left.pod)
     for left in view.retired.values():
         together = groups[left.group] if left.group is not None else []
-        for held in _held(
-            view, left.reservation, VolumeState.RETIRED, left.pod, left.reason.text, left.at, now
-        ):
+        for held in _held(view, left.former, VolumeState.RETIRED, left.reason.text, left.at, now):
             if len(together) > 1:
                 held["together"] = together
             yield held
@@ -342,7 +344,7 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
                 "disk": None,
                 "reason": f"it belongs to {item.owner}"
                 if item.owner
-                else "it is not in the records",
+                else f"it is not in the records{made_for_restore(item.labels)}",
                 "since": item.since,
                 "age": now - item.since,
             }
@@ -353,13 +355,13 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
 
 def _held(
     view: View,
-    held: Reservation | None,
+    pod: Pod,
     state: VolumeState,
-    pod: str,
     reason: str | None,
     since: float | None,
     now: float,
 ) -> Iterator[VolumeBody]:
+    held = pod.reservation
     if held is None:
         return
     for volume in held.volumes:
@@ -367,7 +369,7 @@ def _held(
         body: VolumeBody = {
             "id": volume.id,
             "state": state.value,
-            "pod": pod,
+            "pod": pod.name,
             "agent": held.hostname,
             "path": volume.path,
             "size": volume.size_mb,
@@ -377,6 +379,9 @@ def _held(
             "since": since,
             "age": None if since is None else now - since,
         }
+        if is_half_restored(pod):
+            body["half_restored"] = True
+            body["reason"] = f"{HALF}; {reason}" if reason else HALF
         yield _ordered(view, body, now)
 
 
@@ -391,6 +396,11 @@ def _ordered(view: View, body: VolumeBody, now: float) -> VolumeBody:
         "since": intent.at,
         "age": now - intent.at,
     }
+
+
+def made_for_restore(labels: Mapping[str, str]) -> str:
+    """Return a warning on a volume that no record knows, if its labels call for one."""
+    return f". It was created for a restore, and may be {HALF}" if RESTORE_LABEL in labels else ""
 
 
 def owned(owner: str | None) -> OwnerBody:

@@ -15,10 +15,13 @@ import stat
 import subprocess
 import time
 from contextlib import contextmanager, suppress
-from typing import Iterator, NamedTuple, Sequence
+from typing import Iterator, Mapping, NamedTuple, Sequence
 
-from holdfast.backup.agent.commands import Failed, dismiss, guarded_by, remove
+from holdfast.backup.agent import ending
+from holdfast.backup.agent.commands import dismiss, guarded_by, remove
 from holdfast.backup.agent.container import libc
+from holdfast.core.repository.trouble import Failed
+from holdfast_executor.contract.restore_mark import OF_THE_DISK
 
 COPIES = ".holdfast-snapshot"
 """In the first volume: the copies, while there are any."""
@@ -27,6 +30,8 @@ FICLONE = 0x40049409
 """The request to share the blocks of another file (ioctl_ficlone(2))."""
 
 CANNOT_SHARE = (errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL, errno.ENOSYS, errno.EXDEV)
+
+DEFAULT_ACL, LABEL = "system.posix_acl_default", "security.selinux"
 
 LONGEST_PAUSE = 10.0
 """Seconds after which the service goes on in any case."""
@@ -44,6 +49,14 @@ class Process(NamedTuple):
     state: str
     parent: int
     session: int
+
+
+class Copy(NamedTuple):
+    """The copy of a file, folder or link, and what is to be set on it after the pause."""
+
+    path: str
+    former: os.stat_result
+    attributes: Mapping[str, bytes]
 
 
 class Copies(NamedTuple):
@@ -67,13 +80,15 @@ def cloned(volumes: Sequence[str]) -> Iterator[Copies]:
         _must_share(volumes, folder)
         for volume in volumes:
             _write_dirty_pages(volume)
-        made: list[tuple[str, os.stat_result]] = []
+        made: list[Copy] = []
         with _paused(guard) as begun:
             for volume in volumes:
                 made += _copy(volume, os.path.join(folder, volume), begun + LONGEST_PAUSE)
         pause = time.monotonic() - begun
-        for path, former in reversed(made):  # a folder after what is in it
+        for path, former, attributes in reversed(made):  # a folder after what is in it
             os.chown(path, former.st_uid, former.st_gid, follow_symlinks=False)
+            for name, value in attributes.items():  # after the owner, whose change removes some
+                os.setxattr(path, name, value, follow_symlinks=False)
             if not stat.S_ISLNK(former.st_mode):
                 os.chmod(path, stat.S_IMODE(former.st_mode))
                 os.utime(path, ns=(former.st_atime_ns, former.st_mtime_ns))
@@ -87,7 +102,9 @@ def _held(place: str) -> Iterator[str]:
     try:
         found = os.fstat(opened)
         if found.st_uid != os.geteuid() or found.st_mode & 0o077 or os.listdir(opened):
-            raise Failed(f"no backup was made: another process replaced {place}")
+            raise Failed(f"another process replaced {place}")
+        if DEFAULT_ACL in _attributes(f"/proc/self/fd/{opened}/."):  # all copies would inherit it
+            os.removexattr(opened, DEFAULT_ACL)
         yield f"/proc/self/fd/{opened}"
     finally:
         os.close(opened)
@@ -97,7 +114,7 @@ def _must_share(volumes: Sequence[str], folder: str) -> None:
     """Raise Failed if files of these volumes cannot share blocks with copies in the folder."""
     if len({os.stat(volume).st_dev for volume in volumes}) > 1:
         raise Failed(
-            "no backup was made, and the service did not pause: its volumes are on several disks,"
+            "the service did not pause: its volumes are on several disks,"
             " and `snapshot: clone` needs one. Use `snapshot: stop`, or a `command`"
         )
     source, target = (os.path.join(folder, name) for name in ("source", "target"))
@@ -109,9 +126,8 @@ def _must_share(volumes: Sequence[str], folder: str) -> None:
         if error.errno not in CANNOT_SHARE:
             raise
         raise Failed(
-            f"no backup was made, and the service did not pause: the file system of volume"
-            f" {volumes[0]} cannot share blocks between files ({error.strerror}), as XFS and btrfs"
-            " do. Use `snapshot: stop`, or a `command`"
+            f"the service did not pause: the disk of volume {volumes[0]} cannot share blocks"
+            " between files, as XFS and btrfs do. Use `snapshot: stop`, or a `command`"
         ) from error
     os.unlink(source)
     os.unlink(target)
@@ -126,30 +142,45 @@ def _write_dirty_pages(volume: str) -> None:
         os.close(fd)
 
 
-def _copy(volume: str, target: str, deadline: float) -> list[tuple[str, os.stat_result]]:
-    """Return what was copied, a folder before what is in it, with owner, mode and times to set."""
+def _copy(volume: str, target: str, deadline: float) -> list[Copy]:
+    """Return what was copied, a folder before what is in it."""
     os.makedirs(target)
-    made = [(target, os.stat(volume))]
-    todo = [(os.path.realpath(volume), target)]
+    top = os.path.realpath(volume)
+    made = [Copy(target, os.stat(top), _attributes(top))]
+    todo = [(top, target)]
     while todo:
         folder, copy = todo.pop()
         if time.monotonic() > deadline:
             raise Failed(
-                f"no backup was made: the service would have paused for more than"
+                f"the service would have paused for more than"
                 f" {LONGEST_PAUSE:g} s. It goes on. Use a `command` instead of `snapshot: clone`"
             )
         for entry in os.scandir(folder):
             path = os.path.join(copy, entry.name)
             if entry.is_symlink():
                 os.symlink(os.readlink(entry.path), path)
-                made.append((path, entry.stat(follow_symlinks=False)))
+                former = entry.stat(follow_symlinks=False)
             elif entry.is_file():
-                made.append((path, _share(entry.path, path)))
-            elif entry.is_dir() and entry.name != COPIES:
+                former = _share(entry.path, path)
+            elif entry.is_dir() and not (folder == top and entry.name in (COPIES, OF_THE_DISK)):
                 os.mkdir(path, 0o700)
-                made.append((path, entry.stat()))
+                former = entry.stat()
                 todo.append((entry.path, path))
+            else:
+                continue
+            made.append(Copy(path, former, _attributes(entry.path)))
     return made
+
+
+def _attributes(path: str) -> dict[str, bytes]:
+    """Return the extended attributes, among them ACLs. The label of SELinux is the place's."""
+    try:
+        names = os.listxattr(path, follow_symlinks=False)
+    except OSError as error:
+        if error.errno != errno.ENOTSUP:
+            raise
+        return {}
+    return {name: os.getxattr(path, name, follow_symlinks=False) for name in names if name != LABEL}
 
 
 def _share(source: str, target: str) -> os.stat_result:
@@ -193,12 +224,13 @@ def _paused(guard: subprocess.Popen[bytes]) -> Iterator[float]:
                 _signal(pid, signal.SIGSTOP)
         while not all(map(_stands, stopped)):
             if time.monotonic() > begun + LONGEST_PAUSE:
-                raise Failed("no backup was made: the service could not pause. It goes on")
+                raise Failed("the service could not pause. It goes on")
             time.sleep(0.001)
         yield begun
     finally:
-        for pid in stopped:
-            _signal(pid, signal.SIGCONT)
+        with ending.deferred():
+            for pid in stopped:
+                _signal(pid, signal.SIGCONT)
 
 
 def _others(guard: int) -> list[int]:

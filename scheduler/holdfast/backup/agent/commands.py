@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import select
 import shutil
 import signal
 import stat
@@ -16,7 +17,9 @@ import time
 from contextlib import contextmanager, suppress
 from typing import Any, Callable, Iterator, Mapping, Sequence
 
+from holdfast.backup.agent import ending
 from holdfast.backup.agent.container import CONTAINER, LAUNCH_MARK, enter, libc
+from holdfast.core.repository.trouble import Failed, Trouble
 
 FOLDER = ".holdfast-backup"
 """In the sandbox: what is kept from one backup to the next."""
@@ -27,20 +30,19 @@ exec /bin/sh "$1" -c "$0"
 """
 """Runs a command with an option. Where there is bash, a pipe fails with any of its programs."""
 
+NO_IMAGE: Mapping[str, str] = {}
+"""The variables of commands of this program: they do not run in the image of a pod."""
+
 PR_SET_PDEATHSIG = 1
 
 PATIENCE = 60.0
-"""Seconds until what the last run has left must be undone."""
+"""Seconds until all must be undone: of the last run, or of this one once it is to end."""
 
 PAUSES = (1.0, 5.0, 0.0)
 """Seconds after each try to undo something that failed."""
 
 GUARD = 'exec 3<&0; { read -r done <&3 || { date; eval "$1"; }; } >>"$0" 2>&1 &'
 """Runs a command if its input ends without a word: then the program that had it open was killed."""
-
-
-class Failed(Exception):
-    """Why there is no backup, or why nothing was restored."""
 
 
 def make_own_folder() -> None:
@@ -97,19 +99,48 @@ def start(
     )
 
 
-def exit_code(command: str, environment: Mapping[str, str], **options: Any) -> int:
-    """Return the exit code of a command. Its output is for people, and goes to stderr."""
-    return shell(command, environment, stdout=sys.stderr.fileno(), **options).wait()
+@contextmanager
+def running(
+    command: str, environment: Mapping[str, str], **options: Any
+) -> Iterator[subprocess.Popen[bytes]]:
+    """Yield the process of a command. If the block fails, it is killed with all that it has
+    started, before it sees the end of its input."""
+    process = shell(command, environment, **options)
+    try:
+        yield process
+    finally:
+        if process.poll() is None:
+            _kill(process)
+        for pipe in filter(None, (process.stdin, process.stdout)):
+            pipe.close()
 
 
-def fail_when_stopped() -> None:
-    """Raise Failed when the task is to end, so that everything is undone first."""
+def _kill(process: subprocess.Popen[bytes]) -> None:
+    process.send_signal(signal.SIGSTOP)  # or it would go on with its next line
+    ending.kill_below(process.pid)
+    process.kill()
+    with suppress(subprocess.TimeoutExpired):  # a disk that hangs holds it
+        process.wait(1.0)
 
-    def stop(_number: int, _frame: object) -> None:
-        signal.signal(signal.SIGTERM, lambda *_: None)
-        raise Failed("it was stopped")
 
-    signal.signal(signal.SIGTERM, stop)
+def answer(command: str, environment: Mapping[str, str]) -> tuple[int, str]:
+    """Return the exit code of a command, and the last line of its output, which goes to stderr."""
+    tail = b""
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    with running(command, environment, **pipes) as process:
+        assert process.stdout is not None
+        ready = select.poll()
+        ready.register(process.stdout, select.POLLIN)
+        while True:
+            has_ended = process.poll() is not None  # what it has left running may hold the pipe
+            if ready.poll(0 if has_ended else 100):
+                text = os.read(process.stdout.fileno(), 1 << 20)
+                os.write(sys.stderr.fileno(), text)
+                tail = (tail + text)[-4096:]
+                has_ended = has_ended or not text
+            if has_ended:
+                last = tail.decode("utf-8", "replace").strip().rpartition("\n")[2]
+                return process.wait(), last
 
 
 @contextmanager
@@ -130,11 +161,13 @@ def alone(name: str) -> Iterator[int]:
 
 
 @contextmanager
-def around(work: Mapping[str, Any], environment: Mapping[str, str], lock: int) -> Iterator[None]:
+def around(before: str, after: str, environment: Mapping[str, str], lock: int) -> Iterator[None]:
     """Run `before`, and `after` in any case: also if `before` fails, or this program is killed."""
-    with undone(work["after"], environment, lock, "`after`"):
-        if work["before"] and (code := exit_code(work["before"], environment)) != 0:
-            raise Failed(f"no backup was made: `before` ended with exit code {code}")
+    with undone(after, environment, lock, "`after`"):
+        if before:
+            with running(before, environment, stdout=sys.stderr.fileno()) as process:
+                if (code := process.wait()) != 0:
+                    raise Failed(f"`before` ended with exit code {code}", Trouble.COMMAND_FAILED)
         yield
 
 
@@ -151,17 +184,14 @@ def undone(
     guard = guarded_by((GUARD, log, command), unmarked, pass_fds=(lock,))
     try:
         yield
-    except BaseException:
-        why = _undo(command, environment, name or command)
-        if why:
-            sys.stderr.write(f"{why}\n")
-        raise
-    else:
-        why = _undo(command, environment, name or command)
-        if why:
-            raise Failed(why)
     finally:
-        dismiss(guard)
+        with ending.deferred():
+            why = _undo(command, environment, name or command)
+            dismiss(guard)
+            if why:
+                sys.stderr.write(f"{why}\n")
+    if why:
+        raise Failed(why, Trouble.COMMAND_FAILED if name else Trouble.OTHER)
 
 
 def guarded_by(
@@ -191,23 +221,16 @@ def die_with_parent() -> None:
 
 def _undo(command: str, environment: Mapping[str, str], name: str) -> str:
     """Return why that was not possible; "" if it was."""
-    with _not_interrupted():
-        for pause in PAUSES:
-            code = exit_code(command, environment, whole=True, start_new_session=True)
-            if code == 0:
-                return ""
-            time.sleep(pause)
+    options: dict[str, Any] = {"stdout": sys.stderr.fileno(), "start_new_session": True}
+    for pause in PAUSES:
+        with running(command, environment, whole=True, **options) as process:
+            while process.poll() is None and ending.overdue() < PATIENCE:
+                with suppress(subprocess.TimeoutExpired):
+                    process.wait(1.0)
+        if process.returncode == 0:
+            return ""
+        if ending.overdue() >= PATIENCE:
+            break
+        time.sleep(pause)
+    code = process.returncode
     return f"{name} ended with exit code {code}: what was changed for the backup may still be so"
-
-
-@contextmanager
-def _not_interrupted() -> Iterator[None]:
-    """Put off the end of the task."""
-    held = []
-    former = signal.signal(signal.SIGTERM, lambda number, _frame: held.append(number))
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGTERM, former)
-        if held:
-            os.kill(os.getpid(), signal.SIGTERM)

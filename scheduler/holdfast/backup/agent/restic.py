@@ -1,4 +1,7 @@
-"""Runs restic, which the scheduler sends, on the repository of one pod instance.
+"""One folder of a repository, worked on with restic: the `Repository` of the steps.
+
+Each start of restic takes half a second to derive the key. So the listing is kept until something
+is written, and locks are looked at only when one was in the way.
 
 Part of the program on agents, and used by the scheduler: Python 3.8 and the standard library are
 all it has.
@@ -10,151 +13,538 @@ import hashlib
 import json
 import os
 import re
-import socket
-import subprocess
+import tempfile
 import time
-import urllib.request
 from contextlib import suppress
-from typing import Any, Callable, Mapping
+from itertools import chain
+from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, Sequence
 
-from holdfast.backup.agent.commands import FOLDER, Failed, die_with_parent, make_own_folder
-from holdfast.backup.agent.snapshots import seconds
+from holdfast.backup.agent import permissions
+from holdfast.backup.agent import restic_failures as failures
+from holdfast.backup.agent.restic_call import BLOCK, Broke, Call, Ended, Limits, Owner
+from holdfast.backup.agent.restic_locks import is_abandoned_file, is_left_behind
+from holdfast.core.repository.contents import Partial, Snapshot, backups_in
+from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
 
-BLOCK = 1 << 20
-STALE_SECONDS = 1800
+URL = "RESTIC_REPOSITORY"
 
-REMOVING = os.path.join(FOLDER, "removing")
-"""The id of the last process that removed data: if it was killed, its lock is still there."""
+SHARED = "holdfast-backups"
+"""The file that tells a repository's folder from one where its disk is not mounted."""
 
-MISSING = re.compile(r"[Nn]o such file|does(n't| not) exist|[Nn]ot found|NoSuch|\b404\b")
-"""Matches the words of restic for a repository that is not there. `Is there a repository` may also
-mean that it cannot reach one."""
+OPEN_SECONDS, STALL_SECONDS = 30.0, 300.0
+"""How long restic may get no further while it opens a repository, and at other work."""
 
+LOCK_PAUSE = 3.0
+"""The pause between tries while a lock is in the way."""
 
-def fetch(url: str, sha256: str) -> str:
-    """Return the path of restic, which is fetched from the scheduler unless it is there."""
-    make_own_folder()
-    program = os.path.abspath(os.path.join(FOLDER, "restic-" + sha256))
-    if os.path.exists(program):
-        return program
-    partial = f"{program}.{os.getpid()}"
-    try:
-        with urllib.request.urlopen(url, timeout=60) as answer, open(partial, "wb") as file:
-            digest = hashlib.sha256()
-            for block in iter(lambda: answer.read(BLOCK), b""):
-                digest.update(block)
-                file.write(block)
-        if digest.hexdigest() != sha256:
-            raise Failed("restic was changed on its way from the scheduler")
-        os.chmod(partial, 0o700)
-        os.replace(partial, program)
-    except OSError as error:
-        why = getattr(error, "reason", error)  # urllib wraps it
-        why = getattr(why, "strerror", None) or why
-        raise Failed(f"restic could not be fetched from the scheduler: {why}") from error
-    finally:
-        with suppress(FileNotFoundError):
-            os.unlink(partial)
-    return program
+SAME_PLACE = 64 << 20
+"""Two reads that break off within so many bytes have met the same block: restic reads ahead."""
+
+LARGE = 32 << 30
+"""With so many bytes, the index takes too much memory to be in several processes at once."""
+
+SET_ASIDE = "damaged"
+"""The folder for files of blocks that are not what was saved."""
+
+_CHECK = ("check", "--no-lock", "--no-cache")
+"""With a lock it would keep backups out, also after it was killed."""
+
+_LIST = ("snapshots", "--json", "--no-lock")
 
 
-def repository_of(environment: Mapping[str, str], folder: str) -> dict[str, str]:
-    """Return what restic needs to work on one folder, which is a repository of its own."""
-    return {**environment, "RESTIC_REPOSITORY": f"{environment['RESTIC_REPOSITORY']}/{folder}"}
+class Options(NamedTuple):
+    """`limit` is the seconds of each call, `stall` those without progress, which is also how long
+    a lock is waited for. `host` is the name that snapshots get. `cache` is restic's folder for
+    that; "" for none. `flags` are added to each call.
+
+    `own`: only this caller saves here, one thing at a time. The file `note` has the ids of its
+    processes that may have left a lock. By both, locks of killed runs are known.
+
+    `masked` removes credentials from errors, and `show` gets restic's errors as they come.
+    The scheduler is not `of_service`, and may work as the `owner` of the folder.
+    """
+
+    limit: float | None = None
+    stall: float = STALL_SECONDS
+    host: str = "holdfast"
+    cache: str = ""
+    flags: Sequence[str] = ()
+    own: bool = False
+    note: str = os.devnull
+    masked: Callable[[str], str] = str
+    show: Callable[[bytes], object] | None = None
+    of_service: bool = True
+    owner: Owner | None = None
+
+
+def urls_of(url: str, folder: str) -> list[str]:
+    """Return where a folder may be. The first with a repository counts; a new one gets the last.
+
+    rest-server allows two levels of folders, of which one may be the user's. Other servers of that
+    protocol allow any, and have the folders that releases before 0.4.0 made.
+    """
+    flat = [f"{url}/{folder.replace('/', '~')}"] if url.startswith("rest:") else []
+    return list(dict.fromkeys([f"{url}/{folder}", *flat]))
+
+
+def path_of(url: str) -> str | None:
+    """Return the folder of this machine that restic takes a URL for; None for other storage."""
+    if url.startswith("local:"):
+        return url[len("local:") :]
+    return url if url.startswith(("/", "../")) or ":" not in url else None
 
 
 class Restic:
-    """Runs restic on one repository."""
+    """`environment` is all that restic gets, with the URL of the whole repository. All raises
+    Failed. One thread uses it at a time."""
 
     def __init__(
-        self, program: str, environment: Mapping[str, str], masked: Callable[[str], str] = str
+        self,
+        program: str,
+        environment: Mapping[str, str],
+        folder: str,
+        options: Options = Options(),  # noqa: B008 (it cannot be changed)
     ) -> None:
-        """`masked` removes credentials from errors; on agents the executor does that."""
-        self._masked = masked
-        self._program = program
-        self._environment = dict(environment)
+        self.folder = folder
+        self._program, self._environment, self._options = program, environment, options
+        self._urls = urls_of(environment[URL], folder)
+        self._former = environment.get(FORMER_PASSWORD, "")
+        self._listing: list[Snapshot] | None = None
+        self._broken_locks: set[str] = set()
+        self._early: dict[tuple[str, ...], Call] = {}
+        self._with_blocks: set[str] | None = None
 
-    def start(self, *arguments: str, **streams: Any) -> subprocess.Popen[bytes]:
-        """Start it. It dies with this program, so that it never takes half a stream for a whole."""
-        return subprocess.Popen(
-            [self._program, *arguments],
-            env=self._environment,
-            preexec_fn=die_with_parent,
-            **streams,
-        )
+    def begin_check(self) -> None:
+        """Start what `is_whole` will ask for, beside other calls."""
+        self._begin(_CHECK)
 
-    def run(self, *arguments: str, input: bytes = b"", note: str = os.devnull) -> bytes:
-        """Return what it says. Its process id is written to the file `note`. Raises Failed with its
-        last words."""
-        pipe = subprocess.PIPE
-        process = self.start(*arguments, stdin=pipe, stdout=pipe, stderr=pipe)
-        with open(note, "w") as file:
-            file.write(str(process.pid))
-        output, errors = process.communicate(input)
-        if process.returncode != 0:
-            why = self._masked(last_words(errors, process.returncode))
-            raise Failed(f"restic {arguments[0]}: {why}")
-        return output
+    def begin_read(self, snapshot: str, file: str) -> None:
+        """Start what `read` will ask for, beside other calls."""
+        self._begin(_dump(snapshot, file))
 
-    def open(self) -> None:
-        """Make the repository of this instance if there is none, and remove the locks that its
-        killed runs have left."""
+    def begin_save(self, file: str, tags: Sequence[str]) -> None:
+        """Start what `save` will ask for, beside other calls. It stores nothing before that."""
+        self._begin(self._backup(file, tags))
+
+    def close(self) -> None:
+        """End what was begun and not asked for."""
+        while self._early:
+            self._early.popitem()[1].close()
+
+    def snapshots(self) -> Sequence[Snapshot] | None:
+        while self._listing is None:
+            ended = self._try(*_LIST, stall=OPEN_SECONDS)
+            if ended.code == 0:
+                self._listing = self._listed_by(ended)
+                del self._urls[1:]
+                if self._early and _may_be_large(self._listing):
+                    self.close()
+                self._former = ""
+            elif self._former and failures.trouble_of(ended) is Trouble.WRONG_PASSWORD:
+                self._environment, self._former = {**self._environment, PASSWORD: self._former}, ""
+            elif not failures.is_missing(ended):
+                raise self._failure(ended, Trouble.UNREACHABLE)
+            elif len(self._urls) > 1:
+                del self._urls[0]
+            else:
+                self._must_be_new()
+                return None
+        return self._listing
+
+    def create(self) -> None:
+        self._changes()
+        ended = self._try("init", url=self._url(), stall=OPEN_SECONDS)
+        if ended.code != 0:
+            raise self._failure(ended, Trouble.UNREACHABLE)
+        self._listing = []
+
+    def is_whole(self) -> bool:
+        return self._passes(*_CHECK)
+
+    def read_part(self, part: int, parts: int) -> bool:
+        subset = f"--read-data-subset={part}/{parts}"
+        ended = self._try(*_CHECK, subset, url=self._url())
+        if ended.code != 0:
+            self._must_answer(ended)
+            if b"read group #" not in ended.output and not failures.shows_loss(ended):
+                raise self._failure(ended, Trouble.UNREACHABLE)  # it has not got to the blocks
+            self._drop_corrupt(ended.errors + ended.output.decode("utf-8", "replace"))
+        return ended.code == 0
+
+    def repair(self) -> None:
+        self.run("rebuild-index", "--no-cache", alone=True)
+
+    def has_blocks(self, snapshot: str) -> bool:
+        words = ("stats", "--no-lock", "--no-cache", "--mode", "raw-data")
+        if self._with_blocks is None:  # mostly, one call tells it of all that are not marked
+            listing = self.snapshots() or ()
+            marked = {each.id for each in backups_in(self.folder, listing) if each.damaged}
+            others = [each["id"] for each in listing if each["id"] not in marked]
+            self._with_blocks = set(others if marked and self._passes(*words, *others) else ())
+        if snapshot in self._with_blocks:
+            return True
+        for _ in range(2):  # once may be the network
+            if (ended := self._try(*words, snapshot, url=self._url())).code == 0:
+                return True
+            self._must_answer(ended)
+        self._must_be_loss(ended)
+        return False
+
+    def length(self, snapshot: str) -> int:
+        told = json_in(self.run("stats", "--json", "--no-lock", snapshot))
+        if not told.get("total_file_count"):  # it succeeds also if it cannot read the snapshot
+            raise failures.failure(Trouble.UNREACHABLE, f"cannot read snapshot {snapshot[:8]}")
+        return int(told["total_size"])
+
+    def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
+        words, url, rest = self._backup(file, tags), self._url(), iter(blocks)
+        early = {words: self._early.pop(words)} if words in self._early else {}
+        self._changes()
+        self._early = early
+        begun = time.monotonic()
+        first: list[bytes] = []  # what the pipe took, to send it again if a lock was in the way
+        while True:
+            sent, ended = 0, None
+            with self._call(words, url) as call:
+                try:
+                    for number, block in enumerate(chain(list(first), rest)):
+                        if number == len(first) and sent <= BLOCK:
+                            first.append(block)
+                        call.write(block)
+                        sent += len(block)
+                except Broke:
+                    ended = call.end()
+                    ended = ended._replace(code=failures.FAILURE) if ended.code == 0 else ended
+                ended = ended or call.end()
+            if ended.code == 0:
+                return str(json_in(ended.output)["snapshot_id"])
+            if sent > BLOCK:
+                self._must_answer(ended)
+                raise self._failure(ended, Trouble.OTHER)
+            self._wait_for_locks(ended, begun, alone=False)
+
+    def read(self, snapshot: str, file: str) -> Iterator[bytes]:
+        words, length = _dump(snapshot, file), 0
+        with self._call(words, self._url()) as call:
+            for block in call.blocks():
+                length += len(block)
+                yield block
+            ended = call.end()
+        if ended.code != 0:
+            self._must_answer(ended)
+            self._must_be_loss(ended)
+            if not self._breaks_again(words, length):
+                raise self._failure(ended, Trouble.UNREACHABLE)
+            raise Failed(
+                f"blocks of the backup are lost or damaged. Use another one ({self._words(ended)})",
+                Trouble.DAMAGED,
+            )
+
+    def forget(self, snapshots: Sequence[str]) -> None:
+        self.run("forget", *snapshots, alone=True)
+
+    def prune(self) -> None:
+        listing = self._listing
         try:
-            self.unlock(own=True)
+            self.run("prune", alone=True)
         except Failed as error:
-            if not MISSING.search(str(error)):
+            if error.trouble is not Trouble.OTHER or self.is_whole():
                 raise
-            self.run("init")
+            raise Failed(
+                "a backup lacks blocks. `holdfast backup delete` removes it now, `keep` in a week",
+                Trouble.DAMAGED,
+            ) from error
+        self._listing = listing
 
-    def unlock(self, own: bool = False) -> None:
-        """Remove the locks that killed runs have left. `own`: only this instance backs up here.
+    def run(
+        self, *words: str, alone: bool = False, input: bytes = b"", cwd: str | None = None
+    ) -> bytes:
+        """Return the output of any command. `alone`: it locks the repository for itself."""
+        url, begun = self._url(), time.monotonic()
+        if "--no-lock" not in words:
+            self._changes()
+        while True:
+            with self._call(words, url, cwd=cwd) as call:
+                if "--no-lock" not in words:
+                    with open(self._options.note, "a") as file:
+                        file.write(f" {call.pid}")
+                with suppress(Broke):  # its end says why
+                    call.write(input)
+                ended = call.end()
+            if ended.code == 0:
+                if alone:  # so no lock of an earlier one is left
+                    open(self._options.note, "w").close()
+                return ended.output
+            if "--no-lock" in words:
+                self._must_answer(ended)
+                raise self._failure(ended, Trouble.OTHER)
+            self._wait_for_locks(ended, begun, alone)
+
+    def _listed_by(self, ended: Ended) -> list[Snapshot]:
+        """restic succeeds, and leaves out what it cannot read: even all, if it cannot list them."""
+        listing: list[Snapshot] = json_in(ended.output) or []
+        if not failures.has_complained(ended):
+            return listing
+        ids = self._answer("list", "snapshots", "--no-lock").output.decode().split()
+        found = {each["id"]: each for each in listing if each["id"] in ids}
+        if len(found) < len(ids):
+            ended = self._answer(*_LIST)
+            found.update((each["id"], each) for each in json_in(ended.output) or ())
+        if unread := sorted(set(ids) - set(found)):
+            why = (
+                f"{len(unread)} of its snapshots cannot be read. Make snapshots/{unread[0][:8]}*"
+                f" in {self.folder} readable, or move it away if it is damaged"
+            )
+            return Partial(found.values(), Failed(f"{why} ({self._words(ended)})"))
+        return list(found.values())
+
+    def _changes(self) -> None:
+        """Drop what is known of the repository."""
+        self._listing = self._with_blocks = None
+        self.close()
+
+    def _backup(self, file: str, tags: Sequence[str]) -> tuple[str, ...]:
+        words = ("backup", "--json", "--quiet", "--stdin", "--stdin-filename", file)
+        return (*words, "--host", self._options.host, *(f"--tag={tag}" for tag in tags))
+
+    def _begin(self, words: tuple[str, ...]) -> None:
+        if len(self._urls) == 1 and not self._former:
+            self._early[words] = self._call(words, self._urls[0], quiet=words == _CHECK)
+
+    def _url(self) -> str:
+        if len(self._urls) > 1 or self._former:
+            self.snapshots()
+        return self._urls[0]
+
+    def _call(
+        self,
+        words: Sequence[str],
+        url: str,
+        stall: float = STALL_SECONDS,
+        cwd: str | None = None,
+        quiet: bool = False,
+    ) -> Call:
+        if tuple(words) in self._early:
+            return self._early.pop(tuple(words))
+        options = self._options
+        cache = f"--cache-dir={options.cache}" if options.cache else "--no-cache"
+        try:
+            return Call(
+                [self._program, *words, cache, *options.flags],
+                {**self._environment, URL: url},
+                Limits(options.limit, min(stall, options.stall)),
+                None if quiet else options.show,
+                cwd,
+                options.owner,
+            )
+        except OSError as error:
+            raise Failed(f"restic could not be started: {error}") from error
+
+    def _try(self, *words: str, url: str = "", stall: float = STALL_SECONDS) -> Ended:
+        """Return what came of a command whose failure may be an answer, and is not shown."""
+        with self._call(words, url or self._urls[0], stall, quiet=True) as call:
+            return call.end()
+
+    def _passes(self, *words: str) -> bool:
+        """Return whether a command succeeds, in a repository that answers."""
+        ended = self._try(*words, url=self._url())
+        if ended.code != 0:
+            self._must_answer(ended)
+        return ended.code == 0
+
+    def _words(self, ended: Ended) -> str:
+        return failures.last_words(ended._replace(errors=self._options.masked(ended.errors)))
+
+    def _denial(self, ended: Ended) -> Failed | None:
+        root, options = path_of(self._environment[URL]), self._options
+        path = permissions.denied_in(root, ended.errors) if root else None
+        if root is None or path is None:
+            return None
+        user = options.owner.user if options.owner else os.geteuid()
+        return permissions.denial(root, path, user, options.of_service or bool(options.owner))
+
+    def _failure(self, ended: Ended, otherwise: Trouble) -> Failed:
+        if (denial := self._denial(ended)) is not None:
+            return denial
+        trouble = failures.trouble_of(ended) or otherwise
+        words = self._words(ended)
+        return failures.failure(trouble, f"restic: {words}" if trouble is Trouble.OTHER else words)
+
+    def _must_answer(self, failed: Ended) -> list[str]:
+        """Raise Failed if the cause of a failure is known, or the repository does not answer a
+        second look. Return the ids of its locks."""
+        if failures.trouble_of(failed) is not None or self._denial(failed) is not None:
+            raise self._failure(failed, Trouble.OTHER)
+        return sorted(self._answer("list", "locks", "--no-lock").output.decode().split())
+
+    def _answer(self, *words: str) -> Ended:
+        """Return the success of a short command."""
+        ended = self._try(*words, stall=OPEN_SECONDS)
+        if ended.code != 0:
+            raise self._failure(ended, Trouble.UNREACHABLE)
+        return ended
+
+    def _must_be_loss(self, failed: Ended) -> None:
+        """Raise Failed without evidence that what a command could not read is gone or corrupt.
+        Storage also refuses single files: for their owner, their class, or its own load."""
+        if not failures.shows_loss(failed):
+            lost = failures.lost_files(self._try(*_CHECK, url=self._url()))
+            if not any(id_ in failed.errors for id_ in lost):
+                raise self._failure(failed, Trouble.UNREACHABLE)
+
+    def _must_be_new(self) -> None:
+        """Raise Failed if a folder of this machine shows that it is not simply without backups."""
+        root = path_of(self._environment[URL])
+        if root is None:
+            return
+        must_be_shared(root)
+        with suppress(FileNotFoundError):
+            if os.listdir(os.path.join(root, self.folder, "snapshots")):
+                raise Failed(
+                    f"{self.folder} of the repository has backups, but has lost its file `config`."
+                    " Put that back, or move the folder away",
+                    Trouble.DAMAGED,
+                )
+
+    def _breaks_again(self, words: Sequence[str], where: int) -> bool:
+        """Return whether a second read breaks off where the first did, as no network does."""
+        length = 0
+        with self._call(words, self._url()) as call:
+            for block in call.blocks():
+                length += len(block)
+                if length > where + SAME_PLACE:
+                    return False
+            ended = call.end()
+        if ended.code != 0:
+            self._must_answer(ended)
+        return ended.code != 0 and length >= where - SAME_PLACE
+
+    def _wait_for_locks(self, failed: Ended, begun: float, alone: bool) -> None:
+        """Return when a command that has failed is worth another try; else raise Failed.
 
         `restic unlock` alone sends SIGHUP to whichever process has the number of a killed one by
         now, which may be the database.
         """
-        ids = self.run("list", "locks", "--no-lock").decode().split()
-        locks = [json.loads(self.run("cat", "lock", id_, "--no-lock")) for id_ in ids]
-        if locks and all(is_left_behind(lock, own) for lock in locks):
-            self.run("unlock", "--remove-all")
+        if failed.code is None and not failed.errors and self._is_locked_by_another(alone):
+            raise failures.failure(Trouble.LOCKED, self._words(failed))
+        ids = self._must_answer(failed)
+        broken = set(self._broken_locks)  # an upload may be under way at the first look
+        locks = {id_: self._lock(id_) for id_ in ids}
+        in_the_way = [each for each in locks.values() if alone or each is None or each["exclusive"]]
+        if not in_the_way and not failures.was_locked(failed):
+            raise self._failure(failed, Trouble.OTHER)
+        broken &= self._broken_locks
+        left = [
+            id_ in broken if lock is None else is_left_behind(lock, self._options)
+            for id_, lock in locks.items()
+        ]
+        if left and all(left) and self._must_answer(failed) == ids:
+            self._unlock(ids)
+            if set(ids).isdisjoint(self._must_answer(failed)):
+                return
+        patience = min(self._options.stall, self._options.limit or STALL_SECONDS)
+        if time.monotonic() + LOCK_PAUSE > begun + patience:
+            hosts = sorted({str(each["hostname"]) for each in in_the_way if each is not None})
+            raise failures.failure(Trouble.LOCKED, f"on {', '.join(hosts) or 'an unknown host'}")
+        time.sleep(LOCK_PAUSE)
 
-    def remove(self, *snapshots: str) -> None:
-        """Remove them, and what only they have, with the repository locked for all others."""
-        self.run("forget", "--prune", *snapshots, note=REMOVING)
+    def _is_locked_by_another(self, alone: bool) -> bool:
+        """restic 0.18 tries to lock for half a minute, and says nothing meanwhile."""
+        ids = self._try("list", "locks", "--no-lock", stall=LOCK_PAUSE * 2).output.decode().split()
+        locks = filter(None, map(self._lock, ids))
+        return any(
+            (alone or each["exclusive"]) and not is_left_behind(each, self._options)
+            for each in locks
+        )
 
-    def snapshots(self) -> list[dict[str, Any]]:
-        """Return all that is in the repository; nothing without one."""
-        try:
-            found: list[dict[str, Any]] = json.loads(self.run("snapshots", "--json", "--no-lock"))
-        except Failed as error:
-            if not MISSING.search(str(error)):
-                raise
-            return []
-        return found
+    def _lock(self, id_: str) -> Mapping[str, Any] | None:
+        """Return a lock; None if it cannot be read. That may be the storage, so it counts as
+        broken only with evidence."""
+        ended = self._try("cat", "lock", id_, "--no-lock", stall=LOCK_PAUSE * 2)
+        self._broken_locks.discard(id_)
+        with suppress(ValueError):
+            return dict(json.loads(ended.output))
+        path = path_of(self._urls[0])
+        if failures.shows_loss(ended) or (path and is_abandoned_file(f"{path}/locks/{id_}")):
+            self._broken_locks.add(id_)
+        return None
+
+    def _unlock(self, ids: Sequence[str]) -> None:
+        """restic can only remove all locks, also one that is made meanwhile."""
+        path = path_of(self._urls[0])
+        if path is None:
+            self._try("unlock", "--remove-all", stall=OPEN_SECONDS)
+        for id_ in ids if path else ():
+            with suppress(OSError):  # the caller looks whether they are gone
+                os.unlink(f"{path}/locks/{id_}")
+
+    def _drop_corrupt(self, complaints: str) -> None:
+        """Take the files of blocks out of use that a check names, if a second look agrees."""
+        named = tuple(set(re.findall(r"\b[0-9a-f]{8,64}\b", complaints)))
+        packs = self.run("list", "packs", "--no-lock").decode().split()
+        corrupt = [id_ for id_ in packs if id_.startswith(named) and not self._is_intact(id_)]
+        if not corrupt:
+            return
+        path = path_of(self._url())
+        if path is not None:
+            os.makedirs(os.path.join(path, SET_ASIDE), exist_ok=True)
+            for id_ in corrupt:
+                os.rename(f"{path}/data/{id_[:2]}/{id_}", os.path.join(path, SET_ASIDE, id_))
+        elif self._version() >= (0, 17):
+            with tempfile.TemporaryDirectory() as place:  # for the copies that restic makes
+                self.run("repair", "packs", *corrupt, alone=True, cwd=place)
+        else:
+            raise Failed(
+                "the repository has damaged files. Give the scheduler restic 0.17 or later, or"
+                f" delete {self.folder}/data/{corrupt[0][:2]}/{corrupt[0]}",
+                Trouble.DAMAGED,
+            )
+        self.repair()
+
+    def _is_intact(self, pack: str) -> bool:
+        """A file of blocks has its digest as its name."""
+        digest = hashlib.sha256(self.run("cat", "pack", pack, "--no-lock", "--no-cache"))
+        return digest.hexdigest() == pack
+
+    def _version(self) -> tuple[int, ...]:
+        found = re.search(rb"(\d+)\.(\d+)", self._try("version").output)
+        return tuple(map(int, found.groups())) if found else ()
 
 
-def is_left_behind(lock: Mapping[str, Any], own: bool) -> bool:
-    """Return whether nobody can be at work with it. restic renews locks every five minutes.
-
-    In its `own` repository an instance makes one backup at a time. But it may have been replaced on
-    another machine, and a scheduler on this one may be removing data.
-    """
-    if time.time() - seconds(lock["time"]) > STALE_SECONDS:
-        return True
-    if not own or lock["hostname"] != socket.gethostname():
-        return False
-    return not lock["exclusive"] or _removed_last(lock["pid"])
+def _may_be_large(listing: Sequence[Snapshot]) -> bool:
+    backups = backups_in("", listing)
+    return sum(each.manifest.length if each.manifest else LARGE for each in backups) >= LARGE
 
 
-def _removed_last(pid: int) -> bool:
-    """Return whether that was the process by which the last run here removed data."""
+def _dump(snapshot: str, file: str) -> tuple[str, ...]:
+    """Without the cache, which has index and trees also if the repository has lost them."""
+    return ("dump", "--no-lock", "--no-cache", snapshot[:8], f"/{file}")
+
+
+def must_be_shared(path: str) -> None:
+    """Raise Failed unless the folder of a repository is the one that the scheduler has marked."""
+    if not os.path.isabs(path):
+        raise Failed(
+            f"the `url` {path} is another folder for each task. Use an absolute path",
+            Trouble.NOT_SHARED,
+        )
     try:
-        with open(REMOVING) as file:
-            return file.read() == str(pid)
-    except FileNotFoundError:
-        return False
+        os.stat(os.path.join(path, SHARED))
+    except PermissionError:
+        raise permissions.denial(path, path, os.geteuid(), of_service=True) from None
+    except OSError:
+        raise Failed(
+            f"the repository's folder lacks the scheduler's file {SHARED}. Is its disk mounted?"
+            f" Nothing was read or written in {path}",
+            Trouble.NOT_SHARED,
+        ) from None
 
 
-def last_words(errors: bytes, code: int) -> str:
-    """Return what is worth telling of the errors of restic."""
-    lines: list[str] = [line for line in errors.decode("utf-8", "replace").splitlines() if line]
-    return " ".join(lines[-4:]) or f"exit code {code}"
+def json_in(output: bytes) -> Any:
+    """Return the last JSON in the output of restic, some versions of which add their progress."""
+    for line in reversed(output.splitlines()):
+        with suppress(ValueError):
+            if line.startswith((b"{", b"[", b"null")):
+                return json.loads(line)
+    raise Failed(f"restic has answered with something other than JSON: {output[-60:]!r}")

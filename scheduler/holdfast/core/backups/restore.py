@@ -3,68 +3,99 @@
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
-from holdfast.core.errors import Conflict
+from holdfast.core.instances.homes import home_of
 from holdfast.core.instances.replace import (
+    REPLACE,
     begin_with,
+    being_restored,
     from_backup,
-    known_pod,
     replace_pod,
 )
+from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource, Pod, Predecessor, surplus
+from holdfast.core.records.pods import BackupSource, Pod, Predecessor
 from holdfast.core.records.step_status import planned_tasks
+from holdfast.core.repository.trouble import Trouble
+from holdfast.core.tasks.backup_end import backup_end
+from holdfast.mesos.messages import TaskState
+from holdfast.service.model import backup_task
+
+UNMARKED = (Trouble.OTHER, Trouble.OUT_OF_MEMORY, Trouble.STOPPED)
+"""The ends of a restore after which its volumes may not be known as half restored."""
+
+
+def keeps_volumes(pod: Pod, source: BackupSource) -> bool:
+    """Return whether the instance can take that backup into the volumes that it has: nothing has
+    run on them but a restore that has given up, and the next one empties them."""
+    if pod.source is None or pod.reservation is None or len(pod.tasks) != 1:
+        return False
+    (task,) = pod.tasks
+    failed = task.state is TaskState.FAILED and task.reached is None
+    same_task = task.name == backup_task(source.backup)
+    return same_task and failed and backup_end(task).trouble not in UNMARKED
 
 
 def restore_pod(
-    ledger: Ledger, name: str, source: BackupSource, new_id: Callable[[], str], now: float
+    ledger: Ledger,
+    pod: Pod,
+    source: BackupSource,
+    new_id: Callable[[], str],
+    now: float,
+    reason: Cause | None = None,
 ) -> str:
     """Have an instance begin anew with the data of a backup. Its former volumes are kept."""
-    pod = known_pod(ledger, name)
-    if pod.reservation is None or pod.deployed is None:
-        raise Conflict(
-            f"{name} has never been deployed completely. Nothing was changed. Repeat the command"
-            " when it has",
-        )
-    return begin_with(ledger, pod, source, new_id, now)
+    if pod.replaced is None or not keeps_volumes(pod, source):
+        return begin_with(ledger, pod, source, new_id, now, reason)
+    anew = tuple(replace(task, failures=0, not_before=0.0, failed=None) for task in pod.tasks)
+    ledger.put_pod(replace(pod, tasks=anew, replaced=replace(pod.replaced, source=source)))
+    return being_restored(ledger, pod.name, source)
 
 
 def restore_all(
     ledger: Ledger,
     pod_type: str,
-    source: BackupSource,
-    own: Mapping[str, str],
+    sources: Mapping[str, BackupSource],
     new_id: Callable[[], str],
     now: float,
 ) -> str:
-    """Have all instances of a type begin anew: each with its `own` snapshot, or the first with the
-    `source`, and the others get its data from the first. All former volumes are kept.
+    """Have all instances of a type begin anew: each with its own source, or the first, and the
+    others get its data from the first. All former volumes are kept.
     """
-    going = [pod.name for pod in surplus(ledger.service, ledger.pods) if pod.type == pod_type]
-    if going:
-        raise Conflict(
-            f"{going[0]} is being removed and still has the present data. Nothing was changed."
-            " Repeat the command when it has gone",
-        )
-    first = f"{pod_type}-0"
-    reason = from_backup(source)
-    each = {name: replace(source, snapshot=id_, instance="") for name, id_ in own.items()}
-    sources = each or {first: source}
-    for index in range(ledger.service.pod(pod_type).count):
+    first, count = f"{pod_type}-0", ledger.service.pod(pod_type).count
+    reason = from_backup(sources[first])
+    for index in range(count):
         name = f"{pod_type}-{index}"
         pod = ledger.pods.get(name)
         ledger.look_again(name)  # one without a place may be about to begin, and must wait now
         if name in sources:
-            begin_with(ledger, known_pod(ledger, name), sources[name], new_id, now, reason)
-        elif pod is not None and pod.reservation is not None:
-            replace_pod(ledger, name, new_id, now, reason)
-    restored = f"{first} is restored from backup {source.snapshot}, and fills the others"
-    if own:
+            assert pod is not None
+            restore_pod(ledger, pod, sources[name], new_id, now, reason)
+        elif pod is not None:
+            _fill_from_first(ledger, pod, reason, new_id, now)
+    restored = f"{first} is restored from backup {sources[first].snapshot}, and fills the others"
+    if len(sources) == count:
         restored = "Each is restored from its own backup"
     return (
         f"all instances of {pod_type} are being stopped. {restored}. The former volumes are kept:"
         " `holdfast volumes list` shows them, and `holdfast volumes restore` with one of them"
         " returns to them all"
     )
+
+
+def _fill_from_first(
+    ledger: Ledger, pod: Pod, reason: Cause, new_id: Callable[[], str], now: float
+) -> None:
+    """Have the instance begin with empty volumes, also if it was to get a backup of its own."""
+    home = home_of(pod)
+    if pod.reservation is not None:
+        replace_pod(ledger, pod.name, new_id, now, reason)
+        pod = ledger.pods[pod.name]
+    if pod.replaced is None:
+        return
+    if pod.source is not None:  # what prepares empty volumes was spared for it
+        pod = replace(pod, hook=REPLACE, spared={})
+    assert pod.replaced is not None
+    ledger.put_pod(replace(pod, replaced=replace(pod.replaced, source=None, home=home)))
 
 
 def begin_from(ledger: Ledger, sources: Mapping[str, BackupSource]) -> None:

@@ -1,82 +1,90 @@
-"""Starts the plans that make and verify backups, and notes what comes of them."""
+"""Starts the runs of backups and test restores when they are due, and sums up their results."""
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 
+from holdfast.core.backups.adoption import prepare
+from holdfast.core.backups.checks import BackupChecks
 from holdfast.core.backups.faults import backup_faults, without_repository
+from holdfast.core.backups.limits import OF_THE_BACKUP
+from holdfast.core.backups.notes import failures, remarks
+from holdfast.core.backups.run_book import RunBook
+from holdfast.core.backups.run_orders import BY_SCHEDULE
+from holdfast.core.backups.runner import Runner
 from holdfast.core.effects import Effect, Reply
 from holdfast.core.events import Command, StartPlan
-from holdfast.core.plans.coordinator import PlanCoordinator
-from holdfast.core.plans.derive import custom_plan, step_name
 from holdfast.core.records.backups import BackupOf, BackupRecord, Trial
+from holdfast.core.records.backups_in_use import suspended
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.pods import Task
-from holdfast.mesos.messages import TaskState
-from holdfast.service.model import ANY_MEMBER, BackupSpec, PodSpec, trial_plan
+from holdfast.core.records.runs import ResultCode, RunLog
 from holdfast.service.schedule import next_time
 
-BY = "schedule"
-"""Who starts them, as the journal of commands has it."""
-
 LOOK_SECONDS = 60.0
-"""How often a backup is looked at that is due while the one before is not complete."""
-
-MOST_TRIES = 2
-"""The maximum number of tries of what costs much: a restore on trial, and a backup for which the
-instance stops."""
+"""How soon a start that was refused is repeated."""
 
 FAULT_SECONDS = 10.0
 """The interval of the search for backups that nobody should rely on."""
 
+MANY = 50
+"""Of a pod type with more instances, the sum of the results is stored only once a minute."""
+
 
 class BackupSchedule:
-    """Follows the clock. A time that nobody was there for is made up for at once."""
+    """Follows the clock. A time that nobody was there for is made up for at once, and once.
+
+    In each step the core calls `observe` before commands, then `step`, and `observe` again once
+    it has stopped tasks.
+    """
 
     def __init__(
         self,
         ledger: Ledger,
-        coordinator: PlanCoordinator,
+        checks: BackupChecks,
         carry_out: Callable[[Command, float], list[Effect]],
         repositories: Mapping[str, Collection[str] | None] | None,
     ) -> None:
         """`repositories` is as in CoreSettings."""
         self._ledger = ledger
-        self._coordinator = coordinator
+        self._checks = checks
         self._carry_out = carry_out
         self._repositories = repositories
-        self._changes = ledger.follow()
-        self._tried: dict[str, float] = {}
-        self._begun: dict[str, float] = {}
-        self._looked = -FAULT_SECONDS
+        self._changes = ledger.follow() if ledger.service.backups else {}
+        self._runners: list[Runner] | None = None
+        self._refused: dict[str, float] = {}
+        self._logs: list[RunLog] = []
+        self._results = ledger.results
+        self._looked = self._summed = float("-inf")
         self.faults: dict[BackupOf, str] = {}
-        """The backups that nobody should rely on, with the reason; never changed once handed
-        out."""
+        """The backups that nobody should rely on, with the reason. Like `failures`, which are about
+        the last tries, and `remarks`, it is never changed once handed out."""
+        self.failures: dict[BackupOf, str] = {}
+        self.remarks: tuple[str, ...] = ()
 
-    def step(self, now: float) -> Iterator[Effect]:
-        """Yield what comes of the starts that are due."""
-        ledger = self._ledger
-        backups = ledger.service.backups
-        for plan in [plan for plan in ledger.backups if plan not in backups]:
-            ledger.drop_backup(plan)
-        if not backups or ledger.deployed is None:  # there is nothing to back up yet
+    def observe(self, now: float) -> None:
+        """Take in what has become of the tries that are under way."""
+        if self._runners is None:
+            self._runners = [Runner(book, self._checks) for book in prepare(self._ledger, now)]
+        if self._runners:
+            changed = list(self._changes)
             self._changes.clear()
+            for runner in self._runners:
+                runner.observe(changed, now)
+
+    def step(self, connected: bool, now: float) -> Iterator[Effect]:
+        """Give turns, and yield what comes of the starts that are due."""
+        if not self._runners:
             return
-        for plan in backups:
-            if plan not in ledger.backups:
-                ledger.put_backup(BackupRecord(plan, now))
-        changed = self._note_results()
-        for task, (pod, backup) in backups.items():
-            if backup.member:
-                self._share(task, pod, backup)
-            for plan, due in self._due(task, backup).items():
-                if due <= now and now - self._tried.get(plan, 0.0) >= LOOK_SECONDS:
-                    self._tried[plan] = now
-                    yield from self._start(plan, now)
-        if changed or now - self._looked >= FAULT_SECONDS:
-            self._looked = now
-            self.faults = backup_faults(ledger.service, ledger.backups, now) | self.impossible()
+        self.observe(now)
+        deployed = self._ledger.deployed is not None  # before, there is nothing to back up
+        # Who has waited longest gets an instance first, so that no plan keeps another from it.
+        for runner in sorted(self._runners, key=_waits_since) if connected else ():
+            runner.step(now)
+            if deployed and self._is_due(runner.book, now) and runner.lets_next_start(now):
+                yield from self._start(runner.book, now)
+                runner.step(now)
+        if deployed:
+            self._sum_up([runner.book for runner in self._runners], now)
 
     def impossible(self) -> dict[BackupOf, str]:
         """Return the backups without a repository, with the reason."""
@@ -84,114 +92,64 @@ class BackupSchedule:
             return {}
         return without_repository(self._ledger.service, self._repositories)
 
-    # -- what has come of them ------------------------------------------------------------------
-
-    def _note_results(self) -> bool:
-        """Remember what instances have made and verified since the last look; return whether that
-        is anything."""
-        before = dict(self._ledger.backups)
-        for name in self._changes:
-            pod = self._ledger.pods.get(name)
-            for task in pod.tasks if pod is not None else ():
-                record = self._ledger.backups.get(task.name)
-                if record is not None and task.dead:
-                    new = self._with_result(record, name, task)
-                    if new != record:
-                        self._ledger.put_backup(new)
-                    self._give_up(name, task)
-        self._changes.clear()
-        return before != self._ledger.backups
-
-    def _with_result(self, record: BackupRecord, name: str, task: Task) -> BackupRecord:
-        """Return the record once a task of the instance has ended, which may be a restore."""
-        _, backup = self._ledger.service.backups[task.name]
-        plan, _, _ = task.run.rpartition("/")
-        if plan == task.name and task.state is TaskState.FINISHED:
-            anyone = not backup.member or ANY_MEMBER in self._orders(plan).parameters
-            if anyone or task.message.code is CauseCode.BACKUP_MADE:
-                return replace(record, made={**record.made, name: task.launched})
-        elif plan == trial_plan(backup.name):
-            if task.state is TaskState.FINISHED:
-                return replace(record, trials={**record.trials, name: Trial(task.launched)})
-            if task.failures and task.failed is not None:
-                fault = Cause(CauseCode.TRIAL_FAILED, task.failed.text or "it failed")
-                failed = Trial(task.launched, fault)
-                return replace(record, trials={**record.trials, name: failed})
-        return record
-
-    def _give_up(self, name: str, task: Task) -> None:
-        """Leave what costs much, and has failed often enough, to the next run."""
-        pod, backup = self._ledger.service.backups[task.name]
-        plan, _, _ = task.run.rpartition("/")
-        orders = self._orders(plan)
-        costs = plan == trial_plan(backup.name) or (plan == task.name and backup.stops)
-        step = (pod.type, step_name(name, (task.name,)))
-        if not costs or task.failures < MOST_TRIES or step in orders.forced:
-            return
-        if task.run == orders.run_id:
-            self._ledger.put_orders(replace(orders, forced=orders.forced | {step}))
-
-    def _share(self, task: str, pod: PodSpec, backup: BackupSpec) -> None:
-        """With `member` one instance backs up, and verifies, for all."""
-        record, trial = self._ledger.backups[task], trial_plan(backup.name)
-        good = (each.at for each in record.trials.values() if each.fault is None)
-        self._end_after_one(trial, task, pod, good)
-        if not self._end_after_one(task, task, pod, record.made.values()):
-            self._let_anyone(task, pod)
-
-    def _end_after_one(self, plan: str, task: str, pod: PodSpec, times: Iterable[float]) -> bool:
-        """End the run if an instance has done at one of these `times` what is enough for all.
-
-        Return whether it is over.
-        """
-        orders, steps = self._orders(plan), frozenset(_steps(pod, task).values())
-        if orders.interrupted:
-            return True
-        if not any(at >= orders.started for at in times):
+    def _is_due(self, book: RunBook, now: float) -> bool:
+        log, record = book.log, self._ledger.backups.get(book.task)
+        if not book.is_scheduled or log.suspended or record is None:
             return False
-        if not steps <= orders.done | orders.forced:
-            self._ledger.put_orders(replace(orders, forced=steps))
-        return True
+        if now < self._refused.get(book.plan, 0.0):
+            return False
+        since = log.due_from if log.runs or not log.due_from else max(log.due_from, record.since)
+        if book.verifies:
+            return bool(record.made) and since + book.backup.verify_every <= now
+        return next_time(book.backup.schedule, since) <= now
 
-    def _let_anyone(self, plan: str, pod: PodSpec) -> None:
-        """Let any instance make the backup, once none has said that it is the one."""
-        orders, steps = self._orders(plan), _steps(pod, plan)
-        if orders.forced or ANY_MEMBER in orders.parameters:
+    def _start(self, book: RunBook, now: float) -> Iterator[Effect]:
+        before = book.log.latest
+        effects = self._carry_out(StartPlan(book.plan, by=BY_SCHEDULE), now)
+        if book.log.latest is before:
+            self._refused[book.plan] = now + LOOK_SECONDS
+        yield from (each for each in effects if not isinstance(each, Reply))
+
+    def _sum_up(self, books: list[RunBook], now: float) -> None:
+        """Bring the records of the last good backups up to date, and what is said of them."""
+        ledger = self._ledger
+        many = any(book.pod.count > MANY for book in books)
+        logs = [book.log for book in books]
+        urgent = logs != self._logs or (not many and ledger.results is not self._results)
+        if not urgent and now - self._looked < FAULT_SECONDS:
             return
-        left = {name for name, step in steps.items() if step not in orders.done}
-        down = {name for name in steps if self._coordinator.down.fails(name)}
-        if left <= down != set(steps):
-            anyone = {**orders.parameters, ANY_MEMBER: "true"}
-            run = replace(orders, run=orders.run + 1, done=frozenset(), parameters=anyone)
-            self._ledger.put_orders(run)
-
-    # -- the clock ------------------------------------------------------------------------------
-
-    def _due(self, task: str, backup: BackupSpec) -> dict[str, float]:
-        """Return when the plans of the backup are to start, by name."""
-        record, trial = self._ledger.backups[task], trial_plan(backup.name)
-        due = {}
-        if backup.schedule:
-            due[task] = next_time(backup.schedule, self._last_start(task) or record.since)
-        if backup.verify_every and record.made:
-            due[trial] = (self._last_start(trial) or record.since) + backup.verify_every
-        return due
-
-    def _last_start(self, plan: str) -> float:
-        return max(self._orders(plan).started, self._begun.get(plan, 0.0))
-
-    def _start(self, plan: str, now: float) -> Iterator[Effect]:
-        known = custom_plan(self._coordinator.situation(now), self._ledger.service.plan(plan))
-        if known.interrupted or known.is_over:
-            self._begun[plan] = now
-            effects = self._carry_out(StartPlan(plan, by=BY), now)
-            yield from (each for each in effects if not isinstance(each, Reply))
-
-    def _orders(self, plan: str) -> PlanOverrides:
-        return self._ledger.orders.get(plan, PlanOverrides(plan, interrupted=True))
+        self._logs, self._results, self._looked = logs, ledger.results, now
+        summed = dict(ledger.backups)
+        for book in books:
+            record = summed.get(book.task) or BackupRecord(book.task, now)
+            summed[book.task] = _with_results(record, book)
+        if urgent or now - self._summed >= LOOK_SECONDS:
+            self._summed = now
+            for record in summed.values():
+                if record != ledger.backups.get(record.plan):
+                    ledger.put_backup(record)
+        self.faults = backup_faults(ledger.service, summed, now) | self.impossible()
+        self.failures = {key: text for book in books for key, text in failures(book, now)}
+        told = (text for book in books for text in remarks(book, now))
+        self.remarks = tuple(dict.fromkeys((*told, *suspended(ledger))))
 
 
-def _steps(pod: PodSpec, task: str) -> dict[str, tuple[str, str]]:
-    """Return the steps that launch the task, each by its instance."""
-    names = (f"{pod.type}-{index}" for index in range(pod.count))
-    return {name: (pod.type, step_name(name, (task,))) for name in names}
+def _waits_since(runner: Runner) -> float:
+    latest = runner.book.log.latest
+    return latest.began if latest is not None else 0.0
+
+
+def _with_results(record: BackupRecord, book: RunBook) -> BackupRecord:
+    """Return the record with the last good backups, or the last test restores that decide."""
+    made, trials = dict(record.made), dict(record.trials)
+    for known in map(book.known, book.names()):
+        name, last = known.instance, known.last
+        if not book.verifies:
+            if known.good is not None and known.good.began > made.get(name, 0.0):
+                made[name] = known.good.began
+        elif last is not None and (name not in trials or last.began >= trials[name].at):
+            if last.code is ResultCode.VERIFIED:
+                trials[name] = Trial(last.began)
+            elif last.trouble in OF_THE_BACKUP:
+                trials[name] = Trial(last.began, Cause(CauseCode.TRIAL_FAILED, last.words))
+    return replace(record, made=made, trials=trials)

@@ -1,29 +1,68 @@
-"""Carries out the commands to restore a backup on trial, and to delete one."""
+"""Carries out the commands on the runs of backups and test restores."""
 
-from dataclasses import replace
-
-from holdfast.core.errors import Conflict
-from holdfast.core.events import DeleteBackup, VerifyBackup
-from holdfast.core.plans.derive import step_name
+from holdfast.core import events as ev
+from holdfast.core.backups import run_orders
+from holdfast.core.backups.run_book import RunBook
+from holdfast.core.errors import Conflict, Invalid, Outcome
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.overrides import PlanOverrides
+from holdfast.core.records.plan import Step
+from holdfast.core.records.runs import Suspension
 from holdfast.service.model import TRIAL, backup_task, trial_plan
 
 
-def delete_backup(command: DeleteBackup) -> str:
-    """Return the text for the journal; the API deletes the backup after that is stored.
+def command_runs(
+    ledger: Ledger, command: ev.PlanCommand, step: Step | None, now: float
+) -> tuple[Outcome, str]:
+    """Carry out a command on the plan `backup-NAME` or `verify-NAME`. Raises CommandRefused."""
+    book, plan = RunBook(ledger, command.target), command.target
+    changed = True
+    match command:
+        case ev.StartPlan() | ev.RestartPlan():
+            busy = any(book.known(name).running for name in book.names())
+            parameters = command.parameters if isinstance(command, ev.StartPlan) else None
+            parameters = book.orders.parameters if parameters is None else parameters
+            only, backup_id = step.pod if step else "", parameters.get(TRIAL, "")
+            if backup_id and not only:
+                parameters, backup_id = {k: v for k, v in parameters.items() if k != TRIAL}, ""
+            run = run_orders.start_run(book, command.by, now, parameters, only, backup_id)
+            text = f"{plan} was started as run {run.number}"
+            if busy:
+                text += ". What is already under way ends first, and does not count for this run"
+        case ev.StopPlan():
+            ended = run_orders.stop_runs(book, now)
+            text = f"{plan} was stopped"
+            if ended:
+                text += f". {book.task} of {', '.join(ended)} is being stopped"
+        case ev.InterruptPlan():
+            changed = run_orders.pause_runs(book)
+            text = f"{plan} was paused: it starts no new steps; running ones finish"
+        case ev.ContinuePlan():
+            changed = run_orders.resume_runs(book, command.by, now)
+            text = f"{plan} was resumed"
+        case ev.ForceCompletePlan():
+            changed = run_orders.skip(book, [step.pod] if step else book.names(), now)
+            text = (
+                f"{step.name if step else plan} was marked as complete; it is skipped in this run"
+            )
+        case _:
+            raise Invalid(f"{command.verb} is not a command for plans")
+    if not changed:
+        return Outcome.UNCHANGED, f"{plan} is already in that state; nothing was changed"
+    if book.log.suspended is not None:
+        start = " or start a run" if book.log.suspended is Suspension.STOP else ""
+        text += f". Its schedule is suspended until you type `holdfast plan resume {plan}`{start}"
+    return Outcome.DONE, text
 
-    If that fails, it gives the command again with the `failure`. Then this raises Conflict.
-    """
-    if command.failure:
-        raise Conflict(command.failure)
-    return f"Backup {command.target} of {command.instance} is being deleted"
 
-
-def verify_backup(ledger: Ledger, command: VerifyBackup, now: float) -> str:
+def verify_backup(ledger: Ledger, command: ev.VerifyBackup, now: float) -> str:
     """Have the instance restore one of its backups on trial. Raises CommandRefused."""
     name, backup, snapshot = command.target, command.backup, command.snapshot
     task, plan = backup_task(backup), trial_plan(backup)
+    if task not in ledger.service.backups or name not in RunBook(ledger, plan).names():
+        raise Conflict(
+            f"svc.yml has no backup {backup} of {name}, so no instance can test it. Nothing was"
+            " changed"
+        )
     pod = ledger.pods.get(name)
     known = pod.task(task) if pod is not None else None
     if known is not None and known.live:
@@ -31,21 +70,7 @@ def verify_backup(ledger: Ledger, command: VerifyBackup, now: float) -> str:
             f"{name} is making or restoring a backup. Nothing was changed. Repeat the command when"
             " that is complete",
         )
-    spec = ledger.service.backups[task][0]
-    others = (f"{spec.type}-{index}" for index in range(spec.count))
-    orders = ledger.orders.get(plan, PlanOverrides(plan))
-    ledger.put_orders(
-        replace(
-            orders,
-            interrupted=False,
-            phases=frozenset(),
-            run=orders.run + 1,
-            started=now,
-            parameters={TRIAL: snapshot},
-            done=frozenset(),
-            forced=frozenset((spec.type, step_name(n, (task,))) for n in others if n != name),
-        )
-    )
+    run_orders.start_run(RunBook(ledger, plan), command.by, now, {TRIAL: snapshot}, name, snapshot)
     return (
         f"{name} restores backup {snapshot} on trial, beside its data. `holdfast plan show {plan}`"
         " shows the progress"

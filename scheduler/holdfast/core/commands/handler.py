@@ -4,9 +4,12 @@ from collections.abc import Callable, Container, Iterable, Sequence
 from typing import Any, TypeVar
 
 from holdfast.core import events as ev
+from holdfast.core.backups.deletion import delete_backup
+from holdfast.core.backups.repositories import change_password
 from holdfast.core.backups.restore import restore_all, restore_pod
+from holdfast.core.backups.restore_order import UNCHECKED_TIME, Restore, RestoreOrders, Waits
 from holdfast.core.certificate_renewal import rotate
-from holdfast.core.commands.backups import delete_backup, verify_backup
+from holdfast.core.commands.backups import verify_backup
 from holdfast.core.commands.exec import admit_command
 from holdfast.core.commands.pause import carry_out, ordered_change, stopped_by
 from holdfast.core.commands.plans import command_plan
@@ -23,7 +26,7 @@ from holdfast.core.disruption.gate import (
     StopRequest,
 )
 from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
-from holdfast.core.errors import CommandRefused, Conflict, Outcome
+from holdfast.core.errors import CannotRestore, CommandRefused, Conflict, NotYet, Outcome
 from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
 from holdfast.core.instances.replace import ORDERED, replace_pod, restart_pod
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
@@ -31,7 +34,6 @@ from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
 from holdfast.core.plans.derive import RECOVERY, all_plans
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource
 from holdfast.core.records.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, REPLACE_POD, proposal
@@ -46,7 +48,6 @@ from holdfast.service.instance_names import type_of
 ACTIONS = {
     ev.Verb.POD_RESTART: Action.RESTART,
     ev.Verb.POD_REPLACE: Action.REPLACE,
-    ev.Verb.POD_RESTORE: Action.RESTORE,
 }
 
 NOT_STOPPED = "{name} was not stopped: {why}"
@@ -89,6 +90,7 @@ class CommandHandler:
         unexpected: UnexpectedResources,
         uninstall: Uninstall,
         restores: VolumeRestores,
+        restore_orders: RestoreOrders,
         unreachable: UnreachableAgents,
         new_id: Callable[[], str],
         kill: Callable[[str, str | None, float], bool],
@@ -104,6 +106,7 @@ class CommandHandler:
         self._unexpected = unexpected
         self._uninstall = uninstall
         self._restores = restores
+        self._restore_orders = restore_orders
         self._unreachable = unreachable
         self._new_id = new_id
         self._kill = kill
@@ -124,7 +127,8 @@ class CommandHandler:
             _on(ev.ResumePod, self._pause),
             _on(ev.ExecInPod, lambda c, now: admit_command(ledger, c)),
             _on(ev.VerifyBackup, lambda c, now: verify_backup(ledger, c, now)),
-            _on(ev.DeleteBackup, lambda c, now: delete_backup(c)),
+            _on(ev.DeleteBackup, lambda c, now: delete_backup(ledger, c)),
+            _on(ev.ChangePassword, lambda c, now: change_password(c)),
             _on(ev.DestroyVolume, self._destroy_volume),
             _on(ev.ForgetVolume, self._forget_volume),
             _on(ev.RestoreVolume, self._restore),
@@ -161,13 +165,16 @@ class CommandHandler:
             return []
         except CommandRefused as refusal:
             outcome, body["message"] = refusal.outcome, str(refusal)
+            if isinstance(refusal, NotYet):
+                body["waits_for"] = refusal.waits_for
         else:
-            effects.append(Log(f"operator: {command.verb} {command.target}"))
+            target = command.instance if isinstance(command, ev.RestorePod) else command.target
+            effects.append(Log(f"operator: {command.verb} {target}"))
             signer = self._gate.shortage.signer
             if isinstance(command, ev.RotateCertificates) and signer is not None:
                 effects.append(RotateAuthority(signer.id))
-            if command.target in self._ledger.pods:
-                body["pod"] = command.target
+            if target in self._ledger.pods:
+                body["pod"] = target
         reply = Reply(command.id, outcome, body)
         # Stored with the changes of the command.
         return [
@@ -212,8 +219,8 @@ class CommandHandler:
     def _rotate(self, command: ev.RotateCertificates, now: float) -> str:
         return rotate(self._ledger, self._gate.shortage.signer, command.force)
 
-    def _disrupt(self, command: ev.RestartPod | ev.ReplacePod | ev.RestorePod, now: float) -> str:
-        """Restart, replace or restore an instance, unless the others or its check forbid that."""
+    def _disrupt(self, command: ev.RestartPod | ev.ReplacePod, now: float) -> str:
+        """Restart or replace an instance, unless the others or its check forbid that."""
         name = command.target
         writers = self._writers(name)
         if isinstance(command, ev.ReplacePod):
@@ -233,9 +240,6 @@ class CommandHandler:
             text = restart_pod(self._ledger, name)
             if (why := self._coordinator.former_because(name)) is not None:
                 text += f". {FORMER[0].upper()}{FORMER[1:]}, because {why}"
-        elif isinstance(command, ev.RestorePod):
-            text = restore_pod(self._ledger, name, _source(command), self._new_id, now)
-            self._sweep(now)
         else:
             text = replace_pod(self._ledger, name, self._new_id, now)
             self._sweep(now)
@@ -259,15 +263,51 @@ class CommandHandler:
 
     def _restore_backup(self, command: ev.RestorePod, now: float) -> str:
         """Restore one instance, or all of a type that the operator has confirmed by its name."""
-        pod_type = command.all
-        if not pod_type:
-            return self._disrupt(command, now)
-        for index in range(self._ledger.service.pod(pod_type).count):
-            self._pass_gate(Action.RESTORE_ALL, f"{pod_type}-{index}", now)
-        source, own = _source(command), command.own or {}
-        text = restore_all(self._ledger, pod_type, source, own, self._new_id, now)
+        ledger = self._ledger
+        self._restore_orders.release(command)
+        try:
+            restore = self._restore_orders.chosen(command, now)
+            notes = self._may_restore(command, restore, now)
+            if now >= command.until:  # whoever gave it is about to stop waiting
+                raise Waits("the scheduler has not decided in time")
+        except CannotRestore as refusal:
+            raise Conflict(f"Nothing was changed: {refusal}.") from None
+        except Waits as waits:
+            self._restore_orders.hold(command, restore, now)
+            if now < command.until:
+                raise _Deferred from None
+            text = f"Nothing was changed, and the restore will not begin by itself: {waits}."
+            raise NotYet(f"{text} Repeat the command.", str(waits)) from None
+        self._restore_orders.accept(command, restore, now)
+        if restore.together:
+            text = restore_all(ledger, command.all, restore.sources, self._new_id, now)
+        else:
+            ((name, source),) = restore.sources.items()
+            text = restore_pod(ledger, ledger.pods[name], source, self._new_id, now)
+            self._gate.checks.done(name)
+            text += self._waits_for_writers(name)
         self._sweep(now)
-        return text
+        return ". ".join((text, *restore.choice.notes, *notes))
+
+    def _may_restore(self, command: ev.RestorePod, restore: Restore, now: float) -> list[str]:
+        """Return remarks if nothing forbids the restore. Raises CommandRefused or Waits."""
+        action = Action.RESTORE_ALL if restore.together else Action.RESTORE
+        if not command.force and not self._gate.reconciled:
+            raise Waits("Mesos has not reported the state of all tasks yet")
+        # One whose restore is under way serves nobody: it needs nobody's consent to begin anew.
+        pods = self._ledger.pods
+        anew = all(name in pods and pods[name].source for name in restore.names)
+        skip = FORCE_SKIPS if command.force or anew else frozenset()
+        for name in restore.names:
+            self._pass_gate(action, name, now, skip={*skip, Rule.CHECK})
+        if command.force:
+            return [UNCHECKED_TIME] if restore.choice.time else []
+        notes = self._restore_orders.look(command, restore, now)
+        try:
+            self._pass_gate(action, restore.names[0], now, skip=skip)
+        except _Deferred:
+            raise Waits(f"the disruption check of {restore.names[0]} has not answered") from None
+        return notes
 
     def _pause(self, command: ev.PausePod | ev.ResumePod, now: float) -> str:
         """Pause tasks of an instance, if its check does not forbid that, or resume them."""
@@ -357,10 +397,6 @@ class CommandHandler:
             text += self._waits_for_writers(left.pod)
         self._sweep(now)
         return text
-
-
-def _source(command: ev.RestorePod) -> BackupSource:
-    return BackupSource(command.backup, command.snapshot, command.time, command.instance)
 
 
 def _stopped(command: ev.Command) -> tuple[str, ...]:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 
 from holdfast.core import events as ev
+from holdfast.core.commands.backups import command_runs
 from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
 from holdfast.core.instances.replace import stopped
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, step_name
@@ -34,6 +35,11 @@ def command_plan(
         names = ", ".join(plan.name for plan in plans)
         raise NotFound(f"there is no plan {command.target}; the plans are {names}")
     phase, step = _element(plan, command)
+    if plan.has_runs:
+        if isinstance(command, ev.StartPlan):
+            _check_parameters(ledger.service, plan, command)
+            _need_parameters(ledger.service, plan, command)
+        return command_runs(ledger, command, step, now)
     custom = plan.name not in BUILT_IN
     known = ledger.orders.get(plan.name, PlanOverrides(plan.name, interrupted=custom))
     if plan.name == DEPLOY and known.about != ledger.target_id:
@@ -59,20 +65,15 @@ def command_plan(
             return _steer(ledger, known, plan, command)
         case ev.StartPlan():
             _check_parameters(ledger.service, plan, command)
-            missing = missing_parameters(ledger.service, plan.name, command.parameters)
-            if missing.needed:
-                raise Invalid(
-                    f"{plan.name} needs {', '.join(missing.needed)}: its commands end at once"
-                    f" without. Nothing was changed. {_given(plan.name, missing.needed)}",
-                )
+            empty = _need_parameters(ledger.service, plan, command)
             new = of_plans.start(known, plan, command.parameters, now)
             _change_one_off(ledger, plan.name, _forgiven)
             text = f"{what} was started"
-            if missing.empty:
+            if empty:
                 text += (
-                    f", but nothing sets {', '.join(missing.empty)}, which its commands use. If"
+                    f", but nothing sets {', '.join(empty)}, which its commands use. If"
                     f" they need it, type `holdfast plan stop {plan.name}`."
-                    f" {_given(plan.name, missing.empty)}"
+                    f" {_given(plan.name, empty)}"
                 )
         case ev.StopPlan():
             new = of_plans.stop(known)
@@ -154,6 +155,17 @@ def _given(plan: str, names: Collection[str]) -> str:
     """Return how to start a plan with these parameters."""
     given = " ".join(f"-p {name}=..." for name in names)
     return f"To start it with them, type `holdfast plan start {plan} {given}`"
+
+
+def _need_parameters(service: ServiceSpec, plan: Plan, command: ev.StartPlan) -> Collection[str]:
+    """Raise Invalid if its commands need more. Return those that they use, and that are empty."""
+    missing = missing_parameters(service, plan.name, command.parameters)
+    if missing.needed:
+        raise Invalid(
+            f"{plan.name} needs {', '.join(missing.needed)}: its commands end at once without."
+            f" Nothing was changed. {_given(plan.name, missing.needed)}",
+        )
+    return missing.empty
 
 
 def _check_parameters(service: ServiceSpec, plan: Plan, command: ev.StartPlan) -> None:

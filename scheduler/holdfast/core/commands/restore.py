@@ -22,6 +22,7 @@ from holdfast.core.placement.evaluate import has_volumes, lacking
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.placement.pool import AgentPool, pools
 from holdfast.core.records.causes import VACANT, Cause, CauseCode
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired, Task
 from holdfast.core.records.writers import may_write
@@ -79,6 +80,7 @@ class VolumeRestores:
         returning = [left] if alone else self._together(left)
         for each in returning:
             self._refuse_destroyed(each)
+            _refuse_half_restored(each)
             if len(returning) == 1:
                 self._refuse_unwanted(each)
                 self._refuse_place(each)
@@ -285,6 +287,15 @@ class VolumeRestores:
         host = left.reservation.hostname
         text = f"{name} starts on volume {ids} when agent {host} offers it"
         return f"{text}. {kept}" if kept else text
+
+
+def _refuse_half_restored(left: Retired) -> None:
+    if left.reservation.volumes and is_half_restored(left.former):
+        raise Conflict(
+            f"volume {left.reservation.volumes[0].id} of {left.pod} is half restored, so nothing"
+            " can start on it. Nothing was changed. Choose another one of `holdfast volumes list`,"
+            " or restore a backup of `holdfast backup list`"
+        )
 
 
 def _cannot_return(left: Retired, why: object) -> str:

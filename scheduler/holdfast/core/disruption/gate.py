@@ -28,6 +28,7 @@ class Rule(Enum):
     WRITERS = auto()  # no other instance may write to the external volumes of its next launch
     UPDATE = auto()  # the update makes no other instance fail
     ROOM = auto()  # its agent has what the next launch needs in addition
+    REPOSITORY = auto()  # its agent has just reached the repository of the backup
     CHECK = auto()  # its disruption check says yes; comes last, because it sends a request
 
 
@@ -50,9 +51,10 @@ class Row:
 class Action(Enum):
     """Why an instance is to stop, and the rules for that."""
 
-    # Plans. PLAN is a backup or a plan of svc.yml, PENDING_RESTART a resize or `after-replace`.
+    # Plans. PLAN is a plan of svc.yml, PENDING_RESTART a resize or `after-replace`.
     UPDATE = Row(Kind.RESTART, *PLANNED, Rule.WRITERS, Rule.UPDATE, Rule.ROOM, Rule.CHECK)
     PLAN = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.CHECK)
+    BACKUP = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.REPOSITORY, Rule.CHECK)
     PENDING_RESTART = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.CHECK)
     RECOVERY = Row(Kind.RESTART, Rule.SECRETS)
     UPDATE_OF_REPLACEMENT = Row(Kind.RESTART, Rule.SECRETS, Rule.ROOM)
@@ -106,8 +108,11 @@ class Gate:
         checks: DisruptionChecks,
         room: Callable[[Pod, PodSpec, float], Reason | None],
         paused: Callable[[str], str | None],
+        repository: Callable[[Pod, str, float], str | None],
     ) -> None:
-        """`room` says why an instance cannot grow, `paused` what holds up its recovery."""
+        """`room` says why an instance cannot grow, `paused` what holds up its recovery, and
+        `repository` why the task of a backup may not get its data there."""
+        self._repository = repository
         self._ledger, self._room, self._paused = ledger, room, paused
         self.checks = checks
         self.down = DownInstances(ledger)
@@ -165,6 +170,8 @@ class Gate:
                 return self._room(pod, then.spec, now)
             case Rule.ROOM:  # without a pending resize: that it has no room holds up nothing else
                 return self._room(pod, ledger.configs[config_id].pod(pod.type), now)
+            case Rule.REPOSITORY:
+                return self._repository(pod, then.tasks[0], now) if then else None
             case Rule.CHECK:
                 return self.checks.refusal(
                     pod, row.kind, request.tasks, request.reason, now, in_turn=not row.urgent

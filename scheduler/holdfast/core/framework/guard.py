@@ -7,8 +7,9 @@ another. None is so large that it stalls the others.
 
 from collections.abc import Mapping
 
+from holdfast.core.backups.deletion import being_restored, restored_into
 from holdfast.core.certificate_renewal import outdated
-from holdfast.core.events import Command, RotateCertificates, Verb
+from holdfast.core.events import Command, DeleteBackup, RotateCertificates, Verb
 from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.shared_names import derived_names
 from holdfast.core.offers.revive import subscribed_roles
@@ -58,6 +59,10 @@ def kept_for_others(
     """
     if isinstance(command, RotateCertificates):
         return _waits_for_renewal(ledgers, command, signer)
+    if isinstance(command, DeleteBackup) and not command.failure:
+        for name, ledger in ledgers.items():
+            if name != command.service and (pod := restored_into(ledger, command.target)):
+                return being_restored(command.target, f"{pod} of {name}")
     find = {
         Verb.ORPHANS_KILL: _user_of_task,
         Verb.VOLUMES_DESTROY: _user_of_held,

@@ -25,6 +25,7 @@ from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.records.backups_in_use import tell_of_copies
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
 from holdfast.core.records.ledger import GIVEN_UP_PATH, Ledger
 from holdfast.core.records.load import Record, Stored, open_ledger, read_record
@@ -163,6 +164,7 @@ class FrameworkScheduler:
         for event in events:
             self._take(event, inboxes, now)
         self._made = []
+        tell_of_copies(self._ledgers())
         for name, service in self._services.items():
             inbox = inboxes[name]
             if inbox or service.core.unfinished or now - service.stepped >= STEP_SECONDS:
@@ -279,7 +281,7 @@ class FrameworkScheduler:
                 if (asked := self._services.get(event.service)) is not None:
                     self._carry_out(asked, asked.role_answered(event, now))
                 return
-            case ev.DisruptionAnswered():
+            case ev.DisruptionAnswered() | ev.RepositoriesChecked():
                 if event.service in inboxes:
                     inboxes[event.service].append(event)
                 return

@@ -39,6 +39,8 @@ from holdfast.state.store import LAST_RECORD
 RECORD_FOLDERS = (
     *("configs", "files", "intents", "journal", "paused", "plans", "pods", "retired", "starts"),
     *("uninstall", "windows", "cordons", "backups"),
+    "backup-runs",
+    "backup-results",
 )
 """Where a service may have had records; they stay, empty, in a store that has folders."""
 

@@ -8,6 +8,7 @@ from immutables import Map
 from holdfast.core.errors import Conflict
 from holdfast.core.instances.availability import away_since, never_started
 from holdfast.core.instances.copies import only_copy, serving
+from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.service.instance_names import type_of
@@ -66,7 +67,7 @@ def loss_of(
     held = pod.reservation if pod is not None else None
     if pod is None or held is None or not held.volumes:
         return None
-    if not held.confirmed and never_started(pod):
+    if (not held.confirmed and never_started(pod)) or _has_only_a_part(pod):
         return None
     spec = next((each for each in service.pods if each.type == type_of(name)), None)
     if spec is None:
@@ -78,6 +79,11 @@ def loss_of(
         away_since=away_since(pod, away),
         only_copy=only_copy(spec, serving(spec, pods, {*down, name})),
     )
+
+
+def _has_only_a_part(pod: Pod) -> bool:
+    """A mark that names no backup may be on a volume that a server has written to since."""
+    return is_half_restored(pod) and pod.source != MARKED
 
 
 def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:

@@ -4,8 +4,10 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict, NotFound
+from holdfast.core.instances.homes import former_data, home_of
 from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import (
     BackupSource,
@@ -34,6 +36,8 @@ def restart_pod(ledger: Ledger, name: str, reason: Cause = RESTARTED) -> str:
     if not pod.tasks:
         raise Conflict(f"{name} was never launched; there is nothing to restart")
     tasks = tuple(replace(stopped(task, reason), stopping=reason) for task in pod.tasks)
+    if pod.source == MARKED:  # the executor looks again: an operator may have removed the mark
+        pod = replace(pod, replaced=None)
     ledger.put_pod(replace(pod, tasks=tasks, restart=None, replace_at=None))
     where = pod.reservation.hostname if pod.reservation else "?"
     if any(task.uncertain for task in pod.tasks):
@@ -65,18 +69,22 @@ def replace_pod(
     pod = known_pod(ledger, name)
     if pod.reservation is None:
         raise Conflict(f"{name} has no reservation yet; there is nothing to replace")
-    if pod.source is not None:
+    if pod.replaced is not None and pod.replaced.home is not None:
+        anywhere = replace(pod.replaced.home, preferred=False)
+        pod = replace(pod, replaced=replace(pod.replaced, home=anywhere))
+    if pod.source is not None and pod.source.snapshot:
         return begin_with(ledger, pod, pod.source, new_id, now)
     retired = Retired(new_id(), replace(pod, replace_at=None), reason, now)
     ledger.put_retired(retired)
     ledger.keep_sizes(pod)
+    before = predecessor(pod)
     ledger.put_pod(
         Pod(
             pod.type,
             pod.index,
             hook=pod.hook or REPLACE,
             deployed=pod.deployed,
-            replaced=predecessor(pod),
+            replaced=replace(before, source=None) if before else None,
             spared=spared_tasks(ledger.service, pod, {**pod.spared, **ledger.finished(pod)}),
         )
     )
@@ -114,26 +122,30 @@ def begin_with(
 
     The old volumes are kept, as those of an instance that is replaced.
     """
-    to = f" to {source.time}" if source.time else ""
-    told = [f"{pod.name} is being restored{to} from backup {source.snapshot}"]
     place = ("", "")
     if pod.reservation is not None:
         place = (pod.reservation.ip, pod.reservation.hostname)
         reason = reason or from_backup(source)
-        retired = Retired(new_id(), replace(pod, replace_at=None), reason, now)
-        ledger.put_retired(retired)
-        told.append(what_is_kept(retired))
+        ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), reason, now))
         ledger.keep_sizes(pod)
     ledger.put_pod(
         Pod(
             pod.type,
             pod.index,
             deployed=pod.deployed,
-            replaced=Predecessor(*place, source),
+            replaced=Predecessor(*place, source, home_of(pod)),
             spared={**pod.spared, **ledger.finished(pod)},
         )
     )
-    return ". ".join(filter(None, told))
+    return being_restored(ledger, pod.name, source)
+
+
+def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
+    """Say that an instance is being restored, and where its former data is."""
+    to = f" to {source.time}" if source.time else ""
+    text = f"{name} is being restored{to} from backup {source.snapshot}"
+    left = former_data(ledger.retired.values(), ledger.intents, name)
+    return f"{text}. {what_is_kept(left)}" if left is not None else text
 
 
 def what_is_kept(left: Retired) -> str:
@@ -142,6 +154,11 @@ def what_is_kept(left: Retired) -> str:
     volumes = [volume.id for volume in left.reservation.volumes]
     if not volumes:
         return ""
+    if is_half_restored(left.former):
+        return (
+            f"{', '.join(volumes)} on agent {left.reservation.hostname} is half restored, and only"
+            f" takes up room. To free that, type `holdfast volumes destroy {volumes[0]}`"
+        )
     return (
         f"The former data of {left.pod} is kept on agent {left.reservation.hostname} as"
         f" {', '.join(volumes)}. To return to it, type `holdfast volumes restore {volumes[0]}`"

@@ -4,13 +4,17 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from holdfast.core.instances.requirement import Requirement
+from holdfast.core.launch.backup import backup_facts
 from holdfast.core.launch.secrets import certified
 from holdfast.core.launch.task_info import Launch, LaunchSettings, executor_info, task_infos
 from holdfast.core.placement.difference import Json, Placement
+from holdfast.core.records.backups_in_use import why_spared
 from holdfast.core.records.causes import VACANT
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Mount, Pod, Task
 from holdfast.core.records.step_status import RESTART, vital_tasks
+from holdfast.core.records.turns import mode_of
+from holdfast.core.repository.work import Mode
 from holdfast.core.shortage import Signer
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations
@@ -65,6 +69,7 @@ class Launcher:
             restart=old.restart if wanted.join else None,
         )
         ledger.put_pod(pod)
+        spared = self._spare_backups(wanted, pod)
         launch = Launch(
             service=service,
             spec=spec,
@@ -74,7 +79,9 @@ class Launcher:
             holding=placement.holding,
             peers=ledger.peers_of(pod),
             parameters=wanted.parameters,
+            backup=backup_facts(ledger, spec, pod, wanted.tasks, now),
             paused=ledger.paused.get(name, frozenset()),
+            spares=bool(spared),
         )
         what = f"{', '.join(wanted.tasks)} of {name}" if wanted.join else name
         again = [task for task in finished if task in wanted.tasks and not wanted.run]
@@ -87,7 +94,20 @@ class Launcher:
         return start, [
             f"starting {what} on {placement.reservation.hostname} {how}",
             *(f"{task} of {name} runs again on existing data" for task in again),
+            *spared,
         ]
+
+    def _spare_backups(self, wanted: Requirement, pod: Pod) -> list[str]:
+        """Note the launch of a backup that must remove nothing, and return that in words."""
+        told = []
+        for spec in map(wanted.spec.task, wanted.tasks):
+            task, backup = pod.task(spec.name), spec.backup
+            if task is None or backup is None or mode_of(pod, task, backup) is not Mode.BACK_UP:
+                continue
+            if why := why_spared(self._ledger, pod.name, backup):
+                self._ledger.restores.sparing[pod.name, task.name] = task.id
+                told.append(f"{task.name} of {pod.name} runs without `keep` and `prune`: {why}")
+        return told
 
     def _tasks(self, wanted: Requirement, old: Pod, now: float) -> tuple[Task, ...]:
         """All tasks of the record: those launched now are staging, the others as they were."""

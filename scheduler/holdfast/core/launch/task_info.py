@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.core.launch import secrets as confidential
-from holdfast.core.launch.backup import as_backup
+from holdfast.core.launch.backup import NO_FACTS, BackupFacts, as_backup
 from holdfast.core.launch.containers import executor_container, task_container
 from holdfast.core.launch.executor_release import (
     RELEASE_0_2_0,
@@ -15,6 +15,7 @@ from holdfast.core.launch.executor_release import (
 )
 from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
+from holdfast.core.records.half_restored import RESTORE_LABEL, made_for, source_to_text
 from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.mesos.operations import as_labels
 from holdfast.service.encode import backup_features
@@ -28,11 +29,13 @@ from holdfast.service.model import (
     ReadinessCheckSpec,
     ServiceSpec,
     TaskSpec,
+    backup_task,
 )
 from holdfast.service.sandbox_files import fetched_name
 from holdfast.service.task_env import USUAL_DOMAINS, Domains, discovered_name, task_environment
 from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
+from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
 from holdfast_executor.contract.start_command import start_command
 
 SLEEP = "echo 'This task is PAUSED until it is resumed'; while true; do sleep 3600; done"
@@ -87,7 +90,8 @@ class Launch:
 
     `identity` is that of what runs of `spec`; `peers` are the other instances of the type in their
     order, with their addresses. `parameters` are those of a custom plan's run; the tasks find them
-    in their environment. Those `paused` are launched to sleep.
+    in their environment. Those `paused` are launched to sleep. A backup that `spares` runs without
+    `keep` and `prune`.
     """
 
     service: ServiceSpec
@@ -99,6 +103,8 @@ class Launch:
     peers: str
     parameters: Mapping[str, str]
     paused: frozenset[str] = frozenset()
+    backup: BackupFacts = NO_FACTS
+    spares: bool = False
 
     @property
     def reservation(self) -> Reservation:
@@ -242,6 +248,7 @@ def _labels(launch: Launch, task: Task) -> dict[str, str]:
     known = {
         "done": ",".join(done),
         "run": task.run,
+        RESTORE_LABEL: _restored_by(launch, task.name),
         "paused": "true" if task.paused else "",
         "certificate": f"{task.certified.ends:.0f} {task.certified.signer}"
         if task.certified
@@ -284,7 +291,12 @@ def _data(
     alone = len([task for task in launch.spec.tasks if task.backup is None]) == 1
     made = TaskLaunch(
         command=spec.cmd,
-        environment={**environment, **_replaced(launch.pod), **launch.parameters},
+        environment={
+            **environment,
+            **_replaced(launch.pod),
+            **launch.parameters,
+            **_of_restore(launch, spec.name),
+        },
         templates=tuple(ConfigTemplate(c.name, c.content, c.dest, c.render) for c in configs),
         hook=_hook(launch) if spec.name not in launch.paused else None,
         rlimits=tuple(RLimit(r.name, r.soft, r.hard) for r in rlimits),
@@ -320,8 +332,18 @@ def _data(
     names = (f"{launch.spec.type}-{index}" for index in range(launch.spec.count))
     others = [name for name in names if name != launch.pod.name] if spec.backup.member else []
     requires = backup_features(launch.spec)
+    if launch.spares:
+        spec = replace(spec, backup=replace(spec.backup, keep={}, prune=""))
     return as_backup(
-        made, spec, launch.service.name, launch.pod, servers, program, others, requires
+        made,
+        spec,
+        launch.service.name,
+        launch.pod,
+        servers,
+        program,
+        others,
+        requires,
+        launch.backup,
     )
 
 
@@ -351,6 +373,23 @@ def _replaced(pod: Pod) -> dict[str, str]:
     if pod.replaced is None or pod.source is not None:
         return {}
     return {"REPLACED_IP": pod.replaced.ip, "REPLACED_HOSTNAME": pod.replaced.hostname}
+
+
+def _restored_by(launch: Launch, task: str) -> str:
+    """Return the backup that the task restores, as in the mark of a volume; "" for other tasks."""
+    source = launch.pod.source
+    if source is None or task != backup_task(source.backup):
+        return ""
+    return source_to_text(source, launch.service.name, launch.pod.name)
+
+
+def _of_restore(launch: Launch, task: str) -> dict[str, str]:
+    """Return the variables by which the executor judges whether the task may use the volumes."""
+    if backup := _restored_by(launch, task):
+        return {ENV_RESTORES: backup}
+    if any(each.reached for each in launch.pod.tasks):
+        return {}
+    return {ENV_MADE_FOR: backup} if (backup := made_for(launch.pod)) else {}
 
 
 def _hook(launch: Launch) -> Hook | None:

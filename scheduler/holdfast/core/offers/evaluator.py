@@ -3,14 +3,17 @@
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache, partial
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.effects import Accept, Call, Decline
+from holdfast.core.instances.half_restored import restore_labels
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.headroom import Headroom
+from holdfast.core.offers.homes import Homes
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.unexpected_resources import UnexpectedResources, UnknownResource
 from holdfast.core.offers.unused import give_up, give_up_unused, is_outdated, refused_by
@@ -112,6 +115,7 @@ class OfferEvaluator:
         """Since when the volumes of an instance are to grow."""
         self._round: _Round | None = None
         self._shrinking = Shrinking(ledger)
+        self._homes = Homes(ledger)
         self.unexpected = UnexpectedResources(ledger)
         self.launcher = Launcher(ledger, settings, new_id)
 
@@ -160,7 +164,8 @@ class OfferEvaluator:
         or must wait for agents with more room."""
         ledger = self._ledger
         assert ledger.framework.current is not None
-        owner = Owner(ledger.service, ledger.framework.current, self._settings.executor)
+        labels = cache(partial(restore_labels, ledger))
+        owner = Owner(ledger.service, ledger.framework.current, self._settings.executor, labels)
         result.unrecorded = self.unexpected.unrecorded(round_.pools.values()) if wanted else {}
         for some in wanted:
             if round_.has_tried(some):
@@ -386,16 +391,31 @@ class OfferEvaluator:
         """Return a new place on an agent that is not, by its id, among those `refusing`."""
         spec, name = wanted.spec, wanted.name
         peers = self._ledger.index.peers_of(name, spec.type)
+        pod = self._ledger.pods.get(name)
+        home = pod.home if pod is not None else None
+        ports = home.ports if home is not None else ()
 
         def ask(pool: AgentPool) -> Placement | Refusal:
             return (
                 closed(self._ledger, pool.hostname, pool.unavailability, now)
                 or self._inspections.refusal(spec, pool, now)
-                or place(owner, spec, name, pool, peers, home_region, self._new_id)
+                or place(owner, spec, name, pool, peers, home_region, self._new_id, ports)
             )
 
         alike = not refusing and not (spec.placement and self._ledger.index.alive_of(name))
         role = role_for(owner.service, spec.pre_reserved_role)
+        if pod is not None and home is not None and home.preferred and not refusing:
+            offered = [pool for pool in agents.by_key.values() if pool.role == role]
+            there = self._homes.place(pod, home, offered, ask, now)
+            if isinstance(there, Refusal):
+                result.refuse(name, home.hostname, str(there))
+                return None
+            if there is not None:
+                return there
+            if spared := self._homes.of_others(pod, offered):
+                elsewhere = agents.place(spec, role, peers, ask, spared)
+                if isinstance(elsewhere, Placement):
+                    return elsewhere
         found = agents.place(spec, role, peers, ask, None if alike else refusing)
         if found is None or isinstance(found, Placement):
             return found
@@ -453,15 +473,18 @@ class OfferEvaluator:
                 result.refuse(name, held.hostname, str(lacks))
         waiting_at = set(closing)
         searching = False
+        homes = set()
         for name in () if waits else {some.name for some in wanted}.difference(result.started):
             pod = self._ledger.pods.get(name)
             if pod is not None and pod.reservation is not None:
                 waiting_at.add(pod.reservation.agent_id)
             else:
                 searching = True
+                if pod is not None and pod.home is not None and pod.home.preferred:
+                    homes.add(pod.home.hostname)
         declined: dict[float, list[str]] = {}
         for key, pool in by_key.items():
-            if waits or key.agent_id in waiting_at:
+            if waits or key.agent_id in waiting_at or pool.hostname in homes:
                 refuse = WAITING_REFUSE_SECONDS
             else:
                 looks = searching or key.agent_id in growing

@@ -41,17 +41,19 @@ def place(
     peers: Peers,
     home_region: str | None,
     new_id: Callable[[], str],
+    former: Iterable[Port] = (),
 ) -> Placement | Refusal:
     """Room for a new instance on the agent, taken from the pool; or the first rule that forbids it.
 
     Without a constraint on @region an instance stays in `home_region`, the master's own: data
-    does not leave its region unless the service says so.
+    does not leave its region unless the service says so. It gets its `former` ports where
+    they are free.
     """
     refusal = first_refusal(pod.placement, pool, peers) or _other_region(pod, pool, home_region)
     if refusal:
         return refusal
     free = pool.free(pod.pre_reserved_role)
-    ports = _assign(pod, free)
+    ports = _assign(pod, free, [p for p in former if not p.on_host or free.has_port(p.number)])
     if isinstance(ports, Refusal):
         return ports
     cpus, memory_mb, gpus = amounts(pod, owner.executor)

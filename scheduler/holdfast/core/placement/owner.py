@@ -1,6 +1,6 @@
 """Whose reservations are: the roles and labels of a service's."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -50,12 +50,14 @@ def foreign_owner(
 class Owner:
     """Whose reservations these are: they carry it as labels. `executor` is its executors' share.
 
-    `framework_id` is the framework's id now, which new reservations get.
+    `framework_id` is the framework's id now, which new reservations get. `disk_labels` returns
+    more labels for the new disks of a pod instance.
     """
 
     service: ServiceSpec
     framework_id: str
     executor: ExecutorShare = USUAL_SHARE
+    disk_labels: Callable[[str], Mapping[str, str]] | None = None
 
     def reservations(self, pod: str, held: Reservation) -> dict[str, list[Json]]:
         """Return what marks resources as a part of what the pod instance holds, by `resource_id`.
@@ -67,8 +69,9 @@ class Owner:
         role, principal = role_for(self.service, below), self.service.principal
         common = {FRAMEWORK_ID: held.framework_id, SERVICE: self.service.name, POD: pod}
         labels = [{RESOURCE_ID: held.resource_id, **common}]
+        more = self.disk_labels(pod) if self.disk_labels else {}
         labels += (
-            {RESOURCE_ID: volume.resource_id, RESERVATION: held.resource_id, **common}
+            {RESOURCE_ID: volume.resource_id, RESERVATION: held.resource_id, **common, **more}
             for volume in held.volumes
         )
         return {

@@ -215,9 +215,15 @@ def _start(work: Work, pod: Pod | None, tasks: tuple[str, ...], now: float) -> M
         return Start(tasks, waits_for=f"agent {where}, which Mesos drained, is reactivated")
     if not pod.has_live_tasks:
         return Start(tasks, waits_for=f"agent {where} offers its reservation again")
-    if any(task.live and task.stopping for task in pod.tasks):
+    if any(t.live and t.stopping and not _is_given_up(work, t, now) for t in pod.tasks):
         return Wait("other tasks of it are being stopped")
     return Start(tasks, join=True, waits_for=f"agent {where} offers its resources again")
+
+
+def _is_given_up(work: Work, task: Task, now: float) -> bool:
+    """Return whether it is the task of a backup that was killed long ago, and does not end."""
+    is_backup = any(spec.name == task.name and spec.backup for spec in work.spec.tasks)
+    return is_backup and bool(task.run) and 0.0 < task.not_before <= now
 
 
 def _pauses(work: Work, pod: Pod, name: str, now: float) -> bool:

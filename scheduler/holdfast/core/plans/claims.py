@@ -15,15 +15,17 @@ from holdfast.core.plans.derive import (
     RECOVERY,
     paused_recovery,
     paused_words,
+    step_name,
 )
 from holdfast.core.plans.progress import Share
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.records.plan import AT_WORK, Plan, Status, Step
+from holdfast.core.records.plan import AT_WORK, Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import Aim
-from holdfast.service.model import PodSpec
+from holdfast.core.records.step_status import Aim, turn_status
+from holdfast.core.records.turns import is_check
+from holdfast.service.model import PodSpec, Strategy
 
 UNDER_WAY = frozenset({Status.STARTING, Status.STARTED})
 
@@ -48,7 +50,8 @@ class Job:
     def backs_up(self) -> bool:
         """Whether it makes a backup of the instance."""
         tasks = (self.work.spec.task(name) for name in self.work.known)
-        return bool(self.work.aim.run) and any(task.backup is not None for task in tasks)
+        run = self.work.aim.run
+        return bool(run) and not is_check(run) and any(task.backup is not None for task in tasks)
 
     def action(self, stop: Stop) -> Action:
         """Return the row of the gate's table that applies to a stop for this job."""
@@ -58,6 +61,8 @@ class Job:
             return Action.UPDATE_OF_REPLACEMENT
         if self.work.recovers:
             return Action.PENDING_RESTART if self.work.restarts_by(stop) else Action.RECOVERY
+        if stop.reason.code is CauseCode.FOR_BACKUP:
+            return Action.BACKUP
         return Action.PLAN if self.work.aim.run else Action.UPDATE
 
     def wanted(self, name: str, start: Start) -> Requirement:
@@ -107,6 +112,8 @@ def jobs_of(ledger: Ledger, name: str, shares: Sequence[Share]) -> list[Job]:
         plan, step = entry
         if plan.name in BUILT_IN:
             return 0 if plan.name == DEPLOY else 2
+        if is_check(f"{plan.name}/"):  # somebody waits for it, and a server may never start
+            return 1
         return 1 if recovering & needs[id(step)] else 3
 
     return [
@@ -114,6 +121,21 @@ def jobs_of(ledger: Ledger, name: str, shares: Sequence[Share]) -> list[Job]:
         for plan, step in sorted(open_, key=rank)
         if all(claimed.get(key, plan.name) == plan.name for key in needs[id(step)])
     ]
+
+
+def turn_shares(ledger: Ledger, pod: Pod) -> list[Share]:
+    """Return what the tasks of backups are to do in an instance, as plans of one step."""
+    shares: list[Share] = []
+    spec = ledger.spec_of(pod)
+    for turn in ledger.turns.get(pod.name, {}).values():
+        task = pod.task(turn.task)
+        if turn is not ledger.turn_of(pod.name, turn.task) or (task and turn.is_over(task)):
+            continue
+        status = turn_status(spec, pod, turn.task, turn.run)
+        step = Step(step_name(pod.name, (turn.task,)), pod.name, (turn.task,), status)
+        phase = Phase(pod.type, Strategy.SERIAL, (step,))
+        shares.append((Plan(turn.plan, Strategy.SERIAL, (phase,)), (step,)))
+    return shares
 
 
 def paused_by(shares: Sequence[Share]) -> Reason | None:
@@ -192,15 +214,15 @@ def _job(
     config_id = ledger.config_for(pod, may_move=plan == DEPLOY or anew)
     orders = ledger.orders.get(plan, PlanOverrides(plan))
     is_run = plan not in BUILT_IN
-    aim = Aim(
-        ledger.asks_the_same(pod_type, config_id),
-        LEAVE if plan == DECOMMISSION else orders.run_id if is_run else "",
-        orders.run <= 1,
-    )
+    run = LEAVE if plan == DECOMMISSION else orders.run_id if is_run else ""
+    parameters = orders.parameters if is_run else {}
+    turn = ledger.turn_of(step.pod, step.tasks[0]) if is_run and step.tasks else None
+    if turn is not None and turn.plan == plan:
+        run, parameters = turn.run, turn.parameters
+    aim = Aim(ledger.asks_the_same(pod_type, config_id), run, orders.run <= 1)
     spec = ledger.sized(ledger.configs[config_id].pod(pod_type), f"{pod_type}-{index}")
     restart = pod.restart if pod is not None and plan == RECOVERY and not anew else None
     work = Work(spec, step.tasks, aim, recovers, restart)
-    parameters = orders.parameters if is_run else {}
     return Job(index, config_id, work, parameters, plan == DECOMMISSION, anew)
 
 

@@ -20,7 +20,7 @@ from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, Wo
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.actions import Start, Stop, Wait, next_move
-from holdfast.core.plans.claims import Job, is_recoverys, jobs_of, paused_by
+from holdfast.core.plans.claims import Job, is_recoverys, jobs_of, paused_by, turn_shares
 from holdfast.core.plans.derive import (
     DECOMMISSION,
     DEPLOY,
@@ -136,6 +136,8 @@ class PlanCoordinator:
             now=now,
             sought=sought or {},
             finished=self._finished,
+            runs=ledger.runs,
+            results=ledger.results,
         )
 
     def renew_orders(self, now: float) -> None:
@@ -411,9 +413,11 @@ class PlanCoordinator:
             return [self._leaves(pod)] if pod is not None else []
         broken = pod is not None and self._comes_first(pod, now)
         alone = is_recoverys(self._ledger, name)
+        shares = self._progress.shares(pod_type, index, broken)
+        if name in self._ledger.turns and pod is not None and pod.tasks:
+            shares += turn_shares(self._ledger, pod)
         return [
-            (plan, steps if plan.name == RECOVERY or not alone else ())
-            for plan, steps in self._progress.shares(pod_type, index, broken)
+            (plan, steps if plan.name == RECOVERY or not alone else ()) for plan, steps in shares
         ]
 
     def _comes_first(self, pod: Pod, now: float) -> bool:

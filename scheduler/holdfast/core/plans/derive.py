@@ -12,22 +12,25 @@ from holdfast.core.instances.pod_plans import (
     replace_steps,
     single_status,
 )
+from holdfast.core.plans.backup_runs import outcome, result_words, run_id, step_of
 from holdfast.core.plans.finished import Finished
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import ONE_BY_ONE, Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod, surplus
+from holdfast.core.records.runs import AllResults, Result, ResultCode, RunLog
 from holdfast.core.records.step_status import (
     Aim,
     SameConfig,
     any_plan_tasks,
-    is_stopped_for_backup,
     keeps_failing,
     planned_tasks,
     recovery_status,
     serves,
     step_status,
+    turn_status,
     unwell,
 )
+from holdfast.core.records.turns import is_check
 from holdfast.core.tasks.cause import often
 from holdfast.service.model import Goal, PhaseSpec, PlanSpec, PodSpec, ServiceSpec, Strategy
 
@@ -36,6 +39,7 @@ UPDATE = "update"
 RECOVERY = "recovery"
 DECOMMISSION = "decommission"
 BUILT_IN = frozenset({DEPLOY, RECOVERY, DECOMMISSION})
+MOST_ERRORS = 20
 RESTORE = "restore"
 """The beginning of the name of the phase of recovery in which an instance gets a backup's data."""
 
@@ -50,6 +54,7 @@ class PlanInputs:
     why a changed svc.yml was refused; `updating` whether the service was deployed before, and
     `deployed` the configuration it was last deployed under. `sought` are the tasks by instance that
     start as soon as an offer fits, `finished` what recovery and decommission are done with.
+    `runs` and `results` are those of backups.
     """
 
     service: ServiceSpec
@@ -66,6 +71,8 @@ class PlanInputs:
     now: float
     sought: Mapping[str, Collection[str]] = field(default_factory=dict)
     finished: Finished = field(default_factory=Finished)
+    runs: Mapping[str, RunLog] = field(default_factory=dict)
+    results: AllResults = field(default_factory=dict)
 
 
 def all_plans(situation: PlanInputs) -> tuple[Plan, ...]:
@@ -173,9 +180,63 @@ def deploy_orders(situation: PlanInputs) -> PlanOverrides:
 
 def custom_plan(situation: PlanInputs, spec: PlanSpec) -> Plan:
     """A plan that does nothing until an operator starts it, with parameters perhaps."""
+    if has_runs(spec):
+        return _run_plan(situation, spec)
     orders = custom_orders(situation, spec.name)
     phases = tuple(_phase(situation, phase, orders, run=True) for phase in spec.phases)
     return Plan(spec.name, spec.strategy, phases, (), orders.interrupted)
+
+
+def has_runs(spec: PlanSpec) -> bool:
+    """Return whether the plan makes a backup, or its test restores."""
+    return any(phase.passes for phase in spec.phases)
+
+
+def _run_plan(situation: PlanInputs, spec: PlanSpec) -> Plan:
+    """Return the plan that shows the latest run."""
+    (phase,) = spec.phases
+    pod, log = situation.service.pod(phase.pod), situation.runs.get(spec.name)
+    orders, run = custom_orders(situation, spec.name), log.latest if log else None
+    (tasks,) = phase.steps_of(pod, 0)
+    names = [f"{pod.type}-{index}" for index in range(pod.count)]
+    covered = [name for name in names if run is not None and run.covers(name)]
+    results = {n: run.result(situation.results.get((spec.name, n))) for n in covered if run}
+    over = outcome(results, for_all=bool(situation.service.backups[tasks[0]][1].member))
+    steps = []
+    for name in names:
+        status: Status | None = Status.PENDING
+        message = ""
+        if run is not None and name in results:
+            status, message = step_of(run, results[name], over)
+        elif run is not None:
+            status, message = Status.COMPLETE, f"it is not in run {run.number}"
+        if status is None:
+            status, message = _open_step(situation, spec.name, name, tasks[0], results[name])
+        steps.append(Step(step_name(name, tasks), name, tasks, status, message))
+    failed = {step.pod for step in steps if step.status is Status.ERROR}
+    errors = [f"{n}: {result_words(each)}" for n, each in over.missing() if n in failed]
+    shown = Phase(phase.name, phase.strategy, tuple(steps), phase.name in orders.phases, True)
+    return Plan(spec.name, spec.strategy, (shown,), tuple(errors[:MOST_ERRORS]), orders.interrupted)
+
+
+def _open_step(
+    situation: PlanInputs, plan: str, name: str, task: str, result: Result
+) -> tuple[Status, str]:
+    """Return the status and the message of an instance that has its turn, or waits for it."""
+    pod, known = situation.pods.get(name), situation.results.get((plan, name))
+    if result.code is ResultCode.RUNNING and pod is not None and pod.tasks:
+        status = turn_status(situation.spec_of(pod), pod, task, run_id(plan, result))
+        reason = situation.reasons.get(name, "") if status is not Status.STARTED else ""
+        if (last := pod.task(task)) is not None and last.live and is_check(last.run):
+            reason = "its repository is checked first, while it serves"
+        return Status.PREPARED if status is Status.PENDING else status, reason
+    if known is not None and known.running is not None:
+        return Status.PENDING, f"it is still busy with run {known.running.run}"
+    if not _serves(situation, pod):
+        return Status.DELAYED, f"it has its turn when {name} serves again"
+    if known is not None and situation.now < known.rests_until and known.in_vain:
+        return Status.PENDING, "the schedule does not stop it again so soon after a failure"
+    return Status.PENDING, ""
 
 
 def custom_orders(situation: PlanInputs, name: str) -> PlanOverrides:
@@ -406,8 +467,6 @@ def instance_steps(
         name = step_name(instance, tasks)
         status = step_status(spec, pod, tasks, aim, deployed, situation.now)
         status = _with_turn(situation, instance, tasks, status)
-        if phase.passes and status is Status.PENDING and not _serves(situation, pod):
-            status = Status.PREPARED if is_stopped_for_backup(pod) else Status.DELAYED
         if (phase.name, name) in orders.forced or (phase.name, name) in orders.done:
             status = Status.COMPLETE
         held = canary is not None and name in canary.held and status is not Status.COMPLETE

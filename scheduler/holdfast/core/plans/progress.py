@@ -19,6 +19,7 @@ from holdfast.core.plans.derive import (
     custom_specs,
     deploy_orders,
     deploy_spec,
+    has_runs,
     instance_steps,
     recovery_phase,
 )
@@ -64,8 +65,6 @@ class PhaseProgress:
     def gate(self) -> tuple[Position | None, Position | None]:
         """What decides which steps have their turn: the first open one, the first held back."""
         first = self._open.peekitem(0)[0] if self._open else None
-        if self.spec.passes:
-            first = min(self._open, key=lambda place: self._open[place].urgency, default=None)
         return first, self._held[0] if self._held else None
 
     def put(self, index: int, steps: tuple[Step, ...]) -> None:
@@ -308,5 +307,6 @@ def _all_orders(situation: PlanInputs) -> dict[str, tuple[PlanSpec | None, PlanO
         RECOVERY: (None, situation.orders.get(RECOVERY, PlanOverrides(RECOVERY))),
     }
     for spec in custom_specs(situation.service):
-        plans[spec.name] = (spec, custom_orders(situation, spec.name))
+        if not has_runs(spec):  # those give turns instead
+            plans[spec.name] = (spec, custom_orders(situation, spec.name))
     return plans

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
@@ -32,11 +33,13 @@ class StartOrder:
         """
         self._waiting.discard(name)
         own, first = map(self._ledger.pods.get, (name, f"{spec.type}-0"))
+        if own and own.source and not own.source.snapshot and is_half_restored(own):
+            return Reason("it does not start without all of its data")
         restored = own is not None and own.source is not None
         first_fills_others = (
             first is not None
             and first.source is not None
-            and spec.first_fills_others(first.source.backup)
+            and first.source.fills_others(spec)
             and is_down(self._ledger, first)
         )
         together = first_fills_others or (restored and spec.min_serving_copies is not None)

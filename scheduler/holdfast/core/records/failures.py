@@ -34,7 +34,8 @@ class LastFailure:
 
     It has failed `times` since `first`, whatever the causes. That its agent was lost is no failure
     of its own: such losses are counted by themselves. Both times are seconds since the epoch.
-    `full_volumes` are the paths of the volumes that were full.
+    `full_volumes` are the paths of the volumes that were full. `trouble` is the exit code of a
+    backup's task, which says why it failed.
     """
 
     kind: FailureKind
@@ -43,6 +44,7 @@ class LastFailure:
     times: int
     first: float
     full_volumes: Annotated[tuple[str, ...], OMIT_EMPTY] = ()
+    trouble: Annotated[int, OMIT_EMPTY] = 0
 
     def __str__(self) -> str:
         if self.times == 1:

@@ -16,6 +16,15 @@ from holdfast.core.records.journal import ENTRY, Journal, journal_path
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
+from holdfast.core.records.restores import Restores
+from holdfast.core.records.runs import (
+    INSTANCE_RESULTS,
+    RUN_LOG,
+    RUNS,
+    InstanceResults,
+    RunLog,
+    results_path,
+)
 from holdfast.core.records.sizes import (
     SIZES_PATH,
     OrderedSize,
@@ -25,6 +34,7 @@ from holdfast.core.records.sizes import (
 )
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.core.records.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
+from holdfast.core.records.turns import Turn
 from holdfast.core.records.uninstall import (
     HOLDING,
     UNINSTALLING,
@@ -113,6 +123,11 @@ class Ledger:
         self.starts: dict[str, SchedulerStart] = {}
         """The last start of each scheduler that may update the service by starting."""
         self.backups: dict[str, BackupRecord] = {}
+        self.runs: Map[str, RunLog] = Map()
+        self.results: Map[tuple[str, str], InstanceResults] = Map()
+        self.turns: dict[str, dict[str, Turn]] = {}
+        """What the tasks of backups are to do, by instance and plan. It is not stored."""
+        self.restores = Restores()
         self.sizes: dict[str, OrderedSize] = {}
         """The least sizes that were ordered for volumes, by `size_key`."""
         self._sized: dict[str, tuple[PodSpec, PodSpec]] = {}
@@ -147,6 +162,7 @@ class Ledger:
         self._addresses[pod.type].put(pod, None)
         self._kept = self._kept.delete(name)
         self._surplus.discard(name)
+        self.restores.under_way.pop(name, None)
         self.look_again(name)
         # Another one of that name is not meant.
         if name in self.paused:
@@ -228,6 +244,37 @@ class Ledger:
     def drop_backup(self, plan: str) -> None:
         del self.backups[plan]
         self._write(backup_path(plan), None)
+
+    def put_runs(self, log: RunLog) -> None:
+        self.runs = self.runs.set(log.plan, log)
+        self._write(f"{RUNS}{log.plan}", RUN_LOG.to_json(log))
+
+    def drop_runs(self, plan: str) -> None:
+        self.runs = self.runs.delete(plan)
+        self._write(f"{RUNS}{plan}", None)
+
+    def put_results(self, known: InstanceResults) -> None:
+        self.results = self.results.set((known.plan, known.instance), known)
+        self._write(results_path(known.plan, known.instance), INSTANCE_RESULTS.to_json(known))
+
+    def drop_results(self, plan: str, instance: str) -> None:
+        self.results = self.results.delete((plan, instance))
+        self._write(results_path(plan, instance), None)
+
+    def set_turn(self, name: str, plan: str, turn: Turn | None) -> None:
+        """Give the instance a turn of that plan, or take it away."""
+        turns = self.turns.pop(name, {})
+        if turns.pop(plan, None) != turn:
+            self.look_again(name)
+        if turn is not None:
+            turns[plan] = turn
+        if turns:
+            self.turns[name] = turns
+
+    def turn_of(self, name: str, task: str) -> Turn | None:
+        """Return what that task of the instance is to do. A check goes first."""
+        turns = (turn for turn in self.turns.get(name, {}).values() if turn.task == task)
+        return min(turns, key=lambda turn: not turn.is_check, default=None)
 
     def put_file(self, name: str, content: str) -> None:
         self.files[name] = content
@@ -458,6 +505,7 @@ class Ledger:
     def begin_anew(self) -> None:
         """Another core goes on with this ledger: nobody follows it any more."""
         self._followers = []
+        self.turns = {}
 
     def follow(self) -> dict[str, None]:
         """Return the pod instances with a change of their record, or of what they left, from now
@@ -610,6 +658,10 @@ class Ledger:
         self.pods[name] = pod
         self._kept = self._kept.set(name, pod)
         self.index.add_pod(pod)
+        if pod.source is not None:
+            self.restores.under_way[name] = pod.source
+        else:
+            self.restores.under_way.pop(name, None)
         placed = pod.reservation is not None and pod.reservation.confirmed
         self._addresses[pod.type].put(pod, self.address_of(pod) if placed else None)
         self.look_again(name)

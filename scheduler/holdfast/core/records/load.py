@@ -3,6 +3,8 @@
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
+from immutables import Map
+
 from holdfast.core.records.backups import BACKUPS, backup_from_json
 from holdfast.core.records.encode import INTENT, pod_from_json, retired_from_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
@@ -18,6 +20,7 @@ from holdfast.core.records.ledger import (
 from holdfast.core.records.maintenance import CORDON, WINDOW
 from holdfast.core.records.overrides import OVERRIDES
 from holdfast.core.records.replacements import HISTORY
+from holdfast.core.records.runs import INSTANCE_RESULTS, RESULTS, RUN_LOG, RUNS
 from holdfast.core.records.sizes import SIZES_PATH, sizes_from_json
 from holdfast.core.records.starts import STARTS, start_from_json
 from holdfast.core.records.uninstall import HOLDING, HOLDINGS, UNINSTALLING, UNINSTALLING_PATH
@@ -86,6 +89,9 @@ def _fill(ledger: Ledger, stored: Stored) -> None:
     ledger.history = read_record(stored, HISTORY_PATH, HISTORY.from_json) or ledger.history
     ledger.starts = {s.scheduler: s for s in each(STARTS, start_from_json)}
     ledger.backups = read_folder(stored, BACKUPS, backup_from_json)
+    ledger.runs = Map({log.plan: log for log in each(RUNS, RUN_LOG.from_json)})
+    results = each(RESULTS, INSTANCE_RESULTS.from_json)
+    ledger.results = Map({(known.plan, known.instance): known for known in results})
     ledger.sizes = read_record(stored, SIZES_PATH, sizes_from_json) or {}
 
 

@@ -108,7 +108,7 @@ def start(
     orders: PlanOverrides, plan: Plan, parameters: Mapping[str, str], now: float
 ) -> PlanOverrides:
     """`plan start` of a custom plan: from the beginning when it is over, else go on."""
-    again = plan.is_over or orders.run == 0
+    again = plan.status is Status.COMPLETE or orders.run == 0
     return replace(
         orders,
         interrupted=False,

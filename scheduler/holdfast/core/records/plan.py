@@ -44,18 +44,12 @@ class Step:
     message: str = ""
     held: bool = False
 
-    @property
-    def urgency(self) -> int:
-        """Where a phase that `passes` failing instances takes it up: what is under way goes first,
-        what pauses after a failure last."""
-        return 0 if self.status in AT_WORK else 2 if self.status is Status.DELAYED else 1
-
 
 @dataclass(frozen=True, slots=True)
 class Phase:
     """Steps taken up in an order. An interrupted phase takes up no more of them.
 
-    If it `passes` failing instances, the others do not wait for them.
+    If it `passes` failing instances, as a run of a backup does, the others do not wait for them.
     """
 
     name: str
@@ -80,7 +74,9 @@ class Phase:
         """
         open_ = self.released()
         if self.passes:
-            return tuple(sorted(open_, key=lambda step: step.urgency)[:1])
+            at_work = [step for step in open_ if step.status in AT_WORK]
+            pending = [step for step in open_ if step.status is Status.PENDING]
+            return tuple((at_work or pending or open_)[:1])
         if self.strategy in ONE_BY_ONE:
             return open_[:1]
         first: dict[str, Step] = {}
@@ -99,7 +95,8 @@ class Phase:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """Phases taken up in an order. `errors` are why the service asked for cannot be the target.
+    """Phases taken up in an order. `errors` are why the service asked for cannot be the target, or
+    why the run of a backup has failed.
 
     `stopped` says why an update goes no further by itself: an instance fails with what it changed.
     """
@@ -127,12 +124,9 @@ class Plan:
         return Status.DELAYED if stopped else status
 
     @property
-    def is_over(self) -> bool:
-        """Whether it is complete, or what is left of it only waits or fails, and must not keep the
-        others from the next run."""
-        if not all(phase.passes for phase in self.phases):
-            return self.status is Status.COMPLETE
-        return all(step.status not in AT_WORK for step in self.steps())
+    def has_runs(self) -> bool:
+        """Whether it shows the latest run of a backup, or of its test restores."""
+        return any(phase.passes for phase in self.phases)
 
     def candidates(self) -> tuple[Step, ...]:
         """Return the steps that may be worked on now, in order."""

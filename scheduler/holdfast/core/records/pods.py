@@ -11,11 +11,11 @@ from typing import Annotated, Any
 
 from immutables import Map
 
-from holdfast.codec import OMIT_EMPTY, SortedSet
+from holdfast.codec import OMIT_EMPTY, OMIT_NONE, SortedSet
 from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.failures import LastFailure
 from holdfast.mesos.messages import TaskState
-from holdfast.service.model import ANY_ROLE, ServiceSpec, VolumeKind, VolumeSpec
+from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec, VolumeKind, VolumeSpec
 
 Json = Mapping[str, Any]
 
@@ -289,6 +289,8 @@ class BackupSource:
 
     `time` is the point in time to return to, in ISO 8601; "" for that of the snapshot. `instance`
     and `service` say which ones made the backup; "" for those that it is restored into.
+    `for_all` is whether the other instances get their data from this one; if the backup does not
+    tell, svc.yml does. Without a `snapshot` the backup is not known, and no restore is launched.
     """
 
     backup: str
@@ -296,6 +298,11 @@ class BackupSource:
     time: str = ""
     instance: str = ""
     service: str = ""
+    for_all: Annotated[bool | None, OMIT_NONE] = None
+
+    def fills_others(self, spec: PodSpec) -> bool:
+        """Return whether the other instances wait for this one, and get its data."""
+        return spec.first_fills_others(self.backup) if self.for_all is None else self.for_all
 
 
 NO_SOURCES: Mapping[str, BackupSource] = Map()
@@ -303,15 +310,29 @@ NO_SOURCES: Mapping[str, BackupSource] = Map()
 
 
 @dataclass(frozen=True, slots=True)
+class Home:
+    """Where an instance served before a restore. It returns there if it is `preferred`, and waits a
+    while for that agent if it is `awaited`."""
+
+    hostname: str
+    ip: str
+    ports: tuple[Port, ...]
+    awaited: bool = True
+    preferred: bool = True
+
+
+@dataclass(frozen=True, slots=True)
 class Predecessor:
     """Where the instance was that another one takes over from.
 
-    One that is restored has a `source`; others begin with EMPTY volumes.
+    One that is restored has a `source`; others begin with EMPTY volumes. All that left their
+    volumes for a restore have a `home`, also those that another instance fills.
     """
 
     ip: str
     hostname: str
     source: Annotated[BackupSource | None, OMIT_EMPTY] = None
+    home: Annotated[Home | None, OMIT_EMPTY] = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -353,6 +374,11 @@ class Pod:
     def source(self) -> BackupSource | None:
         """The backup that its new volumes are being filled from, if any."""
         return self.replaced.source if self.replaced is not None else None
+
+    @property
+    def home(self) -> Home | None:
+        """Where it served before the restore that is under way, if any."""
+        return self.replaced.home if self.replaced is not None else None
 
     @property
     def launched_with(self) -> str:

@@ -191,9 +191,23 @@ def unwell(
 
 def is_stopped_for_backup(pod: Pod | None) -> bool:
     """Return whether an instance is stopped until its volumes are backed up."""
-    return pod is not None and any(
-        has_code(task.stopping, CauseCode.FOR_BACKUP) for task in pod.tasks
-    )
+    tasks = pod.tasks if pod is not None else ()
+    stopped = [task for task in tasks if has_code(task.stopping, CauseCode.FOR_BACKUP)]
+    if not stopped or not all(task.dead for task in stopped):
+        return bool(stopped)
+    # A task that ends by itself is not launched again, and keeps the reason.
+    last = max(task.since for task in stopped)
+    return not any(task.launched > last and not task.run for task in tasks)
+
+
+def turn_status(spec: PodSpec, pod: Pod, task_name: str, run: str) -> Status:
+    """Return the status of a backup's task that has its turn, as of that `run`."""
+    task = pod.task(task_name)
+    if task is not None and task.run == run and not task.dead:
+        starting = task.state in (TaskState.STAGING, TaskState.STARTING)
+        return Status.STARTING if starting else Status.STARTED
+    stopped = spec.stops_for(run.rpartition("/")[0]) and is_stopped_for_backup(pod)
+    return Status.PREPARED if stopped else Status.PENDING
 
 
 def vital_tasks(spec: PodSpec) -> frozenset[str]:

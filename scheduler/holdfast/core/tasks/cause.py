@@ -8,8 +8,9 @@ from holdfast.core.instances.limits import raised_limits
 from holdfast.core.records.causes import Cause, CauseCode, reported
 from holdfast.core.records.failures import FailureKind, LastFailure, next_failure
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.repository.trouble import Trouble
 from holdfast.mesos.messages import TaskState, TaskStatus
-from holdfast.mesos.status_signs import Sign, Signs, signs_in
+from holdfast.mesos.status_signs import Sign, Signs, backup_id_in, exit_code_in, signs_in
 from holdfast.service.model import PodSpec
 from holdfast.service.redact import without_logins
 from holdfast_executor.contract.masking import Mask
@@ -45,7 +46,7 @@ def message_of(status: TaskStatus, spec: PodSpec, *, staging: bool = False) -> C
     """Return the message that the task's record gets from the status; see `cause`."""
     text = cause(status, spec, staging=staging)
     if status.state is TaskState.FINISHED and Sign.BACKUP_MADE in status.signs:
-        return Cause(CauseCode.BACKUP_MADE, text)
+        return Cause(CauseCode.BACKUP_MADE, text, backup_id_in(status.message))
     return reported(text)
 
 
@@ -117,6 +118,16 @@ def failure_after(task: Task, status: TaskStatus, message: str, now: float) -> L
     if kind is FailureKind.DISK_FULL:
         return replace(failure, full_volumes=status.signs.full_volumes)
     return failure
+
+
+def with_trouble(failed: LastFailure, status: TaskStatus) -> LastFailure:
+    """Return the failure of a backup's task with its exit code, if it ended by itself."""
+    code = exit_code_in(status.message) if status.state is TaskState.FAILED else 0
+    if code == Trouble.OUT_OF_MEMORY:
+        failed = replace(failed, kind=FailureKind.OUT_OF_MEMORY)
+    elif failed.kind is FailureKind.OUT_OF_MEMORY and code:  # the kernel ended a process of it
+        code = Trouble.OUT_OF_MEMORY
+    return replace(failed, trouble=int(code))
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,7 +13,9 @@ from holdfast.core.tasks.cause import (
     CHECKED,
     ended_with_agent,
     failure_after,
+    kind_of,
     message_of,
+    with_trouble,
 )
 from holdfast.mesos.messages import OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
@@ -134,6 +136,8 @@ def pod_after(
         # Silence is no proof that it is ready, nor that it is not any more.
         status = replace(status, has_check=True, check_exit_code=0 if before.ready else None)
     message = message_of(status, launched, staging=before.state is TaskState.STAGING)
+    if spec is not None and spec.backup and lacks_words(before) and status.state is before.state:
+        return pod.with_task(_with_words(before, status, message))
     task = task_after(before, status, message, now)
     if before.dead and _gives_up(pod, status):
         task = replace(before, state=status.state, message=message, since=now)
@@ -153,8 +157,9 @@ def pod_after(
         if task.dead and _is_drained(status):
             task = replace(task, message=DRAINED)
         elif task.dead and (_is_failure(spec, task, status) or _is_refused(before, status)):
-            task = _failed(task, now, backoff)
-            task = replace(task, failed=failure_after(before, status, message.text, now))
+            failed = failure_after(before, status, message.text, now)
+            failed = with_trouble(failed, status) if spec.backup else failed
+            task = replace(_failed(task, now, backoff), failed=failed)
         elif _is_lost(before, task, status):
             task = replace(task, failed=failure_after(before, status, message.text, now))
     pod = pod.with_task(task)
@@ -165,6 +170,26 @@ def pod_after(
     if task.state in (TaskState.RUNNING, TaskState.FINISHED) and not task.paused:
         pod = replace(pod, hook=None)
     return pod
+
+
+def lacks_words(task: Task) -> bool:
+    """Return whether only a reconciliation has told that the task has ended by itself.
+
+    That has no exit code and no last line. The agent repeats the update that has them.
+    """
+    ended = task.state in (TaskState.FINISHED, TaskState.FAILED) and task.stopping is None
+    return ended and json.loads(task.last_status or "{}").get("reason") == "REASON_RECONCILIATION"
+
+
+def _with_words(task: Task, status: TaskStatus, message: Cause) -> Task:
+    """Return the task of a backup with what the update of its agent adds to its end."""
+    if status.uuid is None:
+        return task
+    failed = task.failed
+    if failed is not None and failed.at == task.since:
+        failed = with_trouble(replace(failed, kind=kind_of(status), text=message.text), status)
+    raw = json.dumps(status.raw, separators=(",", ":")) if status.raw else ""
+    return replace(task, message=message, failed=failed, last_status=raw)
 
 
 def _mount_after(pod: Pod, task: Task, status: TaskStatus) -> Mount | None:

@@ -8,6 +8,8 @@ from dataclasses import replace
 from holdfast.core.effects import Acknowledge, Kill, ReadFetchError, Reconcile
 from holdfast.core.events import FetchErrorRead
 from holdfast.core.instances.after_replace import owe_restarts
+from holdfast.core.instances.half_restored import restore_again
+from holdfast.core.instances.homes import addresses, home_of, restored_words
 from holdfast.core.instances.pod_plans import has_taken_over
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
@@ -21,6 +23,7 @@ from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after
 from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.mesos.status_signs import Sign
 from holdfast.service.instance_names import executor_id
 
 AGAIN_SECONDS = 5.0
@@ -236,6 +239,9 @@ class TaskTracker:
         if taken_over:
             new = replace(new, replaced=None)
         ledger.put_pod(new)
+        if taken_over and old.home is not None and (here := home_of(new)) is not None:
+            moved = addresses(old.home) != addresses(here)
+            log(restored_words(new.name, old.home, here), warning=moved)
         if taken_over:
             for name in owe_restarts(ledger, new):
                 log(f"{name} will be restarted, because {new.name} was replaced")
@@ -250,6 +256,9 @@ class TaskTracker:
         if task.failures > before.failures and task.not_before > now:
             wait = task.not_before - now
             log(f"{new.name}: failed {task.failures} times; next try in {wait:.0f} s")
+        refused = task.dead and not before.dead and Sign.HALF_RESTORED in status.signs
+        if refused and (told := restore_again(ledger, new.name, status.signs.restore_mark, now)):
+            log(told, warning=True)
 
 
 class SilentTasks:

@@ -33,6 +33,11 @@ class BackupSpec:
     `verify_every` seconds, or by order only, and `verify` checks what was restored. `new_identity`
     runs after `restore` if another service begins with the data, so that the two never meet;
     without it none can.
+
+    `timeout` is the seconds that one instance has for a backup or a test restore, `check_every`
+    those in which all data of its repository is read once; 0 means the default. `restore_check`
+    says whether a restore can succeed, before anything stops. `prune` runs after `keep` was
+    applied.
     """
 
     name: str
@@ -48,6 +53,10 @@ class BackupSpec:
     verify_every: int = 0
     snapshot: SnapshotMode = SnapshotMode.COMMAND
     new_identity: str = ""
+    timeout: int = 0
+    check_every: int = 0
+    restore_check: str = ""
+    prune: str = ""
 
     @property
     def knows_times(self) -> bool:

@@ -1,14 +1,15 @@
 """A backup runs beside the server; a restored instance has its data before anything serves."""
 
 import json
-import shlex
 
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.launch.backup import work_of
 from holdfast.core.records.encode import pod_from_json, pod_to_json
 from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import TaskState
+from tests.unit.core.backups.saved import restore_backup
 from tests.unit.core.world import ENDS, FAILS, RUNS, World
 from tests.unit.service.definitions import model
 
@@ -32,7 +33,9 @@ plans:
     phases:
       db: {pod: db, steps: [default: [[format], [server]]]}
 backups:
-  nightly: {pod: db, to: archive, command: 'dump ${SQL_PORT:?}', restore: load, keep: {daily: 7}}
+  nightly:
+    {pod: db, to: archive, command: 'dump ${SQL_PORT:?}', restore: load $RESTORE_TIME,
+     keep: {daily: 7}}
 """
 
 
@@ -49,7 +52,7 @@ def world() -> World:
 
 
 def restore(world: World) -> int:
-    return world.order(ev.Verb.POD_RESTORE, "db-0", backup="nightly", snapshot="1a2b3c4d")
+    return restore_backup(world)
 
 
 def test_a_backup_runs_beside_the_server_each_time_it_is_ordered(world: World) -> None:
@@ -81,9 +84,8 @@ def test_a_restored_instance_has_its_data_before_it_serves(world: World) -> None
 
 def test_the_point_in_time_is_told_to_restore_and_to_nobody_else(world: World) -> None:
     world.behaviour["nightly"] = RUNS
-    at = {"time": "2026-11-24T07:30:00+00:00"}
-    chosen = {"backup": "nightly", "snapshot": "1a2b3c4d"}
-    assert world.order(ev.Verb.POD_RESTORE, "db-0", **chosen, **at) == 200
+    at = {"time": "1970-01-01T00:00:02+00:00"}
+    assert restore_backup(world, **at) == 200
     world.until(lambda: "db-0-backup-nightly" in world.running())
     assert world.environment("db-0-backup-nightly")["RESTORE_TIME"] == at["time"]
     pod = world.pod("db-0")
@@ -135,7 +137,7 @@ def test_another_command_restarts_nothing_and_counts_from_the_next_backup(world:
     world.order(ev.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: "db-0-backup-nightly" in world.running())
     command = world.launch_of("db-0-backup-nightly").command
-    assert json.loads(shlex.split(command)[-1])["command"] == "dump --all ${SQL_PORT:?}"
+    assert work_of(command).commands.command == "dump --all ${SQL_PORT:?}"
 
 
 def test_its_commands_know_the_ports_of_the_server(world: World) -> None:
@@ -190,7 +192,7 @@ def test_a_backup_that_fails_is_tried_again_and_does_not_hold_up_the_next(world:
     world.settle(20, after=60.0)
     assert starts(world) > 1
     world.behaviour["nightly"] = ENDS
-    world.settle(20, after=60.0)
+    world.settle(20, after=600.0)
     assert starts(world) == 1
     world.now += DAY
     world.settle()

@@ -1,15 +1,14 @@
 """Instances with copies of each other's data are restored together; a new service begins with a
 backup."""
 
-import json
-import shlex
-
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.launch import backup
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import BackupSource
 from holdfast.mesos.messages import TaskState
+from tests.unit.core.backups.saved import restore_backup, run_of, saved
 from tests.unit.core.world import ENDS, FAILS, RUNS, World
 from tests.unit.service.definitions import model
 
@@ -56,8 +55,7 @@ def world() -> World:
 
 
 def restore(world: World) -> int:
-    chosen = {"backup": "nightly", "snapshot": "1a2b3c4d", "all": "db", "instance": "db-2"}
-    return world.order(ev.Verb.POD_RESTORE, "db-0", **chosen)
+    return restore_backup(world, saved(instance="db-2", count=3, for_all=True), all="db")
 
 
 def test_each_gets_its_own_data_back_unless_one_backs_up_for_all() -> None:
@@ -68,22 +66,15 @@ def test_each_gets_its_own_data_back_unless_one_backs_up_for_all() -> None:
     away = world.agent_of("db-2-server")
     away.reachable = False
     own = {f"db-{index}": f"0000000{index}" for index in range(3)}
-    chosen = {
-        "backup": "nightly",
-        "snapshot": "00000002",
-        "all": "db",
-        "instance": "db-2",
-        "own": own,
-    }
-    assert world.order(ev.Verb.POD_RESTORE, "db-0", **chosen) == 200
+    assert restore_backup(world, *reversed(run_of(3)), all="db") == 200
     world.settle(10)
     assert world.names_launched() == [], "the former db-2 may run"
     away.reachable = True
     world.behaviour["nightly"] = RUNS
     restores = {f"db-{index}-backup-nightly" for index in range(3)}
     world.until(lambda: world.running() == restores)
-    assert [work_of(world, name)["snapshot"] for name in sorted(restores)] == [*own.values()]
-    assert work_of(world, "db-1-backup-nightly")["folder"] == "db/db-1/nightly"
+    assert [work_of(world, name).backup_id for name in sorted(restores)] == [*own.values()]
+    assert work_of(world, "db-1-backup-nightly").folder == "db/db-1/nightly"
     for name in restores:
         world.end(name, TaskState.FINISHED)
     world.settle(30)
@@ -91,10 +82,9 @@ def test_each_gets_its_own_data_back_unless_one_backs_up_for_all() -> None:
     assert len({left.group for left in world.core.view(world.now).retired.values()}) == 1
 
 
-def work_of(world: World, task: str = RESTORED) -> dict[str, str]:
+def work_of(world, task=RESTORED):
     """Return the work that the program which restores an instance has to do."""
-    found: dict[str, str] = json.loads(shlex.split(world.launch_of(task).command)[-1])
-    return found
+    return backup.work_of(world.launch_of(task).command)
 
 
 def test_all_go_back_together_and_the_others_wait_for_the_data(world: World) -> None:
@@ -104,7 +94,7 @@ def test_all_go_back_together_and_the_others_wait_for_the_data(world: World) -> 
     world.until(lambda: RESTORED in world.running())
     world.settle(20, after=10.0)
     assert world.running() == {RESTORED}
-    assert work_of(world)["folder"] == "db/db-2/nightly"
+    assert work_of(world).folder == "db/db-2/nightly"
     assert world.launch_of(RESTORED).hook is None
     assert [each.destination for each in world.launch_of(RESTORED).templates] == ["app.conf"]
     world.end(RESTORED, TaskState.FINISHED)
@@ -147,7 +137,7 @@ def test_a_new_service_begins_with_the_backup_of_another_one() -> None:
     world.settle(10)
     assert world.running() == {RESTORED}
     work = work_of(world)
-    assert (work["folder"], work["new_identity"]) == ("team__db/db-0/nightly", "rename")
+    assert (work.folder, work.commands.new_identity) == ("team__db/db-0/nightly", "rename")
     assert world.environment(RESTORED)["RESTORE_FROM"] == "/team/db"
     world.end(RESTORED, TaskState.FINISHED)
     world.settle(40)
@@ -157,7 +147,7 @@ def test_a_new_service_begins_with_the_backup_of_another_one() -> None:
     # Its own backups go elsewhere.
     world.order(ev.Verb.PLAN_START, "backup-nightly")
     world.until(lambda: RESTORED in world.running())
-    assert (work_of(world)["folder"], work_of(world)["run"]) == ("db/db-0/nightly", "1")
+    assert (work_of(world).folder, work_of(world).run) == ("db/db-0/nightly", 1)
 
 
 def test_an_instance_added_later_gets_its_data_from_the_others() -> None:

@@ -1,15 +1,15 @@
 """When backups are made, of which instance, and what is said of those that are late."""
 
-import json
-import shlex
-
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.launch.backup import work_of
+from holdfast.core.records.catalog import Found
 from holdfast.core.records.plan import Status
 from holdfast.core.settings import CoreSettings
 from holdfast.mesos.messages import TaskState
 from tests.unit.core.world import CRASHES, ENDS, FAILS, World
+from tests.unit.made_up_backups import backup_of
 from tests.unit.service.definitions import model
 
 SVC_YML = """\
@@ -112,8 +112,7 @@ def test_if_no_member_is_chosen_the_first_one_that_serves_makes_it() -> None:
     world.forget()
     world.now += DAY
     world.until(lambda: [n for n in world.names_launched() if n in ALL] == [*ALL[1:], ALL[1]])
-    work = json.loads(shlex.split(world.launch_of(ALL[1]).command)[-1])
-    assert work["member"] == ""
+    assert work_of(world.launch_of(ALL[1]).command).commands.member == ""
     world.settle(20)
     assert world.status(PLAN) is Status.COMPLETE
     assert late(world) == []
@@ -126,7 +125,7 @@ def test_backup_faults_are_told_until_there_is_one() -> None:
     assert late(world) == []
     next_day(world)
     assert late(world) == [f"{PLAN} of db-1"]
-    assert "holdfast plan show backup-nightly" in world.core.view(world.now).notes[0]
+    assert "holdfast plan show backup-nightly" in world.core.view(world.now).notes[-1]
     world.start(model(SVC_YML))
     assert late(world) == [f"{PLAN} of db-1"]
     world.behaviour[ALL[1]] = ENDS
@@ -159,52 +158,6 @@ def test_without_a_schedule_one_is_late_after_the_time_that_svc_yml_says(
     assert late(world) == [], "its data is to go"
 
 
-STOPPED = SVC_YML.replace("command: dump, restore: load", "snapshot: stop")
-
-
-def test_an_instance_is_stopped_for_its_backup_and_no_other_meanwhile() -> None:
-    world = deployed(STOPPED)
-    before = world.volumes("db-0")
-    world.behaviour["nightly"] = ENDS[:1]
-    assert next_day(world) == ALL[:1]
-    assert world.killed == ["db-0-server"]
-    assert world.running() == {ALL[0], "db-1-server", "db-2-server"}
-    world.end(ALL[0], TaskState.FINISHED)
-    world.behaviour["nightly"] = ENDS
-    world.settle(60)
-    servers = [f"db-{index}-server" for index in range(3)]
-    assert world.killed == servers
-    pairs = zip(ALL, servers, strict=True)
-    assert world.names_launched() == [name for pair in pairs for name in pair]
-    assert world.volumes("db-0") == before
-    assert world.status("recovery") is world.status(PLAN) is Status.COMPLETE
-
-
-def test_only_the_backup_of_a_stopped_instance_writes_its_config_files() -> None:
-    """Its sandbox is a new one. A trial runs next to the server, which may have changed them."""
-    configs = "configs: {app: {template: app.conf, dest: app.conf}}"
-    world = deployed(STOPPED.replace("cmd: serve", f"cmd: serve, {configs}"))
-    world.behaviour["nightly"] = ENDS[:1]
-    for plan, files in (("verify-nightly", []), (PLAN, ["app.conf"])):
-        assert world.order(ev.Verb.PLAN_START, plan) == 200
-        for name in ALL:
-            world.settle(20)
-            assert [each.destination for each in world.launch_of(name).templates] == files
-            world.end(name, TaskState.FINISHED)
-        world.settle(20)
-
-
-def test_an_instance_is_not_stopped_again_and_again_for_a_backup_that_fails() -> None:
-    world = deployed(STOPPED)
-    world.behaviour["nightly"] = FAILS
-    for _ in range(2):
-        next_day(world)
-        world.settle(60, after=60.0)
-        assert [world.names_launched().count(name) for name in ALL] == [2, 2, 2]
-        assert len(world.killed) <= 6
-        assert len(world.running()) == 3
-
-
 WEEKLY = SVC_YML.replace("command: dump", "command: dump, verify: {every: 7d, command: check}")
 
 
@@ -216,22 +169,6 @@ def test_backups_are_restored_on_trial_every_week() -> None:
     assert world.killed == late(world) == []
 
 
-def test_a_trial_that_fails_is_told_until_one_succeeds() -> None:
-    world = deployed(REPLICATED.replace(', schedule: "17 2 * * *"', ""))
-    world.behaviour["nightly"] = FAILS
-    assert world.order(ev.Verb.PLAN_START, "verify-nightly") == 200
-    world.settle(60, after=10.0)
-    assert world.names_launched() == [name for name in ALL for _ in range(2)]
-    assert world.status("verify-nightly") is Status.COMPLETE
-    assert late(world) == ["verify-nightly of db-2"]
-    world.behaviour["nightly"] = ENDS
-    world.forget()
-    world.order(ev.Verb.PLAN_START, "verify-nightly")
-    world.settle(30)
-    assert world.names_launched() == ALL[:1]
-    assert late(world) == []
-
-
 def test_a_backup_that_is_named_is_restored_on_trial_by_its_instance() -> None:
     world = deployed(WEEKLY)
     world.behaviour["nightly"] = ENDS[:1]
@@ -240,8 +177,7 @@ def test_a_backup_that_is_named_is_restored_on_trial_by_its_instance() -> None:
     world.settle()
     assert world.names_launched() == ALL[1:2]
     assert world.order(ev.Verb.BACKUP_VERIFY, "db-1", **named) == 409
-    work = json.loads(shlex.split(world.launch_of(ALL[1]).command)[-1])
-    assert work["trial"] == "1a2b3c4d"
+    assert work_of(world.launch_of(ALL[1]).command).backup_id == "1a2b3c4d"
     world.end(ALL[1], TaskState.FINISHED)
     world.settle()
     assert world.status("verify-nightly") is Status.COMPLETE
@@ -271,7 +207,8 @@ def test_a_week_of_failures_does_not_end_in_many_backups_at_once() -> None:
 
 def test_the_deletion_of_a_backup_and_its_failure_are_in_the_journal() -> None:
     world = deployed(WEEKLY)
-    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", instance="db-1") == 200
+    found = Found((backup_of("1a2b3c4d", instance="db-1"),))
+    assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", last="db-1", found=found) == 200
     assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", failure="locked") == 409
     told = [entry.text for entry in world.core.ledger.journal.entries][-2:]
     assert told == ["Backup 1a2b3c4d of db-1 is being deleted", "locked"]

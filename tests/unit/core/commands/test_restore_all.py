@@ -69,12 +69,8 @@ def test_none_starts_on_former_data_while_one_runs_on_newer(
 def test_what_runs_goes_on_while_one_of_the_volumes_is_not_offered(
     world: World, former: dict[str, str]
 ) -> None:
-    (agent,) = [
-        a
-        for a in world.agents.values()
-        if any(former["db-2"] in str(r) for r in a.reserved.values())
-    ]
-    agent.reachable = False
+    (left,) = (each for each in world.core.ledger.retired.values() if each.pod == "db-2")
+    world.agents[left.reservation.agent_id].reachable = False
     assert restore(world, former["db-0"]) == 409
     assert "does not offer the volume" in world.answer
     assert world.killed == []

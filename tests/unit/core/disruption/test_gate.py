@@ -19,6 +19,7 @@ from tests.unit.core.world import World
 TABLE = """
 UPDATE             restart       queued  SECRETS QUEUE RECONCILED WRITERS UPDATE ROOM CHECK
 PLAN               restart       queued  SECRETS QUEUE RECONCILED ROOM CHECK
+BACKUP             restart       queued  SECRETS QUEUE RECONCILED ROOM REPOSITORY CHECK
 PENDING_RESTART    restart       queued  SECRETS QUEUE RECONCILED ROOM CHECK
 RECOVERY           restart       queued  SECRETS
 UPDATE_OF_REPLACEMENT  restart   queued  SECRETS ROOM
@@ -42,7 +43,8 @@ RECOVER            replace       queued  RECOVERY SECRETS
 RULE_PARTS = {
     r"\btoo_many\b": {"api/routes/drain_order.py"},  # a forecast, which stops nothing
     r"\bexceeds\(|import .*\bexceeds\b": {"core/recovery/decision.py"},  # sets a deadline
-    r"(checks|disruptions)\.refusal\b": set(),
+    r"\b(checks|disruptions)\.refusal\b": set(),
+    r"backup_checks\.refusal\b": {"core/core.py"},
     r"\bDisruptionChecks\b": {"core/core.py"},  # builds the gate
     r"headroom\.refusal\b": {"core/core.py"},
     r"\brecovery_pause\b": {"core/core.py", "core/plans/claims.py"},

@@ -7,10 +7,13 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
+from holdfast.core.records.catalog import Found
 from holdfast.core.records.journal import KEPT, TEXT_LENGTH, Journal, journal_path
 from holdfast.state.memory import MemoryStore
 from tests.commands import COMMAND_TYPES, reply_with
+from tests.unit.core.backups.saved import listed, saved
 from tests.unit.core.commands.test_state import new_core
+from tests.unit.made_up_backups import backup_of
 
 
 def given(number):
@@ -24,13 +27,19 @@ STORED = {
     "pod replace a with empty, stopped, force": ev.ReplacePod("a", ("a",), ("a",), force=True),
     "recover all with seen": ev.Recover("all", ()),
     "recover all with seen, empty, stopped": ev.Recover("all", ("x",), ("a",), ("a",)),
-    "restore a with backup, snapshot": ev.RestorePod("a", "b", "s"),
-    "restore a with backup, snapshot, force, all, instance, own, time": ev.RestorePod(
-        "a", "b", "s", force=True, all="t", instance="i", own={"a": "s"}, time="0"
+    "restore db-0 with backup, snapshot": ev.RestorePod("s", listed(saved("s"))),
+    "restore t-0 with backup, snapshot, force, all, time": ev.RestorePod(
+        "s", listed(), force=True, all="t", time="0", until=1.0
     ),
     "backup verify a with backup, snapshot": ev.VerifyBackup("a", "b", "s"),
     "backup delete s with instance": ev.DeleteBackup("s", instance="a"),
     "backup delete s with failure": ev.DeleteBackup("s", failure="locked"),
+    "backup delete s with instance, last": ev.DeleteBackup(
+        "s", "a", last="a", found=Found((backup_of("s"),))
+    ),
+    "backup change-password r": ev.ChangePassword("r"),
+    "backup change-password r with result": ev.ChangePassword("r", result="done"),
+    "backup change-password r with failure": ev.ChangePassword("r", failure="locked"),
     "pod pause a": ev.PausePod("a"),
     "pod pause a with y, x, --force": ev.PausePod("a", ("y", "x", "y"), force=True),
     "pod resume a with x": ev.ResumePod("a", ("x", "x")),

@@ -181,7 +181,7 @@ def test_every_key_that_reaches_a_command_is_listed():
     """A new one needs a `Key`, a line in `scheduler_commands`, and a row in `WRITTEN`."""
     found = [(file, ast.unparse(call.func), call) for file, call in calls()]
     starters = {file for file, function, _ in found if function in STARTS_PROCESS}
-    assert starters == {"engine/command.py", "backup/restic.py"}, "use engine.command.run"
+    assert starters == {"engine/command.py"}, "use engine.command.run"
     used = [
         ast.unparse(call.args[0])
         for file, function, call in found

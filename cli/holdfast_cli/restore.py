@@ -1,0 +1,173 @@
+"""`holdfast restore`: restores a backup, and follows the restore to its end."""
+
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+import click
+
+from holdfast_cli import output, watched
+from holdfast_cli.backup_list import listed_backup
+from holdfast_cli.connection import READ_SECONDS, Connection, Reply
+from holdfast_cli.errors import Failure, Refused
+
+PATIENCE_SECONDS = 360.0
+"""For so long the command is repeated while the scheduler checks. A check ends after 300 s."""
+
+Json = Mapping[str, Any]
+
+
+@click.command()
+@click.argument("id", metavar="BACKUP")
+@click.option(
+    "--time",
+    "moment",
+    metavar="TIME",
+    help="Return to this time after the backup, such as 2026-11-24T07:30:00Z (UTC).",
+)
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option(
+    "--yes-all",
+    metavar="TYPE",
+    help="Do not ask. Repeat the pod type to confirm that all its instances are restored.",
+)
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Skip the checks of the backup and of room, max-unavailable and the disruption check.",
+)
+@watched.watch_option
+@watched.timeout_option
+@output.json_option
+@click.pass_obj
+def restore(
+    api: Connection,
+    id: str,
+    moment: str | None,
+    yes: bool,
+    yes_all: str | None,
+    force: bool,
+    watch: bool,
+    timeout: float | None,
+    as_json: bool,
+) -> None:
+    """Restore the data of a pod instance from BACKUP.
+
+    The backup is checked before anything stops. Instances that hold copies of each other's data are
+    restored together. The current volumes are kept; `holdfast volumes restore` returns to them.
+    """
+    watched.check(watch, timeout)
+    output.may_ask(not as_json)
+    if yes_all is None and not yes:
+        yes_all = _confirm(api, id, moment)
+    before = _instances(api) if watch else {}
+    given = {"time": moment, "all": yes_all, "force": "true" if force else None}
+    reply = _order(api, id, {name: value for name, value in given.items() if value is not None})
+    watched.show_answer(reply, as_json, watch)
+    if not watch:
+        return
+    if yes_all is not None:
+        names = [name for name in before if name.rpartition("-")[0] == yes_all]
+        progress = watched.plan(api, watched.RECOVERY)
+    else:
+        names = [reply.data.get("pod") or listed_backup(api, id)["instance"]]
+        progress = watched.instance(api, names[0])
+    watched.follow(_until_it_fails(api, progress, names), timeout, as_json, ordered=True)
+    after = _instances(api)
+    for line in _addresses({name: before.get(name, {}) for name in names}, after):
+        click.echo(line, err=as_json)
+
+
+def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
+    """Ask the operator. Return the pod type if all its instances are restored."""
+    found = listed_backup(api, id)
+    if found.get("unsupported"):
+        raise Refused(f"Nothing was changed: {found['unsupported']}.")
+    pod, pod_type = found["instance"], found["instance"].rpartition("-")[0]
+    pods = api.get("definitions", "target").data["pods"]
+    spec: Json = next((each for each in pods if each["type"] == pod_type), {})
+    as_of = f"as of {moment}" if moment else f"from {output.age(time.time() - found['at'])} ago"
+    data = _effect(spec, as_of)
+    made_by = (found.get("manifest") or {}).get("installation")
+    if made_by and made_by not in api.get("state", "frameworkId").data:
+        data += f" The backup was made under ANOTHER framework id: {made_by}."
+    if spec.get("min_serving_copies") is None:
+        output.confirm(f"{pod} stops, and starts {data}", f"Restore {pod}?", "--yes")
+        return None
+    text = f"ALL instances of {pod_type} stop, and start {data}"
+    question = f"Type {pod_type} to restore all of them"
+    output.confirm_by_name(text, question, "type", pod_type, f"--yes-all {pod_type}")
+    return str(pod_type)
+
+
+def _effect(pod: Json, as_of: str) -> str:
+    """Return what an instance of the pod starts with, and what becomes of its data."""
+    parts = (*pod.get("tasks", ()), *pod.get("resource_sets", ()))
+    if pod.get("shared_volumes") or any(each["volumes"] for each in parts):
+        return (
+            f"with data {as_of}, without later writes. The current volumes are kept, so agents need"
+            " the same room again for the new ones. Addresses may change: see `holdfast endpoints`."
+        )
+    return (
+        f"after its command `restore` has written the data {as_of}. It has no persistent volume:"
+        " the documentation of the service says where the data goes."
+    )
+
+
+def _order(api: Connection, id: str, query: Mapping[str, str]) -> Reply:
+    """Give the command, and again for as long as the scheduler only waits."""
+    end, told = time.monotonic() + PATIENCE_SECONDS, ""
+    while True:
+        try:
+            reply = api.post("backups", id, "restore", query=query or None, good=(200, 409))
+        except KeyboardInterrupt:
+            raise Failure(
+                f"Interrupted. The restore may still begin within {READ_SECONDS:g} s: check"
+                " `holdfast plan show recovery` after that."
+            ) from None
+        if reply.status == 200:
+            return reply
+        waits = reply.data.get("waits_for")
+        if not waits or time.monotonic() >= end:
+            raise Refused(reply.data["message"])
+        if waits != told:
+            click.echo(f"Waiting: {waits}.", err=True)
+        told = waits
+
+
+def _instances(api: Connection) -> dict[str, Json]:
+    pods = api.get("instances").data["pods"]
+    return {each["name"]: each for pod in pods for each in pod["instances"]}
+
+
+def _until_it_fails(
+    api: Connection, progress: watched.Watched, names: list[str]
+) -> watched.Watched:
+    """Make it an error that the restore of one of the instances fails for good."""
+
+    def read() -> watched.Plan:
+        plan = progress.read()
+        instances = _instances(api) if plan["status"] != watched.COMPLETE else {}
+        for each in (instances.get(name, {}) for name in names):
+            if each.get("failing_restore", {}).get("lasting"):
+                cause = f"{each['cause']['text']}; " if each["cause"] else ""
+                return {**plan, "errors": [cause + each["failing_restore"]["text"]]}
+        return plan
+
+    return replace(progress, read=read)
+
+
+def _addresses(before: Mapping[str, Json], after: Mapping[str, Json]) -> list[str]:
+    """Return which addresses have changed; nothing if the scheduler does not tell them."""
+    known = {
+        name: (", ".join(each["addresses"]), ", ".join(after[name]["addresses"]))
+        for name, each in before.items()
+        if each.get("addresses") and after.get(name, {}).get("addresses")
+    }
+    changed = [
+        f"The address of {name} has CHANGED from {old} to {new}."
+        for name, (old, new) in known.items()
+        if old != new
+    ]
+    return ["No address has changed."] if known and not changed else changed

@@ -1,0 +1,70 @@
+"""The commands by which `snapshot` saves the files of volumes and unpacks them, and what they hold.
+
+ACLs are saved as the extended attributes that they are, which have the numbers of users and not
+their names. Part of the program on agents: Python 3.8 and the standard library are all it has.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from contextlib import suppress
+from typing import Iterator, Sequence
+
+from holdfast.backup.agent import clone, half_restored
+from holdfast.backup.agent.container import SANDBOX
+from holdfast_executor.contract import restore_mark
+
+_NOT_COPIED = (restore_mark.ATTRIBUTE, half_restored.RESTORED, "security.selinux")
+_TAR = ["exec", "tar", "--numeric-owner", "--xattrs", "--xattrs-include=*"]
+_TAR += [f"--xattrs-exclude={name}" for name in _NOT_COPIED]
+
+UNPACK = shlex.join([*_TAR, "--extract", "--same-permissions", "--keep-directory-symlink"])
+
+NOT_DATA = (restore_mark.OF_THE_DISK, restore_mark.FILE, clone.COPIES)
+
+_SAME_EACH_TIME = "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime"
+"""Without it the headers of files that have not changed would be stored again."""
+
+
+def pack(volumes: Sequence[str]) -> str:
+    """Return the command that writes all files of the volumes, which may be links to folders."""
+    words = [*_TAR, "--create", "--sparse", _SAME_EACH_TIME, "--anchored", "--no-wildcards"]
+    words += [f"--exclude={volume}/./{name}" for volume in volumes for name in NOT_DATA]
+    return shlex.join([*words, "--", *(f"{volume}/." for volume in volumes)])
+
+
+def _entries(volume: str) -> Iterator[os.DirEntry[str]]:
+    """Yield the files and links of a volume, which a server may change meanwhile."""
+    folders = [volume]
+    while folders:
+        folder = folders.pop()
+        gone_or_closed = suppress(FileNotFoundError, NotADirectoryError, PermissionError)
+        with gone_or_closed, os.scandir(folder) as entries:
+            for entry in entries:
+                if folder == volume and entry.name in NOT_DATA:
+                    continue
+                if entry.is_dir(follow_symlinks=False):
+                    folders.append(entry.path)
+                elif entry.is_symlink() or entry.is_file():
+                    yield entry
+
+
+def has_files(volumes: Sequence[str]) -> bool:
+    """Return whether a volume has a file or a link. Empty folders are no data."""
+    return any(True for volume in volumes for _ in _entries(volume))
+
+
+def links_out(volumes: Sequence[str]) -> Iterator[str]:
+    """Yield `LINK -> TARGET` for the links whose targets are in none of the volumes, except those
+    to devices."""
+    saved = tuple(os.path.join(os.path.realpath(volume), "") for volume in volumes)
+    for link in (each.path for volume in volumes for each in _entries(volume) if each.is_symlink()):
+        with suppress(FileNotFoundError):
+            target = os.readlink(link)
+            if target.startswith(("/dev/", "/proc/")) and not target.startswith("/dev/shm/"):
+                continue
+            in_image = target.startswith(f"{SANDBOX}/")
+            real = os.path.realpath(os.path.relpath(target, SANDBOX) if in_image else link)
+            if not os.path.join(real, "").startswith(saved):
+                yield "".join(c if c.isprintable() else "?" for c in f"{link} -> {target}")

@@ -1,0 +1,99 @@
+"""Writes and removes the mark of a volume whose restore has begun and not come to its end.
+
+Part of the program on agents: Python 3.8 and the standard library are all it has.
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+from typing import Any, Sequence
+
+from holdfast.backup.agent.commands import remove
+from holdfast.backup.agent.container import done, libc
+from holdfast_executor.contract.restore_mark import ATTRIBUTE, FILE, files_on, read_mark
+
+RESTORED = "user.holdfast.restored"
+"""The attribute that names the backup once all of it is there, on disks that have attributes."""
+
+HAD_FILES = "had_files"
+"""The key that says that the volume was not empty when the restore began."""
+
+
+def mark_of(volume: str) -> dict[str, Any] | None:
+    """Return what the mark says; None without one."""
+    text = read_mark(volume)
+    if text is None:
+        return None
+    try:
+        return dict(json.loads(text or "{}"))
+    except (ValueError, TypeError):  # in doubt no file is removed
+        return {HAD_FILES: True}
+
+
+def begin(volumes: Sequence[str], backup: str = "") -> None:
+    """Mark the volumes with the `backup`, which is JSON, and empty those that the last try has
+    filled. Nobody else's files are touched: the volume was empty when that began."""
+    named = json.loads(backup or "{}")
+    for volume in volumes:
+        left, mark = files_on(volume), mark_of(volume)
+        had_files = bool(left) and (mark is None or bool(mark.get(HAD_FILES)))
+        _write(volume, json.dumps({**named, HAD_FILES: had_files}).encode())
+        for name in () if had_files else left:
+            remove(os.path.join(volume, name))
+
+
+def is_restored(volumes: Sequence[str], backup: str) -> bool:
+    """Return whether that restore has been completed here. Older records do not know it, and a
+    server may have written since."""
+    if not (volumes and backup) or any(read_mark(volume) is not None for volume in volumes):
+        return False
+    try:
+        return all(os.getxattr(volume, RESTORED) == backup.encode() for volume in volumes)
+    except OSError as error:
+        if error.errno not in (errno.ENODATA, errno.ENOTSUP):
+            raise
+        return False
+
+
+def complete(volumes: Sequence[str], backup: str = "") -> None:
+    """Remove the marks, once the disks have all files of all volumes."""
+    for volume in volumes:
+        _sync(volume, all_files=True)
+        try:
+            os.setxattr(volume, RESTORED, backup.encode())
+        except OSError as error:  # a file in its place would stay among the data
+            if error.errno not in (errno.ENOTSUP, errno.EPERM, errno.ENOSPC):
+                raise
+    for volume in volumes:
+        remove(os.path.join(volume, FILE))
+        if mark_of(volume) is not None:
+            os.removexattr(volume, ATTRIBUTE)
+        _sync(volume)
+
+
+def _write(volume: str, mark: bytes) -> None:
+    try:
+        os.setxattr(volume, ATTRIBUTE, mark)
+    except OSError as error:
+        if error.errno not in (errno.ENOTSUP, errno.EPERM):
+            raise
+        # Over the former mark, so that the volume is never without one.
+        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW
+        with open(os.open(os.path.join(volume, FILE), flags, 0o644), "wb") as file:
+            file.write(mark)
+            file.flush()
+            os.fsync(file.fileno())
+    _sync(volume)
+
+
+def _sync(volume: str, all_files: bool = False) -> None:
+    opened = os.open(volume, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        if all_files:
+            done(libc.syncfs(opened), f"writing {volume} to its disk")
+        else:
+            os.fsync(opened)
+    finally:
+        os.close(opened)

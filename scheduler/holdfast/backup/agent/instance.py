@@ -1,0 +1,173 @@
+"""The pod instance on its agent: the `Instance` of the steps.
+
+Part of the program on agents: Python 3.8 and the standard library are all it has.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import time
+from contextlib import ExitStack, contextmanager
+from typing import Callable, Iterator, Mapping, Sequence
+
+from holdfast.backup.agent import files, half_restored, notes
+from holdfast.backup.agent.clone import cloned
+from holdfast.backup.agent.commands import (
+    FOLDER,
+    NO_IMAGE,
+    alone,
+    answer,
+    around,
+    remove,
+    running,
+    undone,
+)
+from holdfast.backup.agent.container import CONTAINER, SANDBOX
+from holdfast.backup.agent.isolation import isolated, stand_in
+from holdfast.backup.agent.output import Output
+from holdfast.backup.agent.restic_call import BLOCK, widen
+from holdfast.backup.agent.target import Volumes
+from holdfast.core.repository.caveats import Caveat, Noticed
+from holdfast.core.repository.ports import Repository, Target
+from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import Work
+from holdfast_executor.contract.restore_mark import ENV_RESTORES
+
+ON_TRIAL = "RESTORE_TRIAL"
+"""The variable that tells `restore` and `verify` that nobody will use what they restore."""
+
+FILLED_AT_MOST = 0.8
+"""The part of the free disk that a test restore may take."""
+
+LONGEST_LINK = 300
+
+
+class OnAgent:
+    """`environment` is what the commands get. `masked` removes secrets from a text."""
+
+    def __init__(
+        self,
+        work: Work,
+        installation: str,
+        environment: Mapping[str, str],
+        repository: Callable[[str], Repository],
+        masked: Callable[[str], str],
+    ) -> None:
+        self.installation = installation
+        self._work, self._environment, self._masked = work, environment, masked
+        self._repository = repository
+        self._volumes = [volume.path for volume in work.volumes]
+        self._notes = os.path.join(FOLDER, f"{work.name}.notes")
+        self._told = Output()
+        self._noticed: list[Noticed] = []
+
+    def repository(self, folder: str) -> Repository:
+        return self._repository(folder)
+
+    def now(self) -> float:
+        return time.time()
+
+    def say(self, text: str) -> None:
+        """Not to stdout, where the executor looks for the last line."""
+        os.write(sys.stderr.fileno(), f"{text}\n".encode(errors="replace"))
+
+    def ask(self, command: str, variables: Mapping[str, str]) -> tuple[int, str]:
+        return answer(command, {**self._environment, **variables})
+
+    def is_half_restored(self) -> bool:
+        return any(half_restored.mark_of(volume) is not None for volume in self._volumes)
+
+    @contextmanager
+    def data(self) -> Iterator[Iterator[bytes]]:
+        commands = self._work.commands
+        sandbox = SANDBOX if CONTAINER in self._environment else os.getcwd()
+        environment = {**self._environment, notes.VARIABLE: os.path.join(sandbox, self._notes)}
+        with alone(self._work.name) as lock, ExitStack() as later:
+            remove(self._notes)
+            open(self._notes, "x").close()
+            with around(commands.before, commands.after, environment, lock):
+                if self._work.snapshot != "clone":
+                    with self._output(environment, ".") as blocks:
+                        yield blocks
+                    return
+                copies = later.enter_context(cloned(self._volumes))
+            self.say(f"The service paused for {copies.pause:.2f} s")
+            with self._output(environment, copies.folder) as blocks:  # while the service goes on
+                yield blocks
+
+    @contextmanager
+    def _output(self, environment: Mapping[str, str], folder: str) -> Iterator[Iterator[bytes]]:
+        """Yield what `command` writes, or the files of the volumes in that folder."""
+        command, name = self._work.commands.command, "`command`"
+        if not command:
+            command, name, environment = files.pack(self._volumes), "tar", NO_IMAGE
+        pipes = {"stdout": subprocess.PIPE, "stderr": self._told.pipe}
+        with running(command, environment, cwd=folder, **pipes) as process:
+            yield _written_by(process, name, self._told)
+
+    def has_files(self) -> bool:
+        return files.has_files(self._volumes)
+
+    def links_out(self) -> Sequence[str]:
+        return [self._masked(each)[:LONGEST_LINK] for each in files.links_out(self._volumes)]
+
+    def noticed(self) -> Sequence[Noticed]:
+        words = self._told.lost_attribute()
+        return self._noticed + ([Noticed(Caveat.ATTRIBUTES_LOST, words)] if words else [])
+
+    def notes(self) -> Mapping[str, str]:
+        found, left_out = notes.parse(notes.read(self._notes), self._masked)
+        if left_out:
+            words = (
+                f"{left_out} lines of ${notes.VARIABLE} were left out. Write NAME=VALUE, and at"
+                f" most {notes.MOST_BYTES} bytes in all"
+            )
+            self.say(words)
+            self._noticed.append(Noticed(Caveat.NOTES_DROPPED, words))
+        return found
+
+    @contextmanager
+    def restoring(self) -> Iterator[Target]:
+        backup = self._environment.get(ENV_RESTORES, "")
+        half_restored.begin(self._volumes, backup)
+        yield Volumes(self._volumes, self._environment, self._told)
+        half_restored.complete(self._volumes, backup)
+
+    @contextmanager
+    def testing(self, length: int) -> Iterator[Target]:
+        place = os.path.join(FOLDER, f"trial-{self._work.name}")
+        with ExitStack() as later:
+            lock = later.enter_context(alone(self._work.name))
+            later.enter_context(undone(f"rm -rf {shlex.quote(place)}", NO_IMAGE, lock))
+            shutil.rmtree(place, ignore_errors=True)
+            if self._volumes:
+                _must_fit(length)
+            stand_in(place, self._volumes)
+            environment = {**self._environment, ON_TRIAL: "true"}
+            isolate = isolated(place, self._volumes)
+            yield Volumes(self._volumes, environment, self._told, isolate, place)
+
+
+def _written_by(process: subprocess.Popen[bytes], name: str, told: Output) -> Iterator[bytes]:
+    assert process.stdout is not None
+    pipe = process.stdout.fileno()
+    widen(pipe)
+    yield from iter(lambda: os.read(pipe, BLOCK), b"")
+    code, words = process.wait(), told.last_line()
+    if code != 0:
+        why = ": ".join(filter(None, (f"{name} ended with exit code {code}", words)))
+        raise Failed(why, Trouble.COMMAND_FAILED)
+
+
+def _must_fit(length: int) -> None:
+    disk = os.statvfs(FOLDER)
+    free = disk.f_bavail * disk.f_frsize
+    if length > free * FILLED_AT_MOST:
+        raise Failed(
+            f"it has {length / 1e6:.0f} MB, and the agent's disk only {free / 1e6:.0f} MB free",
+            Trouble.UNDECIDED,
+        )

@@ -1,0 +1,60 @@
+"""Reads what commands have noted in the file $BACKUP_NOTES, and keeps secrets out of it.
+
+Part of the program on agents: Python 3.8 and the standard library are all it has.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from contextlib import suppress
+from typing import Callable, Mapping
+
+from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES
+
+VARIABLE = "BACKUP_NOTES"
+
+MOST_BYTES = 2048
+"""Of all names and values together: they are in a tag, and in the variable of `prune`."""
+
+MOST_READ = 1 << 16
+
+_NOTE = re.compile(r"([A-Za-z_][A-Za-z0-9_.-]*)=(.*)")
+
+
+def read(path: str) -> str:
+    """Return the whole lines at the beginning of the file; "" without one."""
+    with suppress(FileNotFoundError), open(path, "rb") as file:
+        text = file.read(MOST_READ)
+        return (text[: text.rfind(b"\n") + 1] if file.read(1) else text).decode("utf-8", "replace")
+    return ""
+
+
+def parse(text: str, masked: Callable[[str], str]) -> tuple[dict[str, str], int]:
+    """Return the notes, and the number of lines that were left out: those that are no NAME=VALUE,
+    or do not fit. A later line replaces one with the same name."""
+    notes: dict[str, str] = {}
+    left_out = 0
+    for line in filter(str.strip, text.split("\n")):
+        found = _NOTE.fullmatch(line.strip()[: MOST_BYTES + 1])
+        more = {**notes, masked(found[1]): masked(found[2])} if found else notes
+        if found and sum(len(f"{name}={more[name]}".encode()) for name in more) <= MOST_BYTES:
+            notes = more
+        else:
+            left_out += 1
+    return notes, left_out
+
+
+def masker(variables: Mapping[str, str], repository: Mapping[str, str]) -> Callable[[str], str]:
+    """Return what removes the task's secrets and the repository's credentials from a text."""
+    from holdfast_executor.contract.masking import Mask  # a backup without notes does not wait
+
+    mask = Mask()
+    mask.add_repository(repository)
+    mask.add_variables(variables)
+    for name in variables.get(ENV_SECRET_VARIABLES, "").split(","):
+        mask.add(os.fsencode(variables.get(name, "")))
+    for path in filter(None, variables.get(ENV_SECRET_FILES, "").split(",")):
+        with suppress(OSError), open(path, "rb") as file:  # then no command could read it either
+            mask.add(file.read(MOST_READ))
+    return mask.output

@@ -1,0 +1,104 @@
+"""Where a backup is restored: the `Target` of the steps.
+
+Part of the program on agents: Python 3.8 and the standard library are all it has.
+"""
+
+from __future__ import annotations
+
+import os
+import select
+import signal
+import subprocess
+from typing import Callable, Iterator, Mapping, Sequence
+
+from holdfast.backup.agent import files
+from holdfast.backup.agent.commands import NO_IMAGE, running
+from holdfast.backup.agent.isolation import NOT_ISOLATED
+from holdfast.backup.agent.output import Output
+from holdfast.backup.agent.restic_call import LOOK_SECONDS, widen
+from holdfast.core.repository.trouble import Failed, Trouble
+
+KILLED = (-signal.SIGKILL, 128 + signal.SIGKILL)
+"""The exit codes of a command that was killed, as the kernel does if memory runs out."""
+
+FULL_BYTES = 1 << 20
+"""A disk with less room may have made a command fail."""
+
+
+class Volumes:
+    """The volumes of the instance. For a test restore, `isolate` puts those in the folder `place`
+    in their stead. Commands write to the `output`."""
+
+    def __init__(
+        self,
+        paths: Sequence[str],
+        environment: Mapping[str, str],
+        output: Output,
+        isolate: Callable[[], None] | None = None,
+        place: str = "",
+    ) -> None:
+        self._environment, self._isolate, self._place = environment, isolate, place
+        self._paths, self._output = paths, output
+
+    def has_files(self) -> bool:
+        return files.has_files([os.path.join(self._place, path) for path in self._paths])
+
+    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
+        environment = {**self._environment, **variables} if command else NO_IMAGE
+        with running(
+            command or files.UNPACK,
+            environment,
+            stdin=subprocess.PIPE,
+            stdout=self._output.pipe,
+            stderr=self._output.pipe,
+            preexec_fn=self._isolate,
+        ) as process:
+            assert process.stdin is not None
+            _feed(process, process.stdin.fileno(), blocks)
+            process.stdin.close()
+            self._must_succeed("`restore`" if command else "tar", process.wait())
+
+    def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
+        environment = {**self._environment, **variables}
+        pipes = {"stdout": self._output.pipe, "stderr": self._output.pipe}
+        with running(command, environment, preexec_fn=self._isolate, **pipes) as process:
+            self._must_succeed(f"`{key}`", process.wait())
+
+    def _must_succeed(self, name: str, code: int) -> None:
+        words = self._output.last_line()
+        if code == 0:
+            return
+        if self._isolate is not None:
+            if code == NOT_ISOLATED:
+                raise Failed(
+                    "this machine does not let a command run apart from the service. Run the"
+                    " service as root, or allow user namespaces",
+                    Trouble.UNDECIDED,
+                )
+            if code in KILLED:
+                why = f"{name} was killed. Perhaps the backup needs more `memory`"
+                raise Failed(why, Trouble.UNDECIDED)
+            disk = os.statvfs(self._place)
+            if disk.f_bavail * disk.f_frsize < FULL_BYTES or (disk.f_files and not disk.f_favail):
+                raise Failed(f"{name} has filled the agent's disk. Make room", Trouble.UNDECIDED)
+        why = ": ".join(filter(None, (f"{name} ended with exit code {code}", words)))
+        raise Failed(why, Trouble.COMMAND_FAILED)
+
+
+def _feed(process: subprocess.Popen[bytes], pipe: int, blocks: Iterator[bytes]) -> None:
+    """Write the blocks for as long as the process reads. What it has left running may hold the
+    pipe, and never read."""
+    widen(pipe)
+    os.set_blocking(pipe, False)
+    ready = select.poll()
+    ready.register(pipe, select.POLLOUT)
+    for block in blocks:
+        left = memoryview(block)
+        while left:
+            if ready.poll(LOOK_SECONDS * 1000):
+                try:
+                    left = left[os.write(pipe, left) :]
+                except BrokenPipeError:
+                    return
+            elif process.poll() is not None:
+                return

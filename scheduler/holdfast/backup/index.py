@@ -1,0 +1,33 @@
+"""Notes in a repository which folders a service has there, because restic cannot list folders.
+
+The index is a small repository of its own. Its entries are tags, so one listing reads all, and none
+is ever removed. That of a framework with many services names these services.
+"""
+
+from collections.abc import Collection, Iterable, Sequence
+
+from holdfast.core.repository.contents import Snapshot
+from holdfast.core.repository.ports import Repository
+
+FOLDER, SERVICE = "folder=", "service="
+"""The beginnings of the tags."""
+
+FILE = "index.txt"
+AT_ONCE = 500
+
+
+def entries(snapshots: Iterable[Snapshot], kind: str) -> set[str]:
+    """Return the folders or the services that the snapshots of an index name."""
+    tags = (tag for each in snapshots for tag in each.get("tags") or ())
+    return {tag.removeprefix(kind) for tag in tags if tag.startswith(kind)}
+
+
+def add(index: Repository, kind: str, names: Collection[str]) -> None:
+    """Add what it lacks, and create it if need be. Raises Failed."""
+    snapshots: Sequence[Snapshot] | None = index.snapshots()
+    if snapshots is None:
+        index.create()
+    new = sorted(set(names) - entries(snapshots or (), kind))
+    for start in range(0, len(new), AT_ONCE):
+        tags = [kind + name for name in new[start : start + AT_ONCE]]
+        index.save(FILE, tags, ["\n".join(tags).encode()])

@@ -1,0 +1,103 @@
+"""Says what has gone wrong in the last tries of backups, and what else an operator should know."""
+
+from collections.abc import Iterator
+
+from holdfast.core.backups import limits
+from holdfast.core.backups.run_book import RunBook
+from holdfast.core.instances.data_loss import duration
+from holdfast.core.plans.backup_runs import result_words, warning_words
+from holdfast.core.records.backups import BackupOf
+from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.runs import InstanceResults
+from holdfast.core.tasks.backup_end import backup_end
+
+_EMPTY = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
+
+
+def failures(book: RunBook, now: float) -> Iterator[tuple[BackupOf, str]]:
+    """Yield the instances whose last try has failed, or that are stopped for long.
+
+    A test restore that speaks against its backup is among `backup_faults` instead.
+    """
+    everyone = [book.known(name) for name in book.names()]
+    good = (known.good.run for known in everyone if known.good is not None)
+    for_all = max(good, default=0) if book.backup.member else 0
+    for known in everyone:
+        if text := _failure(book, known, for_all, now):
+            yield BackupOf(book.plan, known.instance), text
+
+
+def _failure(book: RunBook, known: InstanceResults, for_all: int, now: float) -> str:
+    name, last, running = known.instance, known.last, known.running
+    stopped = now - running.began if book.stops and running is not None and running.began else 0.0
+    if running is not None and stopped >= limits.long_stop(known):
+        return (
+            f"{name} has been stopped for {book.plan} for {duration(stopped)}, and starts again"
+            f" within {duration(max(0.0, running.deadline - now))}. To start it now, type `holdfast"
+            f" plan stop {book.plan}`"
+        )
+    if last is not None and book.lacks_memory(name):
+        order = "verify" if book.verifies else f"now {book.backup.name}"
+        return (
+            f"{book.plan} of {name} ran out of memory. It is not tried again until you change"
+            f" `backups.{book.backup.name}.memory` or type `holdfast backup {order}`: {last.words}"
+        )
+    if last is None or last.code.is_good or not last.trouble or last.run <= for_all:
+        return ""
+    ago = f"{duration(max(0.0, now - last.ended))} ago"
+    if not book.verifies:
+        return f"{book.plan} of {name} failed {ago}: {last.words}"
+    if last.trouble in limits.OF_THE_BACKUP:
+        return ""
+    return f"{book.plan} of {name} could not test the backup {ago}: {last.words}"
+
+
+def remarks(book: RunBook, now: float) -> Iterator[str]:
+    """Yield what is no failure, but may surprise."""
+    if book.log.suspended and book.is_scheduled:
+        yield (
+            f"the schedule of {book.plan} is suspended by `holdfast plan {book.log.suspended}`. To"
+            f" resume it, type `holdfast plan resume {book.plan}`"
+        )
+    if not book.verifies and not book.backup.member and book.pod.min_serving_copies is None:
+        yield from _not_restored(book, now)
+    yield from _warnings(book, now)
+
+
+def _warnings(book: RunBook, now: float) -> Iterator[str]:
+    """Yield the caveats of the last success of each instance, or of the one that was for all."""
+    known = map(book.known, book.names())
+    good = [(each.instance, each.good) for each in known if each.good is not None]
+    if book.backup.member:
+        good = sorted(good, key=lambda each: each[1].ended)[-1:]
+    for name, result in good:
+        if result.caveats:
+            ago = duration(max(0.0, now - result.ended))
+            yield (
+                f"{book.plan} of {name}, {ago} ago: {result_words(result)}. See `holdfast logs"
+                f" {name} {book.task}`"
+            )
+    for name in () if book.verifies else book.names():
+        pod = book.ledger.pods.get(name)
+        task = pod.task(book.task) if pod is not None else None
+        if task is not None and task.dead and not task.run and (end := backup_end(task)).caveats:
+            yield f"{name} was restored. {warning_words(end.caveats, end.words)}"
+
+
+def _not_restored(book: RunBook, now: float) -> Iterator[str]:
+    """Yield the instances that began empty after a replacement, while their former volume is kept.
+
+    Their new backups succeed, and say nothing of the data that they had.
+    """
+    ledger = book.ledger
+    record = ledger.backups.get(book.task)
+    last = {left.pod: left for left in sorted(ledger.retired.values(), key=lambda left: left.at)}
+    for name, left in last.items():
+        had_data = left.reservation.volumes and left.former.source is None
+        wanted = record is not None and name in record.made and ledger.rank(name) is not None
+        if left.reason.code in _EMPTY and had_data and wanted:
+            yield (
+                f"{name} was replaced with empty volumes {duration(max(0.0, now - left.at))} ago,"
+                " and was not restored: only its backups from before have its former data."
+                " `holdfast backup list` shows them"
+            )

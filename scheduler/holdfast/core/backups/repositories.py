@@ -1,0 +1,110 @@
+"""Tells what is wrong with a repository of backups, and the way out."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from holdfast.core.effects import Log
+from holdfast.core.errors import Conflict
+from holdfast.core.events import ChangePassword, RepositoriesChecked
+from holdfast.core.records.backups import BackupOf, BackupRecord
+from holdfast.core.records.catalog import Found, Place, Unread
+from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import FORMER_PASSWORD
+from holdfast.service.hosted import backup_folder
+from holdfast.service.model import ServiceSpec
+
+
+def why_unread(error: Failed, repository: str, index: str = "") -> str:
+    """Return the words of a failure, with the ways out that only the scheduler has. `index` is the
+    folder of the index if that alone is concerned."""
+    text = str(error).rstrip(". ")
+    if error.trouble is Trouble.WRONG_PASSWORD:
+        return (
+            f"{text}. To change the password, or if its folders have two, write the other one as"
+            f" {FORMER_PASSWORD} into `env-file`, and type `holdfast backup change-password"
+            f" {repository}`"
+        )
+    if index:
+        return f"{text}. If that lasts, move {index} away: it has no backups, and is made again"
+    return text
+
+
+def recorded(service: ServiceSpec, records: Mapping[str, BackupRecord]) -> set[Place]:
+    """Return the folders of which the records know that a backup was made."""
+    return {
+        Place(backup.repository, backup_folder(service.name, instance, backup.name))
+        for plan, (_, backup) in service.backups.items()
+        if plan in records
+        for instance in records[plan].made
+    }
+
+
+def with_vanished(found: Found, expected: set[Place]) -> Found:
+    """Return the listing, which also says which `expected` folders no repository has."""
+    there = {place.folder for place in found.folders}
+    unread = {(each.repository, each.instance) for each in found.unread}
+    why = (
+        "it has no backups, although the scheduler's records know of some. Check its `url`, that"
+        " the right disk is mounted, and that no rule of the storage deletes old files. If you"
+        " mean to begin anew there, type `holdfast backup now`"
+    )
+    vanished = (
+        Unread(place.repository, Trouble.NO_SUCH_BACKUP, why, place.instance)
+        for place in sorted(expected)
+        if place.folder not in there
+        and not unread & {(place.repository, ""), (place.repository, place.instance)}
+    )
+    return replace(found, unread=(*found.unread, *vanished))
+
+
+def emptied(found: Found, expected: set[Place]) -> list[Place]:
+    """Return the `expected` folders that are there, but have no complete backup any more."""
+    filled = {each.place.folder for each in found.backups}
+    return sorted(place for place in expected & found.folders if place.folder not in filled)
+
+
+class RepositoryTroubles:
+    """What the scheduler found when it last looked at the repositories of a service."""
+
+    def __init__(self) -> None:
+        self._last = RepositoriesChecked("", {})
+
+    def take(self, event: RepositoriesChecked) -> Iterator[Log]:
+        """Yield what is new."""
+        before, self._last = self._last.troubles, event
+        for name, why in event.troubles.items():
+            if name not in before:
+                yield Log(f"repository {name}: {why}", warning=True)
+        for name in sorted(before.keys() - event.troubles.keys()):
+            yield Log(f"repository {name} works again")
+
+    def faults(self, service: ServiceSpec) -> dict[BackupOf, str]:
+        """Return the backups whose repository has a trouble, with the reason."""
+        troubles = self._last.troubles
+        return {
+            BackupOf(plan, pod.type): f"{plan} of {pod.type} is at risk: repository {name}: {why}"
+            for plan, (pod, backup) in service.backups.items()
+            for name, why in troubles.items()
+            if name == backup.repository
+        }
+
+    def notes(self, service: ServiceSpec) -> list[str]:
+        """Return what is to be said besides the `faults`."""
+        used = {backup.repository for _, backup in service.backups.values()}
+        others = self._last.troubles.items()
+        return [
+            *(f"repository {name}: {why}" for name, why in others if name not in used),
+            *(
+                f"the env-file of repository {name} has {FORMER_PASSWORD}. Delete that line when"
+                f" `holdfast backup change-password {name}` has succeeded"
+                for name in self._last.changing
+            ),
+        ]
+
+
+def change_password(command: ChangePassword) -> str:
+    """Return the text for the journal; the change begins after that is stored. At its end the
+    command is given again, with the `result` or the `failure`. Raises Conflict."""
+    if command.failure:
+        raise Conflict(command.failure)
+    return command.result or f"The password of {command.target} is being changed"

@@ -1,0 +1,110 @@
+"""Finds out whether instances that are restored will get new places, by placing them on trial."""
+
+from collections.abc import Mapping, Sequence
+from itertools import count
+
+from holdfast.core.disruption.cordon import closed
+from holdfast.core.errors import CannotRestore
+from holdfast.core.instances.homes import home_of
+from holdfast.core.placement.constraints import Refusal
+from holdfast.core.placement.difference import Placement
+from holdfast.core.placement.evaluate import place
+from holdfast.core.placement.owner import ExecutorShare, Owner
+from holdfast.core.placement.pool import AgentPool
+from holdfast.core.records.index import Peers
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Reservation
+from holdfast.mesos.room import Room
+from holdfast.service.model import PodSpec
+
+SHOWN_AGENTS = 3
+
+FORCE = "With --force the instances stop now, and wait until there is room"
+
+
+def new_places(
+    ledger: Ledger, spec: PodSpec, names: Sequence[str], room: Room, executor: ExecutorShare
+) -> dict[str, Reservation]:
+    """Return places that the instances can get when they have left their own; their volumes stay.
+
+    Raises CannotRestore unless it is known that there are enough.
+    """
+    trial = _Trial(ledger, spec, names, room, executor)
+    # Those that can stay come first, and then the largest: others could take their room.
+    moving = [name for name in names if not trial.place(name, at_home=True)]
+    moving.sort(key=lambda name: -_disk(trial.specs[name]))
+    left = [name for name in moving if not trial.place(name, at_home=False)]
+    if not left:
+        return trial.places
+    if room.unknown:
+        raise CannotRestore(
+            f"it is not known whether the agents have room for new volumes: {room.unknown}. Repeat"
+            f" the command later. {FORCE}"
+        )
+    name = left[0]
+    said = [f"{host}: {why}" for host, why in trial.refusals[name].items()][:SHOWN_AGENTS]
+    raise CannotRestore(
+        f"the present volumes are kept, so {name} needs {_disk(trial.specs[name])} MB of disk"
+        f" again. The agents have room for {len(trial.places)} of {len(names)}"
+        f" ({'; '.join(said) or 'there is no agent'}). Add agents, or destroy retired volumes:"
+        f" `holdfast volumes list` shows them. {FORCE}"
+    )
+
+
+def _disk(spec: PodSpec) -> int:
+    return sum(volume.size_mb for volume in spec.volumes)
+
+
+class _Trial:
+    """The agents, counted down while instances are placed. The ledger is only read."""
+
+    def __init__(
+        self,
+        ledger: Ledger,
+        spec: PodSpec,
+        names: Sequence[str],
+        room: Room,
+        executor: ExecutorShare,
+    ) -> None:
+        self._ledger = ledger
+        self._owner = Owner(ledger.service, ledger.framework_id or "", executor)
+        self._pools = [AgentPool([offer]) for offer in room.agents]
+        self._ids = map(str, count())
+        self._held: Mapping[str, Reservation] = {
+            name: pod.reservation
+            for name, pod in ledger.pods.items()
+            if pod.type == spec.type and pod.reservation is not None
+        }
+        self._peers = Peers(self._held).without(*names)
+        self.specs = {name: self._grown(ledger.sized(spec, name), name) for name in names}
+        self.places: dict[str, Reservation] = {}
+        self.refusals: dict[str, dict[str, Refusal]] = {name: {} for name in names}
+        on_agent = {pool.agent_id: pool for pool in self._pools}
+        for held in filter(None, map(self._held.get, names)):
+            if (pool := on_agent.get(held.agent_id)) is not None:
+                free = pool.free(held.pre_reserved_role)
+                free.give_back(held.certain)
+                pool.leave(free)
+
+    def _grown(self, spec: PodSpec, name: str) -> PodSpec:
+        volumes = self._held[name].volumes if name in self._held else ()
+        return spec.at_least({volume.path: int(volume.size_mb) for volume in volumes})
+
+    def place(self, name: str, at_home: bool) -> bool:
+        """Give the instance a place on its former agent, or on any; return whether it has one."""
+        ledger, pod = self._ledger, self._ledger.pods.get(name)
+        home = home_of(pod) if pod is not None else None
+        held = self._held.get(name)
+        for pool in self._pools:
+            if at_home and (home is None or home.hostname != pool.hostname):
+                continue
+            region = ledger.service.region or (held or pool).region
+            found = closed(ledger, pool.hostname) or place(
+                self._owner, self.specs[name], name, pool, self._peers, region, self._ids.__next__
+            )
+            if isinstance(found, Placement):
+                self.places[name] = found.reservation
+                self._peers.add(name, found.reservation)
+                return True
+            self.refusals[name][pool.hostname] = found
+        return False

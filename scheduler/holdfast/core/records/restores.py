@@ -1,0 +1,41 @@
+"""Which backups restores need, so that nothing removes them. None of it is stored."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+
+from holdfast.core.records.pods import BackupSource
+
+
+@dataclass(frozen=True, slots=True)
+class WaitingRestore:
+    """A command that has no final answer yet. It would stop the instances with these `names`, and
+    counts `until` that time, unless it is repeated."""
+
+    names: tuple[str, ...]
+    sources: Mapping[str, BackupSource]
+    until: float
+
+
+@dataclass(slots=True)
+class Restores:
+    """Those of one service."""
+
+    under_way: dict[str, BackupSource] = field(default_factory=dict)
+    """By instance, as the records have it."""
+    waiting: dict[str, WaitingRestore] = field(default_factory=dict)
+    """By the id that the operator has typed."""
+    of_others: Mapping[str, BackupSource] = field(default_factory=dict)
+    """The backups of this service that others begin with, by "INSTANCE of SERVICE"."""
+    sparing: dict[tuple[str, str], str] = field(default_factory=dict)
+    """By instance and task, the id of the last launch without `keep` and `prune`."""
+
+    def needed(self) -> Iterator[tuple[str, BackupSource]]:
+        """Yield the backups of this service that are in use, each after who is to get it."""
+        yield from ((name, each) for name, each in self.under_way.items() if not each.service)
+        for restore in self.waiting.values():
+            yield from restore.sources.items()
+        yield from self.of_others.items()
+
+    def is_to_stop(self, name: str) -> bool:
+        """Return whether a restore that waits would stop the instance."""
+        return any(name in each.names for each in self.waiting.values())

@@ -1,0 +1,226 @@
+"""Makes a backup: checks the repository, saves the data and its manifest, applies `keep`."""
+
+from __future__ import annotations
+
+import json
+from typing import Iterable, Iterator, Sequence
+
+from holdfast.core.repository import contents, damage, manifest, retention, upkeep
+from holdfast.core.repository.caveats import Caveat, Noticed, last_line
+from holdfast.core.repository.contents import Stored
+from holdfast.core.repository.ports import Instance, Repository
+from holdfast.core.repository.stream import Meter
+from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import Work
+
+KEPT = "BACKUPS_KEPT"
+"""The variable for `prune`: the backups that are left, as JSON."""
+
+MOST_KEPT_BYTES = 120_000
+"""Linux starts no command with a variable of 128 KB."""
+
+MOST_LINKS = 10
+"""So many links that lead out are named in the manifest, which is in a tag."""
+
+
+def check_backup(work: Work, instance: Instance) -> str:
+    """Prove that the repository takes a backup, before the server stops for one. The regular check
+    is made here, too, while the server runs."""
+    _must_be_whole(instance)
+    repository, is_new = _opened(work, instance)
+    if not is_new:
+        damage.make_safe(work, instance, repository, reads=True)
+        damage.note_again(work, instance, repository)
+    return f"the repository answers, and {work.instance} may stop for its backup"
+
+
+def back_up(work: Work, instance: Instance) -> str:
+    """Return the last line."""
+    try:
+        _must_be_whole(instance)
+        if work.commands.member and instance.ask(work.commands.member, {})[0] != 0:
+            return f"{work.instance} leaves this backup to another instance"
+        repository, is_new = _opened(work, instance)
+        whole = is_new or damage.make_safe(work, instance, repository, work.snapshot != "stop")
+        made, not_undone = _save(work, instance, repository)
+    except Failed as error:
+        raise error.within("no backup was made") from error
+    # The new one is good whatever fails from here on, and the next run tries again.
+    details, noticed = [f"{made.length} bytes"], list(instance.noticed())
+    if made.links_out:
+        noticed.insert(0, Noticed(Caveat.LINKS_LEAD_OUT, f"Links: {', '.join(made.links_out)}"))
+    try:
+        if not whole:
+            if lost := damage.mark(repository, instance.installation):
+                words = f"The repository has lost blocks of {', '.join(lost)}"
+                noticed.append(Noticed(Caveat.OLDER_DAMAGED, words))
+            damage.renew_reports(repository)
+    except Failed as error:
+        noticed.append(Noticed(Caveat.OLDER_DAMAGED, f"Older backups may be damaged: {error}"))
+    if not_undone is not None:  # the service may still be paused, which is more than a warning
+        text = f"backup {made.snapshot[:8]} is complete, but {not_undone}"
+        raise Failed(text, not_undone.trouble)
+    try:
+        if removed := _apply_keep(work, instance, repository, made.snapshot, noticed):
+            details.append(f"Removed, as `keep` says: {', '.join(removed)}")
+    except Failed as error:
+        caveat = Caveat.KEEP_FAILED if work.keep else Caveat.PRUNE_FAILED
+        what = "Old backups were not removed" if work.keep else "`prune` did not run"
+        noticed.append(Noticed(caveat, f"{what}: {error}"))
+    return made_line(made.snapshot, work.instance, ". ".join(details), noticed)
+
+
+def made_line(snapshot: str, instance: str, details: str, noticed: Sequence[Noticed] = ()) -> str:
+    """Return the last line of a backup that was made. Its form is a protocol: the executors of
+    every release pass it on, and the scheduler finds the id in it. Only details may be reworded."""
+    return last_line(f"backup {snapshot[:8]} of {instance}", [details], noticed)
+
+
+def _must_be_whole(instance: Instance) -> None:
+    if instance.is_half_restored():
+        raise Failed(
+            "the volumes are half restored. Repeat `holdfast restore`, or give the former ones back"
+            " with `holdfast volumes restore`",
+            Trouble.HALF_RESTORED,
+        )
+
+
+def _opened(work: Work, instance: Instance) -> tuple[Repository, bool]:
+    """Return the repository of the instance, and whether it is new. None is created with a password
+    that does not open the other folders of the service."""
+    repository = instance.repository(work.folder)
+    if repository.snapshots() is not None:
+        return repository, False
+    for folder in work.witnesses:
+        try:
+            if instance.repository(folder).snapshots() is not None:
+                break
+        except Failed as error:
+            if error.trouble is not Trouble.DENIED:
+                raise
+            instance.say(f"The password was not compared with that of {folder}, of another user")
+    repository.create()
+    return repository, True
+
+
+def _save(
+    work: Work, instance: Instance, repository: Repository
+) -> tuple[manifest.Manifest, Failed | None]:
+    """Return the manifest, and the failure of `after` if that came when all data was saved."""
+    meter, snapshot, not_undone = Meter(), "", None
+    tags = contents.data_tags(work.name, instance.installation, work.run, work.requires)
+    had_files = instance.has_files()
+    try:
+        with instance.data() as blocks:
+            snapshot = repository.save(work.name, tags, _not_empty(meter.through(blocks)))
+    except Failed as error:
+        if not (snapshot and work.commands.after and error.trouble is Trouble.COMMAND_FAILED):
+            raise
+        not_undone = error
+    links = [] if work.commands.command else sorted(instance.links_out())
+    if len(links) > MOST_LINKS:
+        links[MOST_LINKS:] = [f"and {len(links) - MOST_LINKS} more"]
+    made = manifest.Manifest(
+        snapshot=snapshot,
+        service=work.service,
+        installation=instance.installation,
+        name=work.name,
+        pod=work.pod,
+        index=work.index,
+        count=work.count,
+        run=work.run,
+        method=manifest.COMMAND if work.commands.command else manifest.FILES,
+        unpacks=not work.commands.restore,
+        for_all=work.for_all,
+        volumes=work.volumes,
+        data=work.data,
+        length=meter.length,
+        digest=meter.digest,
+        ended=instance.now(),
+        notes=instance.notes(),
+        had_files=had_files and instance.has_files(),
+        links_out=tuple(links),
+    )
+    text = json.dumps(made.to_json(), indent=2).encode()
+    repository.save(manifest.FILE, contents.manifest_tags(made), [text])
+    return made, not_undone
+
+
+def _not_empty(blocks: Iterable[bytes]) -> Iterator[bytes]:
+    empty = True
+    for block in blocks:
+        empty = empty and not block
+        yield block
+    if empty:
+        raise Failed("`command` wrote nothing to its output", Trouble.COMMAND_FAILED)
+
+
+def _apply_keep(
+    work: Work, instance: Instance, own: Repository, made: str, noticed: list[Noticed]
+) -> list[str]:
+    """Remove old backups, and then let the service remove what only they needed. Return the ids
+    of the removed ones. What went wrong after that is added to `noticed`."""
+    if not work.keep and not work.commands.prune:
+        return []
+    places = [own, *map(instance.repository, work.others)]
+    backups = [each for place in places for each in upkeep.listed(place)]
+    _must_be_last([b for b in backups if b.complete and instance.installation in b.tags], made)
+    going = {
+        each.id: each for each in retention.to_remove(backups, work.keep, instance.installation)
+    }
+    if work.keep:
+        lost = [each for place in places for each in damage.given_up(place, instance)]
+        going.update({b.id: b for b in lost if retention.is_dispensable(b, backups)})
+    thinned = [place for place in places if any(b.folder == place.folder for b in going.values())]
+    for place in thinned:
+        upkeep.forget(place, [each for each in going.values() if each.folder == place.folder])
+    for place in thinned:
+        try:
+            place.prune()
+        except Failed as error:
+            noticed.append(Noticed(Caveat.NO_ROOM_FREED, f"No room was freed: {error}"))
+    if work.commands.prune:
+        left = [each for each in backups if each.id not in going]
+        noticed += [Noticed(Caveat.PRUNE_FAILED, why) for why in _let_prune(work, instance, left)]
+    return sorted(each.short_id for each in going.values())
+
+
+def _let_prune(work: Work, instance: Instance, left: Sequence[Stored]) -> list[str]:
+    """Run `prune`, and return what went wrong. With a part of the list it would remove too much."""
+    kept = _described([each for each in left if each.complete], work)
+    if len(kept) > MOST_KEPT_BYTES:
+        return [f"`prune` did not run: {len(left)} backups do not fit into ${KEPT}. Keep fewer"]
+    code, words = instance.ask(work.commands.prune, {KEPT: kept})
+    return [f"`prune` ended with exit code {code}: {words}"] if code != 0 else []
+
+
+def _must_be_last(backups: Sequence[Stored], made: str) -> None:
+    """Raise Failed if a backup seems to be newer than the one just made: by these times, the wrong
+    ones would be removed."""
+    last = max(backups, key=lambda each: each.at, default=None)
+    if last is None or not any(each.id.startswith(made) for each in backups):
+        raise Failed("the storage does not list the new backup yet")
+    if not last.id.startswith(made):
+        raise Failed(
+            f"backup {last.short_id} seems to be newer. Set the clocks of the agents right, and"
+            f" type `holdfast backup delete {last.short_id}`"
+        )
+
+
+def _described(backups: Sequence[Stored], work: Work) -> str:
+    """Return them for `prune`, the oldest first. `by_keep` is false for those that `keep` does not
+    ask for, such as the last backup of a replaced volume."""
+    good = [each for each in backups if each.good]
+    asked = {each.id for each in (retention.by_policy(good, work.keep) if work.keep else good)}
+    return json.dumps(
+        [
+            {
+                "id": each.short_id,
+                "began": each.at,
+                "by_keep": each.id in asked,
+                "notes": each.manifest.notes if each.manifest else None,
+            }
+            for each in sorted(backups, key=lambda each: each.at)
+        ],
+        separators=(",", ":"),
+    )

@@ -1,0 +1,114 @@
+"""What a backup says of itself.
+
+Length and digest are known only when the data is saved. So the manifest is a second, small
+snapshot, and a backup is complete once that exists. It is in a tag, too, so that one listing reads
+all.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+from typing import Any, Mapping, NamedTuple
+
+VERSION = 1
+"""The format of manifests. A reader ignores keys that it does not know, so a key that it must not
+ignore needs the next number."""
+
+FILE = "manifest.json"
+
+COMMAND, FILES = "command", "files"
+"""The methods: what `command` wrote, or a tar archive of the volumes."""
+
+
+class SavedVolume(NamedTuple):
+    """A volume of the instance when it was backed up."""
+
+    id: str
+    path: str
+    size_mb: float
+
+
+class Manifest(NamedTuple):
+    """`snapshot` is restic's id of the data, or its beginning. `installation` is the id of the
+    framework, `name` that of the section in `backups`, and `count` the number of instances of the
+    `pod` type.
+
+    `data` names the volumes whose data this is: those of all instances if it is `for_all`.
+    `unpacks` says that no `restore` of svc.yml was needed. `notes` are what the service has noted,
+    such as the version of its server. `ended` is in seconds since the epoch.
+
+    `had_files` says that the volumes were seen to have a file. `links_out` are the first links of
+    saved volumes whose targets were not saved, as `LINK -> TARGET`. A manifest may lack both.
+    """
+
+    snapshot: str
+    service: str
+    installation: str
+    name: str
+    pod: str
+    index: int  # type: ignore[assignment]
+    count: int  # type: ignore[assignment]
+    run: int
+    method: str
+    unpacks: bool
+    for_all: bool
+    volumes: tuple[SavedVolume, ...]
+    data: tuple[str, ...]
+    length: int
+    digest: str
+    ended: float
+    notes: Mapping[str, str]
+    format: int = VERSION
+    had_files: bool = False
+    links_out: tuple[str, ...] = ()
+
+    def to_json(self) -> dict[str, Any]:
+        volumes = [volume._asdict() for volume in self.volumes]
+        return {**self._asdict(), "volumes": volumes, "links_out": list(self.links_out)}
+
+    def encode(self) -> str:
+        """Return it as a text without the commas that separate restic's tags."""
+        text = json.dumps(self.to_json(), sort_keys=True, separators=(",", ":"))
+        return base64.urlsafe_b64encode(text.encode()).decode()
+
+
+class Unreadable(NamedTuple):
+    """A manifest of a later format, or a damaged one. `snapshot` is "" if even that is unknown."""
+
+    snapshot: str
+    why: str
+
+
+_TYPES: Mapping[str, type | tuple[type, ...]] = {
+    **dict.fromkeys(("snapshot", "service", "installation", "name", "pod", "method"), str),
+    **dict.fromkeys(("index", "count", "run", "length"), int),
+    **dict.fromkeys(("unpacks", "for_all", "had_files"), bool),
+    **dict.fromkeys(("volumes", "data", "links_out"), list),
+    "digest": str,
+    "ended": (int, float),
+    "notes": dict,
+}
+_OPTIONAL: Mapping[str, Any] = {"had_files": False, "links_out": []}
+
+
+def decode(text: str) -> Manifest | Unreadable:
+    """Return the manifest that `Manifest.encode` wrote."""
+    snapshot = ""
+    try:
+        found = {**_OPTIONAL, **json.loads(base64.urlsafe_b64decode(text))}
+        snapshot = str(found["snapshot"])
+        if found["format"] != VERSION:
+            return Unreadable(snapshot, f"has a manifest of format {found['format']}")
+        fields = {key: found[key] for key in _TYPES}
+        if wrong := [key for key in _TYPES if not isinstance(fields[key], _TYPES[key])]:
+            raise TypeError(wrong[0])
+        fields["data"] = tuple(map(str, found["data"]))
+        fields["links_out"] = tuple(map(str, found["links_out"]))
+        fields["volumes"] = tuple(
+            SavedVolume(str(each["id"]), str(each["path"]), float(each["size_mb"]))
+            for each in found["volumes"]
+        )
+    except (ValueError, KeyError, TypeError, OverflowError, RecursionError) as error:
+        return Unreadable(snapshot, f"has a damaged manifest ({error!r})")
+    return Manifest(**fields)

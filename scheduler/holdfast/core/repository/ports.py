@@ -1,0 +1,104 @@
+"""What the steps need of a repository and of the pod instance. All raises `Failed` with a code."""
+
+from __future__ import annotations
+
+from typing import ContextManager, Iterable, Iterator, Mapping, Protocol, Sequence
+
+from holdfast.core.repository.caveats import Noticed
+from holdfast.core.repository.contents import Snapshot
+
+
+class Repository(Protocol):
+    """One folder of a repository, which is a repository of its own for restic."""
+
+    folder: str
+
+    def snapshots(self) -> Sequence[Snapshot] | None:
+        """Return all snapshots, or a `Partial`. None only with evidence that the folder has no
+        repository."""
+
+    def create(self) -> None: ...
+
+    def is_whole(self) -> bool:
+        """Return whether all blocks that its index or a snapshot names exist. It reads none."""
+
+    def read_part(self, part: int, parts: int) -> bool:
+        """Read one of so many parts of all blocks, from 1 on. Return False if one is not as it was
+        saved: it counts as gone afterwards."""
+
+    def repair(self) -> None:
+        """Take blocks that are gone out of the index, so that a backup stores them again."""
+
+    def has_blocks(self, snapshot: str) -> bool:
+        """Return whether the index has all blocks of the snapshot. False only with evidence."""
+
+    def save(self, file: str, tags: Sequence[str], blocks: Iterable[bytes]) -> str:
+        """Store a snapshot with one file, and return its id, or the first eight characters of it.
+        If `blocks` raises, none is stored."""
+
+    def length(self, snapshot: str) -> int:
+        """Return the bytes of its file, as restic has counted them."""
+
+    def read(self, snapshot: str, file: str) -> Iterator[bytes]:
+        """Yield the content of the file. An end without an error proves nothing."""
+
+    def forget(self, snapshots: Sequence[str]) -> None:
+        """Try to remove snapshots, but no blocks. An end without an error proves nothing."""
+
+    def prune(self) -> None:
+        """Remove the blocks that no snapshot has."""
+
+
+class Target(Protocol):
+    """Where a backup is restored: the volumes of the instance, or stand-ins for a test."""
+
+    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
+        """Hand the blocks to the command, or unpack them if that is "". It may leave some unread.
+        If `blocks` raises, the command is killed before it sees the end of its input."""
+
+    def has_files(self) -> bool:
+        """Return whether one of its volumes has a file."""
+
+    def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
+        """Run the command of that key of svc.yml there. Raises Failed unless it succeeds."""
+
+
+class Instance(Protocol):
+    """The pod instance on its agent."""
+
+    installation: str
+
+    def repository(self, folder: str) -> Repository: ...
+
+    def now(self) -> float: ...
+
+    def say(self, text: str) -> None:
+        """Write a line for people to the task's log."""
+
+    def ask(self, command: str, variables: Mapping[str, str]) -> tuple[int, str]:
+        """Run a command beside the server. Return its exit code and the last line of its output."""
+
+    def is_half_restored(self) -> bool: ...
+
+    def data(self) -> ContextManager[Iterator[bytes]]:
+        """Yield the data to save, between `before` and `after`. The iterator raises Failed at its
+        end unless the command has succeeded."""
+
+    def has_files(self) -> bool:
+        """Return whether one of its volumes has a file."""
+
+    def links_out(self) -> Sequence[str]:
+        """Return the links in its volumes whose targets are in none of them, for people."""
+
+    def noticed(self) -> Sequence[Noticed]:
+        """Return what was amiss so far in what has succeeded here."""
+
+    def notes(self) -> Mapping[str, str]:
+        """Return what the commands have written to the file $BACKUP_NOTES."""
+
+    def restoring(self) -> ContextManager[Target]:
+        """Mark the volumes as half restored, and empty what an earlier try has left. If the block
+        ends without an error, write all to the disk and remove the mark."""
+
+    def testing(self, length: int) -> ContextManager[Target]:
+        """Yield stand-ins for the volumes, with room for so many bytes, apart from the service."""

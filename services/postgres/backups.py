@@ -1,0 +1,318 @@
+"""Backs up and restores the database of a member, and prunes the archive of its WAL.
+
+Usage: python3 backups.py backup|prune|check TIME|restore TIME
+
+backup   writes a base backup to its output, once all that it needs is in the archive
+prune    deletes archived WAL that no backup needs
+check    fails, and says why, if the backup cannot be restored to that time; TIME may be empty
+restore  reads a backup into an empty volume, and repeats what the archive has up to that time
+
+It needs Python 3.8 or later and nothing else.
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import contextmanager, suppress
+from datetime import datetime, timezone
+from functools import lru_cache
+from pathlib import Path
+from typing import Callable, Dict, Iterator, Mapping, Optional, Sequence
+
+import instance
+import wal
+import wal_rules
+from instance import say
+from member import (
+    DATABASE,
+    WAITING,
+    become_user,
+    connection_string,
+    forget_members,
+    here,
+    program,
+    psql,
+    psql_command,
+)
+from wal_rules import Refused
+
+ARCHIVE_SECONDS = 600.0
+CHECK_SECONDS = 60.0  # the whole check has five minutes
+LABEL_BYTES = 2048
+ON_TRIAL = bool(os.environ.get("RESTORE_TRIAL"))
+LAST_WRITE = "last completed transaction was at log time"
+LAST_RECORD = "redo done at"
+LOG_ENDS = "recovery ended before configured recovery target was reached"
+
+
+def backup() -> None:
+    """Write a base backup to the output. It can be restored without the archive, too."""
+    copy = ("--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast")
+    version = psql(here(), "SHOW server_version").split()[0]
+    with keeping_wal():
+        notes = pass_on((program("pg_basebackup"), *copy, f"--dbname={here()}"))
+    notes = {"VERSION": version, "SYSTEM_ID": wal.system_of(DATABASE), **notes}
+    with open(os.environ["BACKUP_NOTES"], "a") as file:
+        file.writelines(f"{name}={value}\n" for name, value in notes.items())
+    if wal.ARCHIVE and not archive_all(ARCHIVE_SECONDS):
+        sys.exit(f"the leader has not archived its WAL in {ARCHIVE_SECONDS:g} s. Its log says why")
+
+
+def pass_on(command: Sequence[str]) -> Dict[str, str]:
+    """Copy the output of pg_basebackup, and return the notes on where its WAL begins."""
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as copy:
+        assert copy.stdout is not None
+        beginning = copy.stdout.read(LABEL_BYTES)
+        sys.stdout.buffer.write(beginning)
+        shutil.copyfileobj(copy.stdout, sys.stdout.buffer, 1 << 20)
+        sys.stdout.buffer.flush()
+    if copy.returncode:
+        sys.exit(f"pg_basebackup ended with exit code {copy.returncode}; see above")
+    return wal_rules.notes_of(beginning)
+
+
+@contextmanager
+def keeping_wal() -> Iterator[None]:
+    """Have this member keep all WAL from now on: the backup ends with it, however long it takes."""
+    slot = f"SELECT pg_create_physical_replication_slot('backup_{os.getpid()}', true, true);\n"
+    pipe = subprocess.PIPE
+    with subprocess.Popen(psql_command(here()), stdin=pipe, stdout=pipe, text=True) as session:
+        assert session.stdin is not None
+        assert session.stdout is not None
+        session.stdin.write(slot)
+        session.stdin.flush()
+        if not session.stdout.readline():
+            sys.exit("no replication slot could be made for the backup")
+        yield  # the slot is gone with the session
+
+
+def leader() -> str:
+    """Return how to connect to the member that leads."""
+    hosts = ",".join((instance.HOST, *instance.peers().values()))
+    return connection_string(hosts) + " target_session_attrs=read-write"
+
+
+def archive_all(seconds: float) -> bool:
+    """Have the leader archive all that was written until now. Return whether it did in time.
+
+    Raises SubprocessError if no leader answers.
+    """
+    deadline = time.monotonic() + seconds
+    psql(leader(), wal.MARK, seconds)
+    last = psql(leader(), "SELECT pg_walfile_name(pg_switch_wal())", seconds)
+    while int(psql(leader(), f"SELECT count(*) {WAITING} AND name <= '{last}.ready'", seconds)):
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(1)
+    return True
+
+
+@contextmanager
+def archive_of(service: str, system: str) -> Iterator[wal.Archive]:
+    """Yield an archive, whose files are fetched into the sandbox."""
+    with tempfile.TemporaryDirectory(prefix="wal-", dir=".") as place:
+        yield wal.Archive(service, system, Path(place))
+
+
+def prune() -> None:
+    """Delete the archived WAL before the backups that `keep` asks for."""
+    if not wal.ARCHIVE:
+        return
+    as_owner()
+    kept, system = json.loads(os.environ["BACKUPS_KEPT"]), wal.system_of(DATABASE)
+    with archive_of(os.environ["FRAMEWORK_NAME"], system) as archive:
+        files = wal_rules.unneeded(archive.files(), kept, system)
+        if files:
+            archive.delete(files)
+    say(f"removed {len(files)} segments from the WAL archive")
+
+
+def as_owner() -> None:
+    """Continue as the user to whom the database and the archive belong."""
+    if os.geteuid() == 0:
+        become_user()
+
+
+def check(until: str) -> None:
+    """Raise Refused or Unreachable if `restore` would fail. Backups of earlier releases have no
+    notes, and are taken for backups of the database that runs."""
+    notes = json.loads(os.environ["RESTORE_NOTES"])
+    if "VERSION" in notes:
+        told = subprocess.check_output((program("postgres"), "--version"), text=True)
+        wal_rules.require_same_major(notes["VERSION"], told.split()[2])
+    require_archive(until)
+    if not wal.ARCHIVE:
+        return
+    as_owner()
+    system = notes.get("SYSTEM_ID") or wal.system_of(DATABASE)
+    with archive_of(os.environ["RESTORE_FROM"], system) as archive:
+        if not until:
+            archive.history(2)  # each restore asks it for a timeline that is not used yet
+            return
+        wanted = datetime.fromisoformat(until)
+        try:
+            require_reached(archive, notes, wanted)
+        except Refused as refusal:
+            say(f"the leader is asked to archive what it has, because {refusal}")
+            try:
+                archive_all(CHECK_SECONDS)
+            except subprocess.SubprocessError:
+                say("no leader answers")
+                raise refusal from None
+            require_reached(archive, notes, wanted)
+
+
+def require_archive(until: str) -> None:
+    if until and not wal.ARCHIVE:
+        raise Refused(
+            "there is no WAL archive, so only the time of the backup can be restored. Leave out"
+            " --time. For later backups, set WAL_FOLDER or WAL_ARCHIVE"
+        )
+
+
+def require_reached(archive: wal.Archive, notes: Mapping[str, str], wanted: datetime) -> None:
+    """Raise Refused unless the archive has all WAL from the backup to that time."""
+    archived = wal_rules.whole_segments(archive.files())
+    commits = lru_cache(maxsize=8)(archive.commits)
+    if "FIRST_POSITION" in notes:
+        first, position = int(notes["TIMELINE"]), wal_rules.offset(notes["FIRST_POSITION"])
+    else:
+        began = datetime.fromtimestamp(int(os.environ["RESTORE_BEGAN"]), timezone.utc)
+        first, number = wal_rules.written_at(began, archived, commits)
+        position = number * (wal_rules.SEGMENT_MB << 20)
+    timeline = archive.timeline_at(first, wanted)
+    begins = wal_rules.beginnings(timeline, archive.history(timeline))
+    wal_rules.require_reached(wanted, first, position, begins, archived, commits)
+
+
+def restore(until: str) -> None:
+    """Make the database from a backup, as it was at that time, if one is given."""
+    require_archive(until)
+    as_owner()
+    read_backup(until)
+    if not ON_TRIAL:
+        forget_members(os.environ["FRAMEWORK_NAME"])
+
+
+def read_backup(until: str) -> None:
+    """Read a base backup, and repeat what was written after it."""
+    if DATABASE.exists():  # left by an interrupted run
+        shutil.rmtree(DATABASE)
+    DATABASE.mkdir(mode=0o700)
+    subprocess.run(("tar", "--extract", "--directory", str(DATABASE)), check=True)
+    (DATABASE / "standby.signal").unlink(missing_ok=True)
+    (DATABASE / "recovery.signal").touch()
+    if until:
+        repeat_log(until)
+        return
+    try:  # PostgreSQL would want a way from the backup to the newest timeline
+        recover(recovery_target="immediate", recovery_target_timeline="current")
+    except LogEnds as error:
+        # It sees that target only at the next record, which a standby's backup may lack. It still
+        # refuses to stop before the end of the backup.
+        if not error.position:
+            sys.exit("nothing was restored: the backup lacks its WAL")
+        recover(recovery_target_lsn=error.position, recovery_target_timeline="current")
+
+
+def repeat_log(until: str) -> None:
+    """Repeat what the archive has up to that time."""
+    wanted = datetime.fromisoformat(until)
+    first = int(wal_rules.notes_of((DATABASE / "backup_label").read_bytes())["TIMELINE"])
+    with archive_of(os.environ["RESTORE_FROM"], wal.system_of(DATABASE)) as archive:
+        timeline = str(archive.timeline_at(first, wanted))
+    say(f"the database was on timeline {timeline} at {until}")
+    try:
+        recover(recovery_target_timeline=timeline, recovery_target_time=until)
+    except LogEnds as error:
+        if error.last != wanted:
+            sys.exit(str(error))
+        # To the end, which is the wanted write. Without a target it would look like a failover.
+        recover(recovery_target_timeline=timeline, recovery_target_lsn=error.position)
+
+
+class LogEnds(Exception):
+    """The log has no write after the wanted time, so that later ones may be missing.
+
+    `last` is the time of its last write, and `position` that of its last record.
+    """
+
+    def __init__(self, last: Optional[datetime], position: str) -> None:
+        self.last, self.position = last, position
+        time = f" --time {last.isoformat()}" if last else ""
+        super().__init__(  # `holdfast explain` shows up to 240 characters
+            "FATAL: the archive has nothing after that time, so earlier changes may be missing,"
+            f" too. It is tried again. For all that is there, type `holdfast restore BACKUP{time}`"
+        )
+
+
+def recover(**settings: str) -> None:
+    """Have PostgreSQL repeat the log up to a target, set the password, and end. Raises LogEnds."""
+    # On trial there is no network. Otherwise the archive tells which timelines there are, too.
+    archived = bool(wal.ARCHIVE) and not ON_TRIAL
+    usual = {
+        # That of Patroni has recovery settings of its own.
+        "config_file": str((DATABASE / "postgresql.base.conf").absolute()),
+        "hot_standby": "off",  # otherwise it asks for as many connections as the leader had
+        "archive_mode": "always" if wal.ARCHIVE else "off",  # notes what is to be archived later
+        "recovery_target_action": "promote",
+        "restore_command": (
+            wal.strict_restore_command(os.environ["RESTORE_FROM"]) if archived else "false"
+        ),
+        "shared_buffers": "64MB",  # it shares the backup's `memory` with barman-cloud
+        "synchronous_standby_names": "",
+        "lc_messages": "C",
+        "log_timezone": "UTC",
+    }
+    options = [
+        word for name, value in {**usual, **settings}.items() for word in ("-c", f"{name}={value}")
+    ]
+    command = (program("postgres"), "--single", "-D", str(DATABASE), *options, "postgres")
+    password = os.environ["SUPERUSER_PASSWORD"].replace("'", "''")
+    pipe, last, position, ends = subprocess.PIPE, None, "", False
+    with subprocess.Popen(
+        command, stdin=pipe, stdout=subprocess.DEVNULL, stderr=pipe, text=True
+    ) as server:
+        assert server.stdin is not None
+        assert server.stderr is not None
+        with suppress(BrokenPipeError):  # it has ended, and says why
+            server.stdin.write(f"ALTER ROLE postgres PASSWORD '{password}'\n")
+            server.stdin.close()
+        for line in server.stderr:
+            sys.stderr.write(line)
+            if LAST_WRITE in line:
+                last = wal.read_time(line.partition(LAST_WRITE)[2])
+            if LAST_RECORD in line:
+                position = line.partition(LAST_RECORD)[2].split()[0]
+            ends = ends or LOG_ENDS in line
+    if ends:
+        raise LogEnds(last, position)
+    if server.returncode:
+        sys.exit("nothing was restored: PostgreSQL tells why")
+
+
+def main(*words: str) -> None:
+    commands: Dict[str, Callable[..., None]] = {
+        "backup": backup,
+        "prune": prune,
+        "check": check,
+        "restore": restore,
+    }
+    if not words or words[0] not in commands:
+        sys.exit(f"usage: python3 backups.py {'|'.join(commands)}")
+    try:
+        commands[words[0]](*words[1:])
+    except Refused as refusal:
+        sys.exit(str(refusal))
+    except wal.Unreachable as error:  # the cause comes last: a long line is cut
+        sys.exit(f"the WAL archive does not answer. Mend it or its setting, and try again: {error}")
+
+
+if __name__ == "__main__":
+    # libpq looks for files in the home folder, and that of the agent's user may be closed.
+    os.environ["HOME"] = os.getcwd()
+    main(*sys.argv[1:])

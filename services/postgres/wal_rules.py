@@ -1,0 +1,170 @@
+"""Decides which archived WAL a restore needs, and which no backup needs. It does no I/O.
+
+It needs Python 3.8 or later and nothing else.
+"""
+
+import re
+from datetime import datetime
+from typing import Any, Callable, Collection, Dict, List, Mapping, NamedTuple, Optional, Sequence
+
+SEGMENT_MB = 16
+PER_LOG = (1 << 32) // (SEGMENT_MB << 20)
+"""The last part of a segment's name counts up to this."""
+
+FILE = re.compile(r"([0-9A-F]{24})(\.partial)?(?:\.gz|\.bz2|\.snappy)?")
+"""The name of a segment in the archive. History files of timelines and backups do not match."""
+
+LABEL = re.compile(r"START WAL LOCATION: ([0-9A-F]+/[0-9A-F]+) \(file ([0-9A-F]{24})\)")
+
+
+class Segment(NamedTuple):
+    """A file of WAL. Its `number` is its place in the log, on whichever timeline."""
+
+    timeline: int
+    number: int
+
+    @property
+    def name(self) -> str:
+        return "{:08X}{:08X}{:08X}".format(self.timeline, *divmod(self.number, PER_LOG))
+
+
+Commits = Callable[[Segment], Sequence[datetime]]
+"""Returns the times of the transactions that end in a segment of the archive."""
+
+
+class Refused(Exception):
+    """The text has the cause and a way out."""
+
+
+def segment_named(name: str) -> Segment:
+    return Segment(int(name[:8], 16), int(name[8:16], 16) * PER_LOG + int(name[16:24], 16))
+
+
+def offset(position: str) -> int:
+    """Return the bytes before a position in the log, such as 0/3000028."""
+    high, low = (int(half, 16) for half in position.split("/"))
+    return (high << 32) + low
+
+
+def number_at(position: int) -> int:
+    return position // (SEGMENT_MB << 20)
+
+
+def whole_segments(files: Collection[str]) -> List[Segment]:
+    """Return the segments among the files of an archive, in the order of their writing."""
+    found = (FILE.fullmatch(file.rpartition("/")[2]) for file in files)
+    return sorted({segment_named(each[1]) for each in found if each and not each[2]})
+
+
+def notes_of(beginning: bytes) -> Dict[str, str]:
+    """Return the notes on a base backup, which begins with its label. Raises Refused."""
+    found = LABEL.search(beginning.decode("ascii", "replace"))
+    if found is None:
+        raise Refused("the output of pg_basebackup does not begin with backup_label")
+    timeline = segment_named(found[2]).timeline
+    return {"TIMELINE": str(timeline), "FIRST_WAL": found[2], "FIRST_POSITION": found[1]}
+
+
+def require_same_major(noted: str, installed: str) -> None:
+    """Raise Refused unless PostgreSQL of one version starts on the files of the other."""
+    made, here = (re.split(r"\D", version)[0] for version in (noted, installed))
+    if made != here:
+        raise Refused(
+            f"the backup is of PostgreSQL {made}, and POSTGRES_BIN has {here}. Begin a new service"
+            f" with it and with POSTGRES_BIN of version {made}, and copy the data with pg_dump"
+        )
+
+
+def unneeded(files: Collection[str], kept: Sequence[Mapping[str, Any]], system: str) -> List[str]:
+    """Return the files in the archive of the database `system` that are before all backups that
+    `keep` asks for. `kept` is $BACKUPS_KEPT. Raises Refused if a backup does not tell its needs.
+
+    As in pg_archivecleanup the timeline does not count. After a restore a later backup can begin
+    earlier in the log, so the oldest backup is not always the first one there.
+    """
+    for backup in kept:
+        if not {"SYSTEM_ID", "FIRST_WAL"} <= set(backup["notes"] or ()):
+            raise Refused(
+                f"no WAL was removed: backup {backup['id']} does not tell which it needs. When you"
+                f" can do without it, type `holdfast backup delete {backup['id']}`"
+            )
+    firsts = [
+        segment_named(backup["notes"]["FIRST_WAL"]).number
+        for backup in kept
+        if backup["by_keep"] and backup["notes"]["SYSTEM_ID"] == system
+    ]
+    first = min(firsts, default=0)
+    found = ((file, FILE.fullmatch(file.rpartition("/")[2])) for file in sorted(files))
+    return [file for file, name in found if name and segment_named(name[1]).number < first]
+
+
+def beginnings(timeline: int, history: str) -> Dict[int, int]:
+    """Return where a timeline and each of its ancestors begin, by its history file."""
+    found, position = {}, 0
+    for line in history.splitlines():
+        if line.strip() and not line.startswith("#"):
+            parent, end = line.split()[:2]
+            found[int(parent)], position = position, offset(end)
+    return {**found, timeline: position}
+
+
+def require_reached(
+    wanted: datetime,
+    timeline: int,
+    position: int,
+    begins: Mapping[int, int],
+    archived: Collection[Segment],
+    commits: Commits,
+) -> None:
+    """Raise Refused unless the archive leads from a backup, which begins at that `position` of
+    that `timeline`, to the wanted time. `begins` are the `beginnings` of the timeline of that time.
+    """
+    if timeline not in begins or any(begins[t] <= position for t in begins if t > timeline):
+        raise Refused(
+            "before that time the database was restored to a state older than this backup. Use a"
+            " backup from after that restore, or the one that it used: see `holdfast backup list`"
+        )
+
+    def read_by_recovery(number: int) -> Segment:
+        return Segment(max(t for t in begins if number_at(begins[t]) <= number), number)
+
+    present, first = set(archived), number_at(position)
+    end = first
+    while read_by_recovery(end) in present:
+        end += 1
+    last = _last_commit([read_by_recovery(number) for number in range(first, end)], commits)
+    if last is not None and last >= wanted:
+        return
+    way = f"Use --time {last.isoformat()} or earlier" if last else "Leave out --time"
+    if any(each.number > end and each == read_by_recovery(each.number) for each in present):
+        raise Refused(
+            f"the WAL archive lacks segment {read_by_recovery(end).name}, which is between the"
+            f" backup and that time. {way}, or use a later backup"
+        )
+    raise Refused(
+        f"the WAL archive does not reach that time. {way}, or wait until the leader has archived"
+        " more: its `holdfast logs` tell what hinders it"
+    )
+
+
+def written_at(began: datetime, archived: Sequence[Segment], commits: Commits) -> Segment:
+    """Return the segment in which a backup without notes began, or one shortly before. `archived`
+    are the `whole_segments`. Raises Refused if the archive lacks it."""
+    low, high = 0, len(archived)
+    while low < high:
+        middle = (low + high) // 2
+        last = _last_commit(archived[: middle + 1], commits)
+        low, high = (low, middle) if last and last >= began else (middle + 1, high)
+    found = archived[low] if low < len(archived) else None
+    while found is not None and found in archived:
+        if any(time <= began for time in commits(found)):
+            return found
+        found = Segment(found.timeline, found.number - 1)
+    raise Refused(
+        "the WAL archive has nothing from the time of the backup. Leave out --time, or use a later"
+        " backup"
+    )
+
+
+def _last_commit(segments: Sequence[Segment], commits: Commits) -> Optional[datetime]:
+    return next((max(times) for times in map(commits, reversed(segments)) if times), None)

@@ -1,0 +1,124 @@
+"""An agent whose servers write data, and whose backup tasks run the real steps."""
+
+import signal
+from typing import Any, Protocol
+
+from holdfast.core.launch.backup import work_of
+from holdfast.core.repository.trouble import Trouble
+from holdfast_executor.process import describe_exit
+from tests.simulation.agent import Agent
+from tests.simulation.backups.job import Container, Job, Site
+from tests.simulation.machine import Executor, Task
+
+SERVER = "server"
+"""The name of the task that has the data."""
+
+MEMORY_LIMIT = "Memory limit exceeded: Requested: 416MB Maximum Used: 416MB"
+"""The words of Mesos (isolators/cgroups/subsystems/memory.cpp)."""
+
+
+class Host(Protocol):
+    """The world, as far as an agent needs it."""
+
+    site: Site
+
+    @property
+    def installation(self) -> str: ...
+    def server_starts(self, task: Task, executor: Executor) -> None: ...
+    def job_starts(self, job: Job, task: Task) -> None: ...
+    def job_ended(self, job: Job, line: str) -> None: ...
+    def job_ends_container(self, job: Job) -> None: ...
+
+
+class BackupAgent(Agent):
+    """`skew` is the error of its clock, in seconds."""
+
+    host: Host
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.skew = 0.0
+        self._jobs: dict[str, Job] = {}
+        self._message = ""
+
+    def _started(self, task: Task) -> None:
+        if not self._runs(task):
+            return
+        executor, work = self.executors[task.executor_id], work_of(task.command)
+        if work is None:
+            self.host.server_starts(task, executor)
+            super()._started(task)
+            return
+        self._update(task, "TASK_RUNNING")
+        content = self.host.site.data.on(executor.volumes[0])
+        job = Job(self.host.site, work, content, _Container(self, executor, task))
+        self._jobs[task.id] = job
+        self.host.job_starts(job, task)
+
+    def _killed(self, task: Task) -> None:
+        job = self._jobs.get(task.id)
+        if job is not None and job.alive and job.process.frozen:
+            job.process.kill_when_it_thaws(lambda: self._killed(task))
+            return
+        self._message = f"killed on request; {describe_exit(Trouble.STOPPED)}" if job else ""
+        super()._killed(task)
+        self._message = ""
+
+    def exited(self, task: Task, code: int, line: str) -> None:
+        """The program of a backup's task has ended, and its executor says so."""
+        if not self._runs(task):
+            return
+        self._message = f"{describe_exit(code)}: {line}"
+        self.end_task(task, "TASK_FAILED" if code else "TASK_FINISHED")
+        self._message = ""
+        if not code:
+            self._watch.task_at_goal(task)
+
+    def end_jobs(self) -> None:
+        """Somebody kills the programs of backups and restores that run here."""
+        for id_, job in self._jobs.items():
+            if job.alive and not job.process.frozen and id_ in self.tasks:
+                self.exited(self.tasks[id_], -signal.SIGKILL, "")
+
+    def exceed_memory(self, executor: Executor) -> None:
+        """Mesos ends the whole container, whichever process has taken the memory."""
+        if self.executors.get(executor.id) is executor:
+            self._message = MEMORY_LIMIT
+            self.end_executor(executor, "REASON_CONTAINER_LIMITATION_MEMORY")
+            self._message = ""
+
+    def _update(self, task: Task, *arguments: Any, **more: Any) -> None:
+        super()._update(task, *arguments, **more)
+        if self._message:  # the update arrives in a later event
+            task.updates[-1]["message"] = self._message
+
+
+def is_server(task: Task) -> bool:
+    return task.info.get("name") == f"{task.pod}-{SERVER}"
+
+
+class _Container(Container):
+    def __init__(self, agent: BackupAgent, executor: Executor, task: Task) -> None:
+        self.installation = agent.host.installation
+        self._agent = agent
+        self._executor = executor
+        self._task = task
+
+    @property
+    def skew(self) -> float:
+        return self._agent.skew
+
+    def lives(self) -> bool:
+        known = self._agent.executors.get(self._executor.id) is self._executor
+        return self._task.alive and (known or self._executor in self._agent.orphans)
+
+    def serves(self) -> bool:
+        return any(task.alive and is_server(task) for task in self._executor.tasks.values())
+
+    def exceed_memory(self) -> None:
+        self._agent.host.job_ends_container(self._agent._jobs[self._task.id])
+        self._agent.exceed_memory(self._executor)
+
+    def ended(self, job: Job, code: int, line: str) -> None:
+        self._agent.host.job_ended(job, line)
+        self._agent.exited(self._task, code, line)

@@ -1,0 +1,204 @@
+"""What goes wrong with backups, and what operators do with them, among the usual faults."""
+
+import random
+from collections.abc import Callable
+from functools import partial
+
+from holdfast.core import events as ev
+from holdfast.core.repository.work import Mode
+from tests.simulation.backups.job import Container, Defect, Job
+from tests.simulation.backups.repository import Fault as StorageFault
+from tests.simulation.backups.repository import Folder
+from tests.simulation.backups.services import TIMEOUT, Kind
+from tests.simulation.backups.world import BackupWorld, settings_of
+from tests.simulation.faults import Fault
+from tests.simulation.machine_faults import MACHINES
+from tests.simulation.scheduler_faults import SCHEDULER
+from tests.simulation.victims import chosen, seconds_of
+
+Action = Callable[[BackupWorld, int], None]
+
+DEPLOYED = 15.0
+"""By then the service runs, unless something has gone wrong."""
+
+
+def _storage(fault: StorageFault, longest: float, world: BackupWorld, pick: int) -> None:
+    """Two of three begin only while a task is in the middle of its work."""
+
+    def begin() -> None:
+        world.log(f"the storage {fault.value}")
+        world.site.storage.faults[fault] = world.clock.now + seconds_of(pick, 5.0, longest)
+
+    if pick % 3:
+        world.during_next_job(seconds_of(pick // 3, 0.0, 4.0), begin, skip=pick % 3 - 1)
+    else:
+        begin()
+
+
+def _block(world: BackupWorld, pick: int) -> tuple[Folder, bytes] | None:
+    folders = world.site.storage.folders.values()
+    return chosen([(each, block) for each in folders for block in sorted(each.blocks)], pick)
+
+
+def lose_block(world: BackupWorld, pick: int) -> None:
+    """As when a bucket expires old files."""
+    if (found := _block(world, pick)) is not None:
+        world.log(f"{found[0].name} loses {found[1][:30]!r}")
+        found[0].lose(found[1], world.clock.now)
+
+
+def corrupt_block(world: BackupWorld, pick: int) -> None:
+    if (found := _block(world, pick)) is not None:
+        world.log(f"{found[0].name} corrupts {found[1][:30]!r}")
+        found[0].corrupt.add(found[1])
+
+
+def wrong_password(world: BackupWorld, pick: int) -> None:
+    world.site.wrong_password_until = world.clock.now + seconds_of(pick, 5.0, 120.0)
+
+
+def another_installation(world: BackupWorld, pick: int) -> None:
+    """A service of the same name in another cluster backs up, and applies its `keep`."""
+    own = [job.work for job in world.site.jobs if job.work.mode is Mode.BACK_UP]
+    if (work := chosen(own, pick)) is not None:
+        content = world.site.data.on(f"the other cluster's {work.instance}")
+        commands = work.commands._replace(member="", command="dump", restore="load", prune="")
+        work = work._replace(commands=commands, snapshot="command", keep={"last": 1})
+        work = work._replace(data=(content.volume,), run=1 + pick % 3, timeout=60.0)
+        Job(world.site, work, content, Container())
+
+
+def _command(defect: Defect, world: BackupWorld, pick: int) -> None:
+    name = chosen(world.pod_names(), pick)
+    world.log(f"the commands of {name} {defect.value}")
+    world.site.defects[name] = (defect, world.clock.now + seconds_of(pick, 10.0, 400.0))
+
+
+def agent_clock(world: BackupWorld, pick: int) -> None:
+    """The clock of an agent is wrong for a while, by up to an hour."""
+    agent = chosen(world.agents, pick)
+    agent.skew = seconds_of(pick, -1.0, 1.0) ** 3 * 3600.0
+    world.log(f"the clock of {agent.hostname} is wrong by {agent.skew:+.0f} s")
+    world.clock.after(seconds_of(pick // 3, 20.0, 200.0), partial(setattr, agent, "skew", 0.0))
+
+
+def other_member(world: BackupWorld, pick: int) -> None:
+    """Another instance is the one that backs up for all, or none is."""
+    world.site.members = {f"db-{pick % 3}"}
+
+
+def cut_job(world: BackupWorld, pick: int) -> None:
+    """The next task of a backup or a restore dies halfway."""
+
+    def cut() -> None:
+        for agent in world.agents:
+            agent.end_jobs()
+
+    world.during_next_job(seconds_of(pick, 0.0, 5.0), cut, skip=pick % 2)
+
+
+def replace_empty(world: BackupWorld, pick: int) -> None:
+    name = chosen(world.pod_names(), pick)
+    world.order(ev.Verb.POD_REPLACE, name, empty=(name,), force=True)
+
+
+def change_count(world: BackupWorld, pick: int) -> None:
+    if world.settings.kind is not Kind.SINGLE:
+        world.change(count=chosen([n for n in (1, 2, 3) if n != world.settings.count], pick))
+
+
+def change_keep(world: BackupWorld, pick: int) -> None:
+    world.change(keep=1 + world.settings.keep % 3)
+
+
+def change_method(world: BackupWorld, pick: int) -> None:
+    world.change(snapshot="" if world.settings.snapshot else chosen(("stop", "clone"), pick))
+
+
+TROUBLES: dict[str, Action] = {
+    "storage_slow": partial(_storage, StorageFault.SLOW, 120.0),
+    "storage_full": partial(_storage, StorageFault.FULL, 120.0),
+    "storage_refuses": partial(_storage, StorageFault.REFUSES, 200.0),
+    "storage_hangs": partial(_storage, StorageFault.HANGS, 400.0),
+    "storage_freezes": partial(_storage, StorageFault.FREEZES, 400.0),
+    "forget_fails": partial(_storage, StorageFault.KEEPS, 200.0),
+    "read_cut": partial(_storage, StorageFault.CUTS, 120.0),
+    "command_fails": partial(_command, Defect.FAIL),
+    "command_hangs": partial(_command, Defect.HANG),
+    "command_exceeds_memory": partial(_command, Defect.EXCEED_MEMORY),
+    "command_rejects": partial(_command, Defect.REJECT),
+} | {
+    action.__name__: action
+    for action in (
+        lose_block,
+        corrupt_block,
+        wrong_password,
+        another_installation,
+        agent_clock,
+        other_member,
+        cut_job,
+    )
+}
+
+COMMANDS: dict[str, Action] = {
+    "backup_now": lambda world, pick: world.operator.back_up(),
+    "backup_verify": lambda world, pick: world.operator.verify(pick),
+    "backup_restore": lambda world, pick: world.operator.restore(pick),
+    "backup_delete": lambda world, pick: world.operator.delete(pick),
+    "backup_stop": lambda world, pick: world.operator.stop(pick),
+} | {
+    action.__name__: action for action in (replace_empty, change_count, change_keep, change_method)
+}
+
+OF_BACKUPS = TROUBLES | COMMANDS | {"wait": lambda world, pick: None}
+"""The switches that only these seeds have."""
+
+STORIES = (
+    ("replace_empty", "backup_now"),
+    ("replace_empty", "backup_verify", "backup_now"),
+    ("lose_block", "backup_now"),
+    ("replace_empty", "lose_block", "backup_now"),
+    ("corrupt_block", "backup_verify", "backup_now"),
+    ("another_installation", "backup_now"),
+    ("forget_fails", "backup_now"),
+    ("backup_now", "backup_delete"),
+    ("backup_restore", "backup_now"),
+    ("read_cut", "backup_restore"),
+    ("cut_job", "backup_restore"),
+    ("change_count", "backup_restore"),
+    ("change_method", "backup_restore"),
+    ("agent_clock", "backup_now", "backup_restore"),
+)
+OF_SHARDS = (("change_count", "backup_restore"), ("backup_now", "backup_restore"))
+OF_STOPS = (("storage_freezes", "backup_now", "wait"), ("storage_hangs", "backup_now", "wait"))
+"""Each seed has one of these: by chance alone they would be rare."""
+
+USUAL = sorted(
+    {*SCHEDULER, *MACHINES, "pod_restart", "recover", "restore", "destroy", "drain", "host_closed"}
+    - {"wears_out"}
+)
+
+
+def plan(seed: int) -> list[Fault]:
+    """Return a first backup, a story among other commands, a few kinds of troubles, and the usual
+    faults in one seed of two."""
+    chance = random.Random(f"faults of backups {seed}")
+    settings, stories = settings_of(seed), list(STORIES)
+    stories += OF_SHARDS * 3 if settings.kind is Kind.SHARDS else ()
+    stories += OF_STOPS * 3 if settings.snapshot == "stop" else ()
+    kinds = list(chance.choice(stories))
+    for kind in chance.choices(("backup_restore", *COMMANDS), k=chance.choice((0, 1, 1, 3))):
+        kinds.insert(chance.randint(0, len(kinds)), kind)
+    timed, at = [(DEPLOYED, "backup_now")], DEPLOYED
+    for kind in kinds:
+        before = timed[-1][1]
+        at += chance.uniform(1.0, 5.0) if before in TROUBLES else chance.uniform(10.0, 45.0)
+        at += 2 * TIMEOUT if kind == "wait" else 0.0
+        timed.append((at, kind))
+    troubles = chance.sample(sorted(TROUBLES), 3)
+    usual = [chance.choice(("crash", "kill", "clock_jump")), *chance.sample(USUAL, 3)]
+    for some, number in ((troubles, (0, 1, 1, 3)), (usual, (0, 0, 0, 1, 3, 8))):
+        for kind in chance.choices(some, k=chance.choice(number)):
+            near = chance.choice(timed)[0] + chance.uniform(-4.0, 10.0)
+            timed.append((max(1.0, near), kind))
+    return [Fault(round(time, 2), kind, chance.randrange(10_000)) for time, kind in sorted(timed)]

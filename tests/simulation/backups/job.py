@@ -1,0 +1,208 @@
+"""The program of a backup's task: the product's real steps on a simulated pod instance."""
+
+import math
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from enum import Enum
+
+from holdfast.core.repository import steps
+from holdfast.core.repository.caveats import Noticed
+from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import Work
+from holdfast.service.backup_section import UNPACK
+from tests.simulation.backups.data import DUMP, END, TAR, Content, Data, packed
+from tests.simulation.backups.process import Process
+from tests.simulation.backups.repository import PASSWORD, Restic, Storage
+from tests.simulation.clock import START
+
+
+class Defect(Enum):
+    """What is wrong with the commands of svc.yml in one pod instance."""
+
+    FAIL = "fail halfway"
+    HANG = "hang"
+    EXCEED_MEMORY = "take more memory than the container has"
+    REJECT = "reject every backup, in `verify` and `restore-check`"
+
+
+@dataclass(slots=True)
+class Site:
+    """What all jobs share. `defects` are by pod instance, each with its end."""
+
+    storage: Storage
+    data: Data = field(default_factory=Data)
+    defects: dict[str, tuple[Defect, float]] = field(default_factory=dict)
+    wrong_password_until: float = -math.inf
+    members: set[str] = field(default_factory=set)
+    """The instances in which `member` succeeds."""
+    jobs: list["Job"] = field(default_factory=list)
+
+    def defect(self, pod: str) -> Defect | None:
+        defect, until = self.defects.get(pod, (None, 0.0))
+        return defect if self.storage.clock.now < until else None
+
+    @property
+    def password(self) -> str:
+        return "wrong" if self.storage.clock.now < self.wrong_password_until else PASSWORD
+
+
+class Container:
+    """What a job has around it. This one is of another installation, and nothing ends it."""
+
+    installation = "another-installation"
+    skew = 0.0
+
+    def lives(self) -> bool:
+        return True
+
+    def serves(self) -> bool:
+        return True
+
+    def exceed_memory(self) -> None: ...
+    def ended(self, job: "Job", code: int, line: str) -> None: ...
+
+
+class Job:
+    """The ports `Instance` and `Caller`, and the truth about what was done through them."""
+
+    def __init__(self, site: Site, work: Work, content: Content, container: Container) -> None:
+        self.work = work
+        self.content = content
+        self.container = container
+        self.installation = container.installation
+        self.password = site.password
+        self.began = site.storage.clock.now
+        self.read: tuple[bytes, ...] | None = None
+        """The writes that the volume had, once all of them were read from a consistent copy."""
+        self.troubled = False
+        """Whether a call to the repository has met a fault."""
+        self.code: int | None = None
+        self._site = site
+        self._clock = site.storage.clock
+        self.process = Process(self._clock, self._run, container.lives)
+        site.jobs.append(self)
+        if work.timeout:
+            late = Failed(f"it took more than {work.timeout:.0f} s", Trouble.TIMED_OUT)
+            self._clock.after(work.timeout, lambda: self._time_out(late))
+
+    def _run(self) -> None:
+        try:
+            code, line = 0, steps.carry_out(self.work, self)
+        except Failed as error:
+            code, line = int(error.trouble), str(error)
+        self.code = code
+        self.container.ended(self, code, line)
+
+    def _time_out(self, error: Failed) -> None:
+        self.troubled = self.troubled or self.code is None
+        self.process.interrupt(error)
+
+    @property
+    def alive(self) -> bool:
+        return self.process.alive
+
+    def wait(self, seconds: float | None) -> None:
+        self.process.wait(seconds)
+
+    def freeze(self, lasts: Callable[[], bool]) -> None:
+        self.process.freeze(lasts)
+
+    def now(self) -> float:
+        return START + self._clock.now + self.container.skew
+
+    def say(self, text: str) -> None:
+        """Nobody reads the log of the task."""
+
+    def repository(self, folder: str) -> Restic:
+        return Restic(self._site.storage, folder, self)
+
+    def ask(self, command: str, variables: Mapping[str, str]) -> tuple[int, str]:
+        if command == self.work.commands.member:
+            self.wait(0.2)
+            return int(self.work.instance not in self._site.members), ""
+        return (1, "no") if self.run_command() in (Defect.FAIL, Defect.REJECT) else (0, "")
+
+    def run_command(self) -> Defect | None:
+        """Take the time of a command of svc.yml, and return the defect that it meets."""
+        self.wait(self._clock.between(0.2, 2.0))
+        defect = self._site.defect(self.work.instance)
+        if defect is Defect.EXCEED_MEMORY:
+            self.container.exceed_memory()
+            self.wait(None)
+        while self._site.defect(self.work.instance) is Defect.HANG:
+            self.wait(10.0)
+        return defect
+
+    def is_half_restored(self) -> bool:
+        return self.content.marked
+
+    def has_files(self) -> bool:
+        return bool(self.content.writes)
+
+    def links_out(self) -> Sequence[str]:
+        return ()
+
+    def noticed(self) -> Sequence[Noticed]:
+        return ()
+
+    def notes(self) -> Mapping[str, str]:
+        return {"VERSION": "1"}
+
+    @contextmanager
+    def data(self) -> Iterator[Iterator[bytes]]:
+        yield self._blocks()
+
+    def _blocks(self) -> Iterator[bytes]:
+        by_command, serves = bool(self.work.commands.command), self.container.serves
+        if by_command and not serves():
+            raise Failed("`command` cannot connect to the server", Trouble.COMMAND_FAILED)
+        if serves():
+            self._site.data.write(self.content)
+        writes, torn = tuple(self.content.writes), False
+        blocks = packed(writes, by_command)
+        for number, block in enumerate(blocks):
+            if number == len(blocks) // 2 and self.run_command() is Defect.FAIL:
+                raise Failed("`command` ended with exit code 1", Trouble.COMMAND_FAILED)
+            torn = torn or (self.work.snapshot == "stop" and serves())
+            yield block
+        self.read = None if torn else writes
+
+    @contextmanager
+    def restoring(self) -> Iterator["Target"]:
+        content = self.content
+        content.writes, content.marked, content.filled = [], True, True
+        yield Target(content, self.run_command)
+        self.wait(0.2)
+        content.marked = False
+
+    @contextmanager
+    def testing(self, length: int) -> Iterator["Target"]:
+        yield Target(Content("stand-in"), self.run_command)
+
+
+class Target:
+    """The port `Target`. Like `cat > file`, `restore` takes whatever it gets."""
+
+    def __init__(self, content: Content, run_command: Callable[[], Defect | None]) -> None:
+        self._content = content
+        self._run_command = run_command
+
+    def has_files(self) -> bool:
+        return bool(self._content.writes)
+
+    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
+        unpacks = command in ("", UNPACK)
+        for number, block in enumerate(blocks):
+            if number == 0 and unpacks and block != TAR:
+                raise Failed("tar: This does not look like a tar archive", Trouble.COMMAND_FAILED)
+            if number == 2 and self._run_command() is Defect.FAIL:
+                raise Failed("`restore` ended with exit code 1", Trouble.COMMAND_FAILED)
+            if block == END and unpacks:
+                return
+            if block not in (END, TAR if unpacks else DUMP):
+                self._content.writes.append(block)
+
+    def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
+        if self._run_command() in (Defect.FAIL, Defect.REJECT):
+            raise Failed(f"`{key}` ended with exit code 1", Trouble.COMMAND_FAILED)

@@ -1,0 +1,176 @@
+"""Judges what the repository has. The product's listing is the claim, the storage is the truth.
+
+COMPLETE: a backup that is listed as complete has exactly the data of its volume. It rests on no
+block that was gone when it began, and the next one marks those that have lost blocks.
+
+KEEP: retention removes neither the last backup of some data, nor one of another installation. A
+backup that is still listed loses nothing by a removal.
+
+SPARED: retention removes no backup that is being restored, or whose restore waits.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from holdfast.core.repository.contents import Stored, backups_in
+from holdfast.core.repository.manifest import FILE
+from tests.simulation.backups.data import packed
+from tests.simulation.backups.job import Job
+from tests.simulation.backups.repository import Caller, Folder, Saved, Storage, Watch
+
+
+@dataclass(slots=True)
+class Made:
+    """The truth about a backup. `deleted` is when an operator removed it."""
+
+    saved: Saved
+    job: Job
+    manifest: Saved | None = None
+    deleted: float | None = None
+
+    @property
+    def id(self) -> str:
+        return self.saved.id[:8]
+
+    @property
+    def writes(self) -> tuple[bytes, ...]:
+        return self.job.read or ()
+
+
+class RepositoryJudge(Watch):
+    """`made` has all backups that ever were, by their short ids. `is_in_use` tells whether a
+    restore has needed one for so long that a job could be ended."""
+
+    def __init__(
+        self, storage: Storage, violate: Callable[[str, str], None], note: Callable[[str], None]
+    ) -> None:
+        self.made: dict[str, Made] = {}
+        self.is_in_use: Callable[[str], bool] = lambda id_: False
+        self._storage = storage
+        self._violate = violate
+        self._note = note
+        self._judged: set[str] = set()
+        storage.watch = self
+
+    def made_by(self, job: Job) -> Made | None:
+        return next((each for each in self.made.values() if each.job is job), None)
+
+    def exists(self, made: Made) -> bool:
+        return made.saved.id in self._folder(made).snapshots
+
+    def can_read(self, made: Made) -> bool:
+        return self._folder(made).can_read(made.saved)
+
+    def _folder(self, made: Made) -> Folder:
+        return self._storage.folders[made.saved.folder]
+
+    def failed(self, by: Caller) -> None:
+        if isinstance(by, Job):
+            by.troubled = True
+
+    def saved(self, folder: Folder, saved: Saved, by: Caller) -> None:
+        if not isinstance(by, Job):
+            return
+        if saved.file == by.work.name:
+            self.made[saved.id[:8]] = Made(saved, by)
+        elif saved.file == FILE and (made := self.made_by(by)) is not None:
+            made.manifest = saved
+        for listed in _listed(folder):
+            if listed.short_id not in self._judged:
+                self._judged.add(listed.short_id)
+                self._judge_new(folder, self.made[listed.short_id])
+
+    def _judge_new(self, folder: Folder, made: Made) -> None:
+        job, name = made.job, f"{made.id} of {made.job.work.instance}"
+        whole = packed(made.writes, by_command=bool(job.work.commands.command))
+        if job.read is None or list(made.saved.blocks) != whole:
+            self._violate("COMPLETE", f"{name} is listed, and is no consistent copy of all data")
+        elif job.content.filled and job.content.marked:
+            self._violate("COMPLETE", f"{name} is listed, and is of a half restored volume")
+        elif _lost_before(folder, made, job.began):
+            self._violate("COMPLETE", f"{name} rests on blocks that were gone before it began")
+
+    def job_ended(self, job: Job) -> None:
+        new = self.made_by(job)
+        if new is not None and new.manifest is None:
+            self._note("a backup without its manifest")
+        if new is None or job.code != 0 or job.troubled:
+            return
+        folder = self._folder(new)
+        for listed in _listed(folder):
+            if not _lost_before(folder, self.made[listed.short_id], job.began):
+                continue
+            self._note("a backup after a loss of blocks")
+            if not listed.damaged:
+                text = f"{listed.short_id} has lost blocks, and is not marked after {new.id}"
+                self._violate("COMPLETE", text)
+
+    def forgot(self, folder: Folder, gone: Sequence[Saved], by: Caller) -> None:
+        for made in list(self.made.values()):
+            if made.manifest in gone and self.exists(made):
+                copies = (s for s in folder.snapshots.values() if s.tags == made.manifest.tags)
+                made.manifest = next(copies, None)
+                if made.manifest is None:
+                    self._violate("KEEP", f"{made.id} is still there, and its manifest is removed")
+            if made.saved not in gone:
+                continue
+            if not isinstance(by, Job):
+                made.deleted = self._storage.clock.now
+                self._note("a deletion")
+            elif by.installation != made.job.installation:
+                self._violate("KEEP", f"{made.id} is removed by another installation")
+            elif self.is_in_use(made.id) and not by.troubled:
+                self._violate("SPARED", f"{made.id} is removed, and a restore needs it")
+            elif made.manifest is not None and folder.can_read(made.saved):
+                self._judge_removal(made, by)
+        if isinstance(by, Job):
+            self._note_what_stays(folder, by)
+
+    def _judge_removal(self, made: Made, by: Job) -> None:
+        self._note("a removal by `keep`")
+        if not any(self._stands_in(other, made, by.began) for other in self.made.values()):
+            name = f"{made.id} of {made.job.work.instance}"
+            self._violate("KEEP", f"{name} is removed, and no other backup has its data")
+
+    def _stands_in(self, other: Made, made: Made, since: float) -> bool:
+        """Return whether it has that data, or had it as far as one could know at that time."""
+        there = self.exists(other) or (other.deleted is not None and other.deleted >= since)
+        return (
+            there
+            and other.manifest is not None
+            and set(other.writes) >= set(made.writes)
+            and not _lost_before(self._folder(other), other, since)
+        )
+
+    def _note_what_stays(self, folder: Folder, by: Job) -> None:
+        for each in self.made.values():
+            if each.saved.id not in folder.snapshots:
+                continue
+            if each.job.installation != by.installation:
+                self._note("a removal beside another installation")
+            elif not set(each.writes) <= set(by.content.writes):
+                self._note("a removal beside the last backup of former data")
+
+    def deleted_unconfirmed(self, id_: str, listed: Sequence[str]) -> None:
+        """The core lets an operator delete a good backup without `--yes-last`."""
+        origin = self.made[id_].writes[:1]
+        if not any(other != id_ and self.made[other].writes[:1] == origin for other in listed):
+            self._violate("KEEP", f"{id_} is the last backup of its data, and may be deleted")
+
+    def deleted(self, id_: str) -> None:
+        """An operator is told that the backup was deleted."""
+        if self.exists(self.made[id_]):
+            self._violate("KEEP", f"{id_} counts as deleted, and is still there")
+
+    def pruned(self, folder: Folder, by: Caller) -> None:
+        for saved in folder.snapshots.values():
+            if any(each not in folder.blocks and each not in folder.lost for each in saved.blocks):
+                self._violate("KEEP", f"blocks of {saved.id[:8]} are pruned, which is listed")
+
+
+def _listed(folder: Folder) -> list[Stored]:
+    return [each for each in backups_in(folder.name, folder.listing()) if each.complete]
+
+
+def _lost_before(folder: Folder, made: Made, time: float) -> bool:
+    return any(folder.lost.get(block, time) < time for block in made.saved.blocks)

@@ -1,0 +1,87 @@
+"""Judges restores by the data that arrives.
+
+RESTORED: a server starts only on exactly the data of the backup that an operator chose. A restore
+of all instances leaves out no part of the data.
+"""
+
+from collections.abc import Callable, Mapping
+
+from holdfast.core.records.pods import Pod
+from holdfast.core.repository.work import Mode
+from tests.simulation.backups.data import Content
+from tests.simulation.backups.job import Job
+from tests.simulation.backups.repository_judge import Made
+from tests.simulation.backups.services import Kind
+
+
+class RestoreJudge:
+    """`asked` are the ids that operators have typed. `parts` are the instances that had data when
+    a job began."""
+
+    def __init__(
+        self,
+        kind: Kind,
+        made: Mapping[str, Made],
+        violate: Callable[[str, str], None],
+        note: Callable[[str], None],
+    ) -> None:
+        self.asked: set[str] = set()
+        self.parts: dict[Job, set[str]] = {}
+        self._kind = kind
+        self._made = made
+        self._violate = violate
+        self._note = note
+        self._chosen: dict[str, Made] = {}
+        """The backup that each new volume is to get."""
+
+    def stored(self, before: Mapping[str, Pod], pods: Mapping[str, Pod]) -> None:
+        """The records of the instances have changed."""
+        sources = {name: self._made[p.source.snapshot] for name, p in pods.items() if p.source}
+        for name, made in sources.items():
+            if (held := pods[name].reservation) is not None:
+                self._chosen[held.volumes[0].id] = made
+        if any(name not in before or before[name].source != pods[name].source for name in sources):
+            self._judge_choice(sources)
+
+    def _judge_choice(self, sources: Mapping[str, Made]) -> None:
+        for name, made in sources.items():
+            if self._kind is not Kind.COPIES and made.job.work.instance != name:
+                self._violate("RESTORED", f"{name} gets {made.id} of {made.job.work.instance}")
+            if self._kind is not Kind.SHARDS and made.id not in self.asked:
+                self._violate("RESTORED", f"{name} gets {made.id}, which nobody chose")
+        if self._kind is not Kind.SHARDS:
+            return
+        self._note("a restore of all shards")
+        named = [made for made in sources.values() if made.id in self.asked]
+        if not any(self.parts.get(made.job, set()) <= sources.keys() for made in named):
+            ids = ", ".join(made.id for made in sources.values())
+            self._violate("RESTORED", f"only {sorted(sources)} get {ids}: a part is left out")
+        elif not any(all(_is_no_later(each, made) for each in sources.values()) for made in named):
+            self._violate("RESTORED", "a shard gets a later backup than the one that was chosen")
+
+    def job_ended(self, job: Job) -> None:
+        if job.work.mode is not Mode.RESTORE:
+            return
+        made = self._made[job.work.backup_id[:8]]
+        if job.code != 0:
+            self._note("a restore that fails")
+        elif tuple(job.content.writes) != made.writes:
+            self._violate("RESTORED", f"{made.id} counts as restored, and has other data")
+        elif bool(made.job.work.commands.command) != bool(job.work.commands.command):
+            self._note("a restore after a change of the method")
+
+    def server_starts(self, pod: str, content: Content) -> None:
+        made = self._chosen.get(content.volume)
+        if content.used or made is None:
+            return
+        self._note("a server on restored data")
+        if content.marked or tuple(content.writes) != made.writes:
+            has = f"{len(content.writes)} writes, not the {len(made.writes)} of {made.id}"
+            self._violate("RESTORED", f"the server of {pod} starts on {has}")
+
+
+def _is_no_later(one: Made, chosen: Made) -> bool:
+    """A later backup may have the damage that the restore is to undo."""
+    mine, other = one.job, chosen.job
+    same_run = mine.work.run == other.work.run
+    return mine.installation == other.installation and (same_run or mine.began <= other.began)

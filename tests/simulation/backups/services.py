@@ -1,0 +1,83 @@
+"""The services whose backups are simulated: one pod type `db`, with one section in `backups`."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+from functools import cache
+
+from holdfast.service.load import loads
+from holdfast.service.model import ServiceSpec, backup_task, trial_plan
+
+POD, NAME, REPOSITORY = "db", "data", "archive"
+
+BACK_UP, VERIFY = backup_task(NAME), trial_plan(NAME)
+"""The plans."""
+
+TIMEOUT = 60
+"""The seconds that the backup of one instance may take."""
+
+DEFINITION = """
+name: sim
+scheduler: {{principal: sim-principal, user: nobody, zookeeper: "zk:2181"}}
+pods:
+  db:
+    count: {count}
+    allow-decommission: true
+    min-ready-secs: 0
+    {copies}
+    volume: {{path: data, type: ROOT, size: 100}}
+    tasks:
+      server: {{goal: RUNNING, cmd: run, cpus: 0.5, memory: 128}}
+backups:
+  data:
+    pod: db
+    to: archive
+    timeout: {timeout}s
+    keep: {{last: {keep}}}
+    verify: {{every: 4m, command: inspect}}
+    check-every: 5m
+    restore-check: can-restore
+    prune: drop-logs
+    {more}
+"""
+
+
+class Kind(StrEnum):
+    """How the data is spread over the instances."""
+
+    SINGLE = "single"
+    APART = "apart"
+    """Each instance has data of its own, and is restored alone."""
+    SHARDS = "shards"
+    """Each instance has a part of the data, and all are restored together."""
+    COPIES = "copies"
+    """All have the same data, and one backs up for all."""
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """What operators change in svc.yml. `snapshot` is "" for a `command`."""
+
+    kind: Kind
+    count: int
+    keep: int
+    snapshot: str
+    schedule: str
+
+
+@cache
+def definition(settings: Settings) -> ServiceSpec:
+    more = [f"snapshot: {settings.snapshot}"]
+    if not settings.snapshot:
+        more = ["command: dump", "restore: load"]
+    if settings.schedule:
+        more.append(f'schedule: "{settings.schedule}"')
+    if settings.kind is Kind.COPIES:
+        more.append("member: is-standby")
+    text = DEFINITION.format(
+        count=settings.count,
+        copies="min-serving-copies: 1" if settings.kind in (Kind.SHARDS, Kind.COPIES) else "",
+        timeout=TIMEOUT,
+        keep=settings.keep,
+        more="\n    ".join(more),
+    )
+    return loads(text, source="svc.yml", read_template=str, environment={})

@@ -1,0 +1,26 @@
+"""SPARED: the only backup is restored while the next one is being made."""
+
+from holdfast.core import core
+from tests.simulation.backups.faults import DEPLOYED
+from tests.simulation.faults import Fault
+from tests.simulation.run import BACKUPS, run
+
+SEED = 8
+"""One instance, `keep: {last: 1}`, and no schedule."""
+STORY = (
+    Fault(DEPLOYED, "backup_now", 0),
+    Fault(80.0, "backup_now", 0),
+    Fault(84.0, "backup_restore", 4),
+)
+
+
+def test_the_backup_stays_and_is_restored():
+    outcome = run(SEED, STORY, service=BACKUPS)
+    assert outcome.violations == ()
+    assert {"a result cancelled", "a server on restored data"} <= outcome.seen
+
+
+def test_it_is_seen_if_the_backup_goes_on(monkeypatch):
+    monkeypatch.setattr(core, "give_way_to_restores", lambda *_: None)
+    violations = run(SEED, STORY, service=BACKUPS).violations
+    assert any(text.startswith("SPARED:") for text in violations)

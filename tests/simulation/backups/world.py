@@ -1,0 +1,301 @@
+"""A simulated cluster with one service, its data, and the repository of its backups."""
+
+import random
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from holdfast.core import events as ev
+from holdfast.core.records.encode import retired_from_json
+from holdfast.core.records.pods import Pod
+from holdfast.core.repository.work import Mode
+from holdfast.state.store import Writes
+from tests.simulation.backups.agent import BackupAgent, is_server
+from tests.simulation.backups.data import Content
+from tests.simulation.backups.job import Container, Defect, Job, Site
+from tests.simulation.backups.operator import Operator
+from tests.simulation.backups.repository import PASSWORD, Storage
+from tests.simulation.backups.repository_judge import RepositoryJudge
+from tests.simulation.backups.restore_judge import RestoreJudge
+from tests.simulation.backups.run_judge import RunJudge
+from tests.simulation.backups.services import POD, TIMEOUT, Kind, Settings, definition
+from tests.simulation.backups.stop_judge import RECOVERY_SECONDS, StopJudge
+from tests.simulation.machine import Executor, Task
+from tests.simulation.scheduler import Scheduler
+from tests.simulation.world import CONVERGE_SECONDS, World
+
+MACHINES = 3
+TICK_SECONDS = 8.0
+LOOK_SECONDS = 5.0
+KILL_SECONDS = 4.0
+"""A backup may go on so long after a restore was typed."""
+
+
+class LazyScheduler(Scheduler):
+    """Takes more events at once, and looks at the clock less often: each step costs the same."""
+
+    def _cycle_soon(self, low: float, high: float) -> None:
+        super()._cycle_soon(low, high * 30)
+
+    def _tick(self) -> None:
+        if self.alive:
+            if self._clock.now - self._last_cycle >= TICK_SECONDS / 2:
+                self._inbox.append(ev.Tick())
+                self._cycle_soon(0.0, 0.0)
+            self._clock.after(TICK_SECONDS, self._tick)
+
+
+def settings_of(seed: int) -> Settings:
+    chance = random.Random(f"backups {seed}")
+    kind = list(Kind)[seed % len(Kind)]
+    return Settings(
+        kind,
+        count=1 if kind is Kind.SINGLE else 2,
+        keep=chance.choice((1, 1, 2)),
+        snapshot=chance.choice(("", "", "stop", "clone")),
+        schedule=chance.choice(("", "", "*/2 * * * *", "* * * * *")),
+    )
+
+
+class BackupWorld(World):
+    """`settings` are those that the operator wants. `calm_since` is the end of the last fault of
+    anything but the repository and the commands of svc.yml."""
+
+    scheduler_type = LazyScheduler
+    agent_type = BackupAgent
+    gives_up = False
+    """Whether a restore fails, and neither the former volumes nor another backup are left."""
+    _healed = False
+
+    def __init__(self, seed: int, settings: Settings | None = None) -> None:
+        self.settings = settings or settings_of(seed)
+        super().__init__(seed, definition(self.settings), MACHINES)
+        self.site = Site(Storage(self.clock), members={f"{POD}-{seed // 4 % 3}"})
+        self.calm_since = -RECOVERY_SECONDS
+        self.seen: set[str] = set()
+        """The situations that have occurred, so that tests know what the seeds cover."""
+        self.operator = Operator(self)
+        self._planned: list[tuple[int, float, Callable[[], None]]] = []
+        self._retired: set[str] = set()
+        self._hanging: list[str] = []
+        violate, note, now = self.judge.violate, self.seen.add, lambda: self.clock.now
+        self.backups = RepositoryJudge(self.site.storage, violate, note)
+        self.backups.is_in_use = self._is_in_use
+        self.restores = RestoreJudge(self.settings.kind, self.backups.made, violate, note)
+        self.stops = StopJudge(self.site.jobs, self._serves, now, violate, note)
+        self.runs = RunJudge(self.backups.made, now, violate, note)
+        for agent in self.agents:
+            agent.host = self
+        self._look()
+
+    @property
+    def installation(self) -> str:
+        return self.master.allocator.framework_id or ""
+
+    @property
+    def pods(self) -> Mapping[str, Pod]:
+        """The instances as they are stored."""
+        return self.judge.plans.pods
+
+    @property
+    def is_together(self) -> bool:
+        """Whether all instances are restored at once."""
+        return self.settings.kind in (Kind.SHARDS, Kind.COPIES)
+
+    def content_of(self, name: str) -> Content | None:
+        held = self.pods[name].reservation if name in self.pods else None
+        return self.site.data.on(held.volumes[0].id) if held else None
+
+    def change(self, **changes: object) -> None:
+        """The operator restarts the scheduler with another svc.yml."""
+        settings = replace(self.settings, **changes)
+        if settings != self.settings:
+            self.settings = settings
+            self.calm_since = self.clock.now
+            self.log(f"operator: svc.yml gets {changes}")
+            self.update_to(definition(settings))
+
+    def during_next_job(self, seconds: float, action: Callable[[], None], skip: int) -> None:
+        """Do it so long after the begin of the next job, or of a later one."""
+        self._planned.append((skip, seconds, action))
+
+    # -- what the judges are told ---------------------------------------------------------------
+
+    def _stored(self, writes: Writes) -> None:
+        before = dict(self.pods)
+        for path, data in writes:  # a restore takes effect long after its command
+            if path.startswith("retired/") and data and data["reason"]["code"] == "from_backup":
+                self._given_up_for_restore(path, retired_from_json(data).pod)
+        super()._stored(writes)
+        self.restores.stored(before, self.pods)
+        self.stops.stored(before, self.pods)
+        self.runs.stored(writes, self.newest.decided_at)
+
+    def _given_up_for_restore(self, path: str, name: str) -> None:
+        if path not in self._retired:
+            self._retired.add(path)
+            self._get_other_data("", name)
+
+    def _is_in_use(self, id_: str) -> bool:
+        """Other faults may keep the command from the scheduler, or the kill from the agent."""
+        typed, answer = self.operator.restoring.get(id_, (None, None))
+        if typed is None or not self.calm_since < typed < self.clock.now - KILL_SECONDS:
+            return False
+        sources = (pod.source.snapshot for pod in self.pods.values() if pod.source)
+        return not answer.done() or id_ in sources
+
+    def _serves(self, id_: str) -> bool:
+        return any(a.reachable and id_ in a.tasks and a.tasks[id_].alive for a in self.agents)
+
+    def _look(self) -> None:
+        if not self._is_calm():
+            self.calm_since = self.clock.now + LOOK_SECONDS
+        self.stops.look(self.calm_since, self.pod_names())
+        self.clock.after(LOOK_SECONDS, self._look)
+
+    def _is_calm(self) -> bool:
+        now, faults = self.clock.now, self.newest.faults
+        return (
+            (self.newest.listens or now < 2 * LOOK_SECONDS)
+            and not faults.calls
+            and not self.master.drop_operations
+            and now > max(self.records.away_until, self.records.slow_until)
+            and not self.master.schedule.drained
+            and not self.newest.view.upkeep.cordons
+            and all(
+                (agent.reachable or now < 2 * LOOK_SECONDS)
+                and not (agent.fail_launches or agent.updates.lose or agent.orphans)
+                for agent in self.agents
+            )
+        )
+
+    def server_starts(self, task: Task, executor: Executor) -> None:
+        content = self.site.data.on(executor.volumes[0])
+        self.restores.server_starts(task.pod, content)
+        self.stops.server_starts(task.pod, task.id)
+        peers = self.pods if self.settings.kind is Kind.COPIES else ()
+        self.site.data.start(content, filter(None, map(self.content_of, peers)))
+
+    def job_starts(self, job: Job, task: Task) -> None:
+        self.log(f"{job.work.instance} begins to {job.work.mode.value} {job.work.backup_id}")
+        contents = {name: self.content_of(name) for name in self.pod_names()}
+        launched = self.judge._configs[task.config_id].pod(POD).count
+        self.restores.parts[job] = {
+            name
+            for name, content in list(contents.items())[:launched]
+            if content is not None and content.used
+        }
+        self.runs.job_starts(job, self.calm_since)
+        for skip, seconds, action in self._planned:
+            if not skip:
+                self.clock.after(seconds, lambda action=action: self._healed or action())
+        self._planned = [(skip - 1, *rest) for skip, *rest in self._planned if skip]
+
+    def job_ended(self, job: Job, line: str) -> None:
+        self.log(f"{job.work.mode.value} of {job.work.instance} ends with {job.code}: {line}")
+        self.seen.add(f"{job.work.mode.value} ends with {job.code}")
+        self.backups.job_ended(job)
+        self.restores.job_ended(job)
+
+    def job_ends_container(self, job: Job) -> None:
+        self.log(f"{job.work.mode.value} of {job.work.instance} exceeds the memory")
+        self.seen.add("a container ended by its backup")
+        self.runs.job_ends_container(job)
+
+    # -- the end of a run -----------------------------------------------------------------------
+
+    def heal(self) -> None:
+        """The commands of an instance that hang go on doing so, until the others are backed up."""
+        super().heal()
+        self._healed, site = True, self.site
+        site.storage.faults.clear()
+        site.wrong_password_until = 0.0
+        for folder in site.storage.folders.values():  # the first may have got the wrong one
+            folder.password = PASSWORD
+        hanging = [name for name in self.pod_names() if site.defect(name) is Defect.HANG]
+        site.defects.clear()
+        self._hanging = hanging[:1] if len(self.pod_names()) > 1 else []
+
+    def settle(self) -> None:
+        """All servers come back, each instance gets a backup, and each backup is restored."""
+        for step in (self._let_all_serve, self._back_up_all, self._restore_all):
+            if not self.judge.violations and not self.gives_up:
+                step()
+
+    def _wait(self, seconds: float, done: Callable[[], bool]) -> bool:
+        deadline = self.clock.now + seconds
+        while not done() and not self.judge.violations and self.clock.now < deadline:
+            self.clock.run_until(self.clock.now + 2.0)
+        return bool(done() or self.judge.violations)
+
+    def _down(self) -> list[str]:
+        """Return the instances that do not serve with the definition that the operator wants."""
+        serving = {
+            executor.volumes[0]
+            for agent in self.agents
+            for executor in agent.executors.values()
+            if any(
+                task.state == "TASK_RUNNING" for task in executor.tasks.values() if is_server(task)
+            )
+        }
+        ready = self.newest.listens and self.target == definition(self.settings)
+        return [
+            name
+            for name in self.pod_names()
+            if not ready or (data := self.content_of(name)) is None or data.volume not in serving
+        ]
+
+    def _let_all_serve(self) -> None:
+        deadline = self.clock.now + CONVERGE_SECONDS
+        while not self._wait(90.0, lambda: self.gives_up or not self._down()):
+            if self.clock.now > deadline:
+                self.judge.violate("LIVENESS", f"{self._down()} do not serve")
+                return
+            self._let_go()
+            self._replace_the_lost()
+            self.operator.leave_failing_restores()
+
+    def _back_up_all(self, again: bool = True) -> None:
+        """RUN: the schedule, or else an operator, gets a backup of each healthy instance."""
+        since, names = self.clock.now, set(self.pod_names()) - set(self._hanging)
+        for name in self._hanging:
+            self.seen.add("a backup beside an instance that hangs")
+            self.site.defects[name] = (Defect.HANG, float("inf"))
+
+        def lacking() -> set[str]:
+            made = {
+                each.job.work.instance
+                for each in self.backups.made.values()
+                if each.manifest and each.job.began > since and each.job in self.restores.parts
+            }
+            return set() if made and self.settings.kind is Kind.COPIES else names - made
+
+        seconds = 3 * TIMEOUT * len(self.pod_names()) + 120.0
+        if self.calm_since > since - RECOVERY_SECONDS:
+            seconds += 2 * RECOVERY_SECONDS
+        if not self.operator.relies_on_schedule():
+            self.operator.back_up_until_answered()
+        done = self._wait(seconds, lambda: not lacking())
+        self.site.defects.clear()
+        if not done and again and self.calm_since > since:  # a host was still in maintenance
+            self._let_all_serve()
+            self._back_up_all(again=False)
+        elif not done:
+            self.judge.violate("RUN", f"{sorted(lacking())} get no backup in {seconds:.0f} s")
+
+    def _restore_all(self) -> None:
+        """COMPLETE: each backup that is listed, and has all its blocks, gives its data back."""
+        jobs = {}
+        for listed in self.operator.listing().backups:
+            work = self.backups.made[listed.id].job.work
+            work = work._replace(mode=Mode.RESTORE, backup_id=listed.id, timeout=0.0)
+            jobs[listed.id] = Job(self.site, work, Content("spare"), Container())
+        self._wait(TIMEOUT, lambda: all(job.code is not None for job in jobs.values()))
+        for id_, job in jobs.items():
+            made = self.backups.made[id_]
+            restored = job.code == 0 and tuple(job.content.writes) == made.writes
+            if not restored and self.backups.exists(made) and self.backups.can_read(made):
+                self.judge.violate("COMPLETE", f"{id_} is listed, and cannot be restored")
+
+    def close(self) -> None:
+        for process in (*(job.process for job in self.site.jobs), *self.operator.processes):
+            process.kill()

@@ -1,0 +1,154 @@
+"""What restic cannot read is not taken for absent, lost or unused, and its cache proves nothing."""
+
+import http.server
+import json
+import os
+import re
+import shutil
+import socket
+import subprocess
+from datetime import UTC, datetime
+
+import pytest
+
+from holdfast.backup.agent import commands
+from holdfast.backup.agent import restic as port
+from holdfast.backup.agent.restic import URL, Options, Restic
+from holdfast.backup.agent.restic_locks import is_left_behind
+from holdfast.core.repository import upkeep
+from holdfast.core.repository.trouble import Trouble
+from tests.restics import current, restic  # noqa: F401
+from tests.unit.backup.archive import FOLDER, Archive, corrupt, needs_restic, wait_until
+from tests.unit.backup.shelf import Shelf
+from tests.unit.backup.test_restic import failure_of, serving
+
+pytestmark = [needs_restic, pytest.mark.slow]
+
+
+@pytest.fixture
+def archive(tmp_path, restic):  # noqa: F811
+    return Archive(tmp_path)
+
+
+def refusing(root, refused):
+    """Return a REST server for reading, which answers 403 for paths with a text in `refused`."""
+
+    class Server(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            path, code, body = root / self.path.lstrip("/"), 200, b""
+            if any(each in self.path for each in refused):
+                code = 403
+            elif path.is_dir():
+                files = [each for each in path.rglob("*") if each.is_file()]
+                body = json.dumps([{"name": f.name, "size": f.stat().st_size} for f in files])
+                body = body.encode()
+            else:
+                body = next(path.parent.rglob(path.name)).read_bytes()
+                if part := re.fullmatch(r"bytes=(\d+)-(\d+)", self.headers.get("Range", "")):
+                    code, body = 206, body[int(part[1]) : int(part[2]) + 1]
+            self.send_response(code)
+            self.send_header("Content-Type", "application/vnd.x.restic.rest.v2")
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body if self.command == "GET" else b"")
+
+        do_HEAD = do_GET
+
+    return Server
+
+
+def test_files_that_the_storage_refuses_are_neither_absent_nor_lost(tmp_path):
+    program, archive, refused = current("restic"), Archive(tmp_path), []  # 0.14 tries for a minute
+    archive.save_as_before(os.urandom(100_000))
+    (backup,) = archive.backups()
+    with serving(refusing(tmp_path / "archive", refused)) as url:
+
+        def folder():
+            return Restic(program, {**archive.settings, URL: f"rest:{url}"}, FOLDER)
+
+        assert len(b"".join(folder().read(backup.id, "nightly"))) == 100_000
+        refused[:] = [each.name for each in archive.packs()]
+        assert failure_of(list, folder().read(backup.id, "nightly")).trouble is Trouble.UNREACHABLE
+        assert failure_of(folder().has_blocks, backup.id).trouble is Trouble.UNREACHABLE
+        refused[:] = os.listdir(archive.place / "index")
+        assert failure_of(folder().read_part, 1, 1).trouble is Trouble.UNREACHABLE
+        refused[:] = ["/snapshots/"]
+        assert failure_of(folder().snapshots).trouble is Trouble.UNREACHABLE
+
+
+def test_no_backup_is_removed_while_a_manifest_cannot_be_read(archive):
+    assert archive.run("echo former", data=("former",)) == ""
+    (former,) = archive.backups()
+    assert archive.run("echo one") == ""
+    manifest = archive.place / "snapshots" / former.attached[0]
+    content = manifest.read_bytes()
+    corrupt(manifest)
+    shutil.rmtree(archive.sandbox / commands.FOLDER / "cache")
+    assert archive.run("echo two", keep={"last": 1}) == ""
+    assert (archive.place / "snapshots" / former.id).exists()
+    assert f"snapshots/{manifest.name[:8]}" in archive.told + archive.log
+    assert failure_of(archive.restic().length, manifest.name).trouble is Trouble.UNREACHABLE
+    last = upkeep.readable(archive.restic())[-1]
+    assert archive.run("dump", restore="cat >back", backup_id=last.short_id) == ""
+    manifest.write_bytes(content)
+    assert former in archive.backups()
+
+
+def test_a_list_says_that_a_snapshot_cannot_be_read(tmp_path, restic):  # noqa: F811
+    shelf = Shelf(tmp_path)
+    lost, kept = (shelf.back_up("shop/db-0/nightly", manifest=False) for _ in range(2))
+    corrupt(*shelf.root.glob(f"shop/db-0/nightly/snapshots/{lost}*"))
+    found = shelf.find()
+    assert [each.stored.short_id for each in found.backups] == [kept]
+    assert [f"snapshots/{lost}" in each.why for each in found.unread] == [True]
+
+
+def test_the_cache_does_not_stand_in_for_the_repository(archive):
+    cache = str(archive.folder / "cache")
+    saved = archive.restic(cache=cache).save("file", [], [os.urandom(100_000)])
+    tree = min(archive.packs(), key=lambda each: each.stat().st_size)
+    corrupt(tree)
+    assert failure_of(list, archive.restic(cache=cache).read(saved, "file")).trouble is (
+        Trouble.DAMAGED
+    )
+    assert not archive.restic(cache=cache).read_part(1, 1)
+    assert not tree.exists()
+
+
+@pytest.fixture
+def saving(archive):
+    """A restic that has its lock, and waits for its data."""
+    environment, locks = {**os.environ, **archive.settings}, archive.place / "locks"
+    words = ["restic", "backup", "-q", "--stdin", "--no-cache"]
+    environment[URL] = str(archive.place)
+    with subprocess.Popen(words, env=environment, stdin=subprocess.PIPE) as process:
+        try:
+            wait_until(lambda: [name for name in os.listdir(locks) if len(name) == 64])
+            yield process
+        finally:
+            process.kill()
+
+
+def test_the_lock_of_a_restic_that_runs_on_this_machine_stays(archive, saving):
+    at = datetime.now(UTC).isoformat()
+    lock = {"hostname": socket.gethostname(), "exclusive": False, "time": at, "pid": saving.pid}
+    note = archive.folder / "note"
+    note.write_text(str(saving.pid))
+    callers = (Options(own=True), Options(note=str(note)))
+    assert not any(is_left_behind(lock, each) for each in callers)
+    saving.kill()
+    wait_until(lambda: all(is_left_behind(lock, each) for each in callers))
+
+
+@pytest.mark.parametrize("restic", ["debian"], indirect=True)  # 0.18 tries for half a minute
+def test_a_lock_that_the_storage_does_not_hand_out_stays(archive, saving, monkeypatch):
+    monkeypatch.setattr(port, "LOCK_PAUSE", 1.0)
+    program = archive.folder / "busy"
+    program.write_text(
+        '#!/bin/sh\ntest "$1" = cat && { echo "503 Slow Down" >&2; exit 1; }\nexec restic "$@"\n'
+    )
+    program.chmod(0o700)
+    locks = os.listdir(archive.place / "locks")
+    folder = Restic(str(program), {**os.environ, **archive.settings}, FOLDER, Options(stall=10))
+    assert failure_of(folder.prune).trouble is Trouble.LOCKED
+    assert os.listdir(archive.place / "locks") == locks

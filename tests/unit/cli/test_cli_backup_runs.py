@@ -1,0 +1,116 @@
+"""`backup now --watch` and `backup verify --watch` follow their own run; `backup runs` shows it."""
+
+import json
+
+import pytest
+
+from holdfast.core import events as ev
+from holdfast.core.repository.backing_up import made_line
+from holdfast.core.repository.caveats import Caveat, Noticed
+from holdfast.core.repository.trouble import Trouble
+from holdfast_cli import watch
+from tests.unit.api.serving import client_of
+from tests.unit.core.backups.tasks import (
+    PLAN,
+    VERIFY,
+    deployed,
+    end_with,
+    fail,
+    notes,
+    service,
+    started,
+    succeed,
+    task,
+)
+
+
+@pytest.fixture
+def world():
+    return deployed(service('schedule: "* * * * *"'))
+
+
+@pytest.fixture
+def then(world, source, monkeypatch):
+    """Return a function that lets one thing happen between two looks of a watch."""
+
+    def happen(*things):
+        left = list(things)
+
+        def sleep(_seconds):
+            if left:
+                left.pop(0)()
+            source.view = world.core.view(world.now)
+
+        source.view = world.core.view(world.now)
+        monkeypatch.setattr(watch, "sleep", sleep)
+        return left
+
+    return happen
+
+
+def test_it_waits_for_backups_that_began_after_it_and_prints_their_ids(world, then, run):
+    world.now += 60
+    succeed(world, 0, "0000000a"), started(world, 1)
+    world.order(ev.Verb.PLAN_START, PLAN, by="ann")
+    left = then(
+        lambda: succeed(world, 0, "aaaaaaaa"),
+        lambda: world.step(after=60.0),  # the schedule's next run takes the place of this one
+        lambda: succeed(world, 1, "0000000b"),
+        lambda: succeed(world, 0, "cccccccc"),
+        lambda: succeed(world, 1, "bbbbbbbb"),
+    )
+    result = run("backup", "now", "--watch", "--timeout", "60")
+    assert (result.exit_code, result.stderr, left) == (0, "", [])
+    assert "db-0: backup aaaaaaaa\ndb-1: backup bbbbbbbb" in result.stdout
+
+
+def test_it_fails_with_instance_and_cause(world, then, run, source):
+    world.order(ev.Verb.PLAN_START, PLAN, by="ann")
+    then(
+        lambda: fail(world, 0, Trouble.WRONG_PASSWORD, "wrong password"),
+        lambda: succeed(world, 1, "bbbbbbbb"),
+    )
+    result = run("backup", "now", "--watch", "--timeout", "60")
+    assert result.exit_code == 6
+    assert "db-0: it failed: wrong password" in result.stderr
+    assert "db-1: backup bbbbbbbb" in result.stdout
+
+    (shown,) = json.loads(run("backup", "runs", "--json").stdout)["runs"]
+    assert (shown["run"], shown["by"], shown["status"]) == (1, "ann", "failed")
+    assert [(each["result"], each["trouble"], each["backup"]) for each in shown["instances"]] == [
+        ("failed", "wrong-password", None),
+        ("made", None, "bbbbbbbb"),
+    ]
+    assert "bbbbbbbb" in run("backup", "runs").stdout
+    for path in (f"{PLAN}/2", f"{PLAN}/x", f"{VERIFY}/1", "deploy/1"):
+        assert client_of(source).get(f"/v1/backup-runs/{path}").status_code == 404
+
+
+def test_a_test_restore_that_was_not_carried_out_has_not_passed(world, then, run):
+    world.order(ev.Verb.PLAN_INTERRUPT, PLAN)
+    world.order(ev.Verb.PLAN_START, VERIFY, by="ann")
+    then(lambda: succeed(world, 0), lambda: fail(world, 1, Trouble.FULL, "no room"))
+    result = run("backup", "verify", "--watch", "--timeout", "60")
+    assert (result.exit_code, "db-1: it failed: no room" in result.stderr) == (6, True)
+    assert "backup-nightly is suspended" in run("backup", "runs").stderr
+
+
+def test_a_warning_is_shown_until_a_later_backup_is_without_it(world, then, run):
+    line = made_line("aaaaaaaa", "db-0", "5 bytes", [Noticed(Caveat.KEEP_FAILED, "denied")])
+    world.order(ev.Verb.PLAN_START, PLAN, by="ann")
+    started(world, 0)
+    then(lambda: end_with(world, task(0), 0, line), lambda: succeed(world, 1))
+    watched = run("backup", "now", "--watch", "--timeout", "60")
+    assert watched.exit_code == 0
+    for shown in (watched, run("backup", "runs"), run("health"), run("explain")):
+        assert "WARNING keep-failed" in shown.output
+        assert "denied" in shown.output
+    (shown,) = json.loads(run("backup", "runs", "--json").stdout)["runs"]
+    codes = [[each["code"] for each in result["warnings"]] for result in shown["instances"]]
+    assert codes == [["keep-failed"], []]
+    world.order(ev.Verb.PLAN_START, PLAN, by="ann")
+    fail(world, 0, Trouble.WRONG_PASSWORD), succeed(world, 1)
+    assert "keep-failed" in notes(world)
+    world.order(ev.Verb.PLAN_START, PLAN, by="ann")
+    succeed(world, 0)
+    assert "keep-failed" not in notes(world)

@@ -1,0 +1,101 @@
+"""`holdfast restore` waits for the check, and ends with the addresses or with the way back."""
+
+import pytest
+from click.testing import CliRunner
+
+from holdfast.core.repository.trouble import Trouble
+from holdfast_cli import restore, watch
+from holdfast_cli.connection import Reply
+from tests.unit.api.pictures import Source
+from tests.unit.api.serving import client_of
+from tests.unit.core.backups.saved import restore_backup
+from tests.unit.core.backups.tasks import end_with
+from tests.unit.core.backups.test_restore_order import TASK, deployed, work
+from tests.unit.core.world import ENDS
+
+BEGUN = {"message": "db-0 is being restored", "pod": "db-0"}
+WAITS = {"message": "Nothing was changed", "waits_for": "it is still being checked"}
+
+
+class Scheduler:
+    """The routes on the view of a World. A restore gets the `answers`, and begins with the last."""
+
+    def __init__(self, *answers):
+        self.world, self.answers = deployed(), list(answers)
+        self.source = Source()
+        self.client = client_of(self.source)
+
+    def get(self, *path, good=()):
+        self.source.view = self.world.core.view(self.world.now)
+        answer = self.client.get("/v1/" + "/".join(path))
+        return Reply(answer.status_code, answer.text, answer.json())
+
+    def post(self, *path, query, good):
+        body = self.answers.pop(0)
+        if body is BEGUN:
+            restore_backup(self.world)
+        return Reply(200 if body is BEGUN else 409, "", body)
+
+    def restore(self, *options, typed=""):
+        return CliRunner().invoke(restore.restore, ["1a2b3c4d", *options], typed, obj=self)
+
+
+def test_it_is_repeated_only_while_the_scheduler_waits(monkeypatch):
+    result = Scheduler(WAITS, WAITS, BEGUN).restore("--yes")
+    assert (result.exit_code, result.stderr) == (0, "Waiting: it is still being checked.\n")
+    scheduler = Scheduler(WAITS, {"message": "there is no WAL"}, BEGUN)
+    result = scheduler.restore("--yes")
+    assert (result.exit_code, "no WAL" in result.stderr, scheduler.answers) == (5, True, [BEGUN])
+    monkeypatch.setattr(restore, "PATIENCE_SECONDS", 0.0)
+    assert Scheduler(WAITS, BEGUN).restore("--yes").exit_code == 5
+
+
+@pytest.mark.parametrize(
+    ("disk", "last"),
+    [
+        (1000.0, "No address has changed."),
+        (0.0, "The address of db-0 has CHANGED from 10.0.0.1:2000 to 10.0.0.2:2000."),
+    ],
+)
+def test_the_end_tells_which_addresses_have_changed(monkeypatch, disk, last):
+    scheduler = Scheduler(BEGUN)
+    scheduler.world.behaviour["nightly"] = ENDS
+    scheduler.world.agent_of("db-0-server").free_disk = disk
+    monkeypatch.setattr(watch, "sleep", lambda _: scheduler.world.settle(3))
+    result = scheduler.restore("--yes", "--watch", "--timeout", "30")
+    assert (result.exit_code, result.stdout.splitlines()[-1]) == (0, last)
+
+
+def test_a_restore_that_fails_ends_with_the_way_back_which_explain_and_recover_have_too(
+    monkeypatch,
+):
+    scheduler = Scheduler(BEGUN)
+    world = scheduler.world
+    back = f"`holdfast volumes restore {world.volumes('db-0')[0].id}`"
+
+    def fail(_seconds):
+        work(world)
+        end_with(world, TASK, Trouble.UNREACHABLE, "no answer")
+
+    monkeypatch.setattr(watch, "sleep", fail)
+    result = scheduler.restore("--yes", "--watch", "--timeout", "30")
+    assert (result.exit_code, "no answer" in result.stderr) == (6, True)
+    assert back in result.stderr
+    work(world)  # also during the next try
+    assert back in scheduler.get("explain").data["pods"][0]["reason"]
+    assert back in scheduler.get("recover").data["restores"][0]
+
+
+def test_the_question_tells_of_room_and_of_another_installation(monkeypatch):
+    found = {"instance": "db-0", "at": 0.0, "manifest": {"installation": "before"}}
+    monkeypatch.setattr(restore, "listed_backup", lambda _api, _id: found)
+    scheduler = Scheduler(BEGUN)
+    told = scheduler.restore(typed="n\n").output
+    assert "agents need the same room again" in told
+    assert "ANOTHER framework id: before" in told
+    assert scheduler.answers == [BEGUN]
+
+
+def test_no_kept_volumes_are_promised_to_a_pod_without_any():
+    pod = {"shared_volumes": [], "resource_sets": [], "tasks": [{"volumes": []}]}
+    assert "volumes are kept" not in restore._effect(pod, "from 3 h ago")

@@ -1,0 +1,230 @@
+"""Which backups may be restored, in place and for a new service, and which instance gets which."""
+
+import pytest
+
+from holdfast.core.backups.choice import first_sources, in_place
+from holdfast.core.errors import CannotRestore
+from holdfast.core.records.catalog import Found, Unread
+from holdfast.core.records.pods import BackupSource
+from holdfast.core.repository.contents import NEEDS_MANIFEST
+from holdfast.core.repository.manifest import FILES, SavedVolume
+from holdfast.core.repository.trouble import Trouble
+from tests.unit.core.backups.saved import INSTALLATION, listed, run_of, saved
+from tests.unit.service.definitions import model
+
+DAY, AT, NOW = 86400, 1700000000.0, 1700100000.0
+SVC_YML = """\
+name: copy
+pods:
+  db:
+    count: 2
+    volume: {path: data, type: ROOT, size: 100}
+    tasks: {server: {goal: RUNNING, cmd: serve, cpus: 1, memory: 32}}
+backups:
+  nightly:
+    {pod: db, to: archive, command: dump, restore: load $RESTORE_TIME, new-identity: rename}
+"""
+COPIES = SVC_YML.replace("count: 2", "count: 2\n    min-serving-copies: 1")
+MEMBER = COPIES.replace("{pod: db", "{pod: db, member: is-standby")
+SNAPSHOT = SVC_YML.replace("command: dump, restore: load $RESTORE_TIME", "snapshot: stop")
+ONE = SVC_YML.replace("count: 2", "count: 1")
+
+
+def day(ago, count=2, **said):
+    """The run of so many days ago; its ids are the days and the index."""
+    return run_of(count, str(ago), AT - ago * DAY, **{"run": 9 - ago, **said})
+
+
+def begin(given, svc_yml, *backups, time="", unread=()):
+    return first_sources(model(svc_yml), given, time, listed(*backups, unread=unread), NOW)
+
+
+def restore(id_, svc_yml, *backups, time="", force=False, unread=()):
+    found = listed(*backups, unread=unread)
+    return in_place(model(svc_yml), found.with_id(id_), found, time, force, {INSTALLATION}, NOW)
+
+
+def ids(given, *backups):
+    return [source.snapshot for source in begin(given, SVC_YML, *backups).sources.values()]
+
+
+def test_instances_with_data_of_their_own_begin_with_backups_of_one_run():
+    for chosen in ("10", "11"):
+        assert begin(f"/team/db/{chosen}", SVC_YML, *day(0), *day(1), *day(2)).sources == {
+            "db-0": BackupSource("nightly", "10", service="/team/db", for_all=False),
+            "db-1": BackupSource("nightly", "11", service="/team/db", for_all=False),
+        }
+
+
+def test_a_run_right_after_the_damage_is_not_mixed_with_the_one_before():
+    both = *day(0), *run_of(2, "x", AT + 1.1, run=10)
+    assert (ids("01", *both), ids("x0", *both)) == (["00", "01"], ["x0", "x1"])
+
+
+def test_one_that_missed_the_run_gets_its_last_good_backup_before_and_is_named():
+    failed = day(2, stored={"verified": False})
+    found = begin("10", SVC_YML, *day(0), day(1)[0], *failed, *day(5))
+    assert [source.snapshot for source in found.sources.values()] == ["10", "51"]
+    assert "db-1 has no backup of that run, and gets the OLDER 51 of 2023-11-09" in found.notes[0]
+    with pytest.raises(CannotRestore, match=r"db-1 has no backup of the same run .* first is 01"):
+        ids("10", *day(0), day(1)[0])
+    with pytest.raises(CannotRestore, match="no earlier one that fits"):
+        ids("10", day(1)[0], *day(2, count=3))
+
+
+@pytest.mark.parametrize("old", [False, True])
+def test_the_same_number_under_other_records_or_in_another_installation_is_another_run(old):
+    first = day(2, old=old)[0]
+    others = *day(0, run=first.run, old=old), *day(1, old=old), *day(3, old=old)
+    assert ids("20", first, *others) == ["20", "31"]
+    foreign = saved("f1", "db-1", first.at + 1, run=first.run, installation="other", old=old)
+    assert ids("20", first, foreign, *others) == ["20", "31"]
+
+
+@pytest.mark.parametrize("old", [False, True])
+@pytest.mark.parametrize("svc_yml", [SVC_YML, COPIES])
+@pytest.mark.parametrize(("count", "words"), [(3, "db-2 is LEFT OUT"), (1, "no backup of db-1")])
+def test_a_run_is_not_restored_into_another_number_of_instances(old, svc_yml, count, words):
+    backups = *day(1, count, old=old), *day(0, old=old)
+    for choose in (begin, restore):
+        with pytest.raises(CannotRestore, match=f"{words}.* Set `count` of db to {count}"):
+            choose("10", svc_yml, *backups)
+        assert choose("00", svc_yml, *backups)
+    if svc_yml is COPIES and count == 1:  # db-1 would be empty
+        with pytest.raises(CannotRestore, match=r"with the backup$"):
+            restore("10", svc_yml, *backups, force=True)
+    else:
+        assert words in restore("10", svc_yml, *backups, force=True).notes[0]
+
+
+def test_the_manifest_names_an_instance_whose_backups_are_not_listed():
+    with pytest.raises(CannotRestore, match="db-2 is LEFT OUT"):
+        restore("00", COPIES, *day(0, 3)[:2])
+
+
+def test_whether_one_backed_up_for_all_is_what_the_manifest_says():
+    for_all = saved("01", "db-4", count=5, for_all=True)
+    source = BackupSource("nightly", "01", instance="db-4", for_all=True)
+    assert restore("01", COPIES, for_all).sources() == {"db-0": source}
+    each = restore("01", MEMBER, *day(0)).sources()
+    assert [(one.snapshot, one.for_all) for one in each.values()] == [("00", False), ("01", False)]
+    assert list(restore("01", MEMBER, *day(0, old=True)).sources()) == ["db-0"]
+    with pytest.raises(CannotRestore, match="Give the pod db `min-serving-copies`"):
+        begin("01", SVC_YML, for_all)
+
+
+def test_a_backup_in_another_format_is_unpacked_or_refused():
+    files = day(0, method=FILES, unpacks=True)
+    assert restore("00", SVC_YML, *files).backups == {"db-0": files[0]}
+    with pytest.raises(CannotRestore, match="is only unpacked"):
+        restore("00", SVC_YML, *files, time="2023-11-15T00:00:00Z")
+    for choose in (begin, restore):
+        with pytest.raises(CannotRestore, match="was made with a `command`"):
+            choose("00", SNAPSHOT, *day(0))
+    assert "has no manifest" in restore("00", SNAPSHOT, *day(0, old=True)).notes[0]
+
+
+def test_the_volumes_of_the_backup_must_be_there_and_large_enough():
+    two = day(0, method=FILES, unpacks=True, volumes=(SavedVolume("v", "log", 10),))
+    with pytest.raises(CannotRestore, match=r"volume log, which svc\.yml does not have"):
+        restore("00", SNAPSHOT, *two, force=True)
+    grown = (SavedVolume("v", "data", 600),)
+    with pytest.raises(CannotRestore, match=r"has 500 MB, .* had 600 MB and gets 100 MB"):
+        begin("00", SVC_YML, *day(0, volumes=grown, length=500 * 2**20))
+    assert "may not fit" in begin("00", SVC_YML, *day(0, volumes=grown)).notes[0]
+
+
+def test_a_section_that_was_renamed_or_moved_is_named():
+    with pytest.raises(CannotRestore, match=r"made by `backups\.weekly`.* `to: archive`"):
+        restore("00", SVC_YML, *day(0, name="weekly"))
+    with pytest.raises(CannotRestore, match="Write `to: archive`"):
+        restore("00", SVC_YML.replace("to: archive", "to: other"), *day(0))
+
+
+@pytest.mark.parametrize(
+    ("stored", "why"),
+    [
+        ({"damaged": True, "verified": False}, "is damaged"),
+        ({"unsupported": "it needs teleport"}, "teleport"),
+    ],
+)
+def test_what_cannot_be_read_is_not_forced_also_if_it_is_of_another_instance(stored, why):
+    backups = day(0)[0], day(0, stored=stored)[1]
+    for id_ in ("00", "01"):
+        with pytest.raises(CannotRestore, match=why):
+            restore(id_, COPIES, *backups, force=True)
+        with pytest.raises(CannotRestore, match=why):
+            begin(id_, COPIES, *backups)
+
+
+def test_an_incomplete_backup_is_not_forced():
+    broken = saved(old=True, stored={"tags": (NEEDS_MANIFEST,)})
+    with pytest.raises(CannotRestore, match="is incomplete"):
+        in_place(model(ONE), broken, Found(incomplete=(broken,)), "", True, (), NOW)
+
+
+def test_a_failed_test_needs_force_where_something_stops():
+    failed = day(0, stored={"verified": False})
+    with pytest.raises(CannotRestore, match=r"FAILED its last test restore.* --force"):
+        restore("00", SVC_YML, *failed)
+    assert "FAILED" in restore("00", SVC_YML, *failed, force=True).notes[0]
+    assert "FAILED" in begin("00", SVC_YML, *failed).notes[0]
+
+
+@pytest.mark.parametrize("old", [False, True])
+def test_another_installation_is_named(old):
+    foreign = restore("00", SVC_YML, *day(0, installation="before", old=old))
+    assert "ANOTHER installation of copy, with the framework id before" in foreign.notes[0]
+    assert "ANOTHER" not in " ".join(restore("00", SVC_YML, *day(0, old=old)).notes)
+
+
+def test_no_older_backup_stands_in_for_one_that_cannot_be_listed():
+    unread = [Unread("archive", Trouble.UNREACHABLE, "no answer", "db-1")]
+    with pytest.raises(CannotRestore, match=r"db-1 cannot be listed.* no answer"):
+        restore("00", COPIES, day(0)[0], *day(1), unread=unread)
+    assert restore("00", SVC_YML, day(0, old=True)[0], unread=unread).backups.keys() == {"db-0"}
+
+
+def test_the_point_in_time_holds_for_all_and_is_in_utc():
+    for given in ("2023-11-15T01:00:00+01:00", "2023-11-15T00:00:00"):
+        found = begin("db/00", SVC_YML, *day(0), time=given).sources
+        assert {source.time for source in found.values()} == {"2023-11-15T00:00:00+00:00"}
+
+
+@pytest.mark.parametrize(
+    ("reader", "time", "why"),
+    [
+        ("load", "2023-11-15T00:00:00Z", r"does not use \$RESTORE_TIME"),
+        ("RESTORE_TIMEOUT=3 load", "2023-11-15T00:00:00Z", r"does not use \$RESTORE_TIME"),
+        ("load $RESTORE_TIME", "yesterday", "expected a time such as"),
+        ("load $RESTORE_TIME", "0001-01-01T00:00:00+01:00", "expected a time such as"),
+        ("load $RESTORE_TIME", "2999-01-01T00:00:00Z", "in the future"),
+        ("load $RESTORE_TIME", "2023-11-14T00:00:00Z", "Use backup 10"),
+        ("load $RESTORE_TIME", "2023-11-14T22:20:00Z", "01 of db-1 .*T22:23:20.* Use backup 11"),
+        ("load $RESTORE_TIME", "2022-11-14T00:00:00Z", "There is no earlier backup"),
+    ],
+)
+def test_a_time_that_cannot_be_reached_is_refused(reader, time, why):
+    backups = day(0)[0], day(0, ended=AT + 600)[1], *day(1), *day(2)
+    with pytest.raises(CannotRestore, match=why):
+        restore("00", COPIES.replace("load $RESTORE_TIME", reader), *backups, time=time)
+
+
+def test_a_service_that_was_lost_begins_with_its_own_backup():
+    found = begin("00", SVC_YML.replace(", new-identity: rename", ""), *day(0, old=True))
+    assert found.sources["db-0"] == BackupSource("nightly", "00")
+
+
+@pytest.mark.parametrize(
+    ("given", "svc_yml", "why"),
+    [
+        ("copy/00", SVC_YML, "needs another name"),
+        ("/copy/00", SVC_YML, "needs another name"),
+        ("db/77", SVC_YML, "The latest are 0"),
+        ("db/77", SVC_YML, "Repository second: no answer"),
+        ("db/00", SVC_YML.replace(", new-identity: rename", ""), "has no `new-identity`"),
+    ],
+)
+def test_it_never_begins_empty_or_as_the_original(given, svc_yml, why):
+    with pytest.raises(CannotRestore, match=why):
+        begin(given, svc_yml, *day(0), unread=[Unread("second", Trouble.OTHER, "no answer")])

@@ -1,0 +1,125 @@
+"""Which backups an operator may delete, and what the core says of repositories."""
+
+from dataclasses import replace
+
+import pytest
+
+from holdfast.core import events as ev
+from holdfast.core.backups.repositories import emptied, with_vanished
+from holdfast.core.records.catalog import Found, Place, Unread
+from holdfast.core.records.pods import BackupSource, Predecessor
+from holdfast.core.repository.contents import NEEDS_MANIFEST
+from holdfast.core.repository.trouble import Trouble
+from tests.unit.core.world import RUNS, World
+from tests.unit.made_up_backups import backup_of, manifest_of
+from tests.unit.service.definitions import model
+
+SVC_YML = """\
+name: db
+pods:
+  db:
+    count: 2
+    min-ready-secs: 0
+    volume: {path: data, type: ROOT, size: 100}
+    tasks: {server: {goal: RUNNING, cmd: serve, cpus: 0.1, memory: 32}}
+backups: {nightly: {pod: db, to: archive, command: dump, restore: load}}
+"""
+ID = "aaaaaaaa"
+
+
+@pytest.fixture
+def world():
+    return World(model(SVC_YML), agents=3).settle(20)
+
+
+def made(id_, at, instance="db-0", volume=None, shared=False, **stored):
+    data = {"for_all": True, "data": ("one", "two")} if shared else {}
+    manifest = manifest_of(id_, instance, volume=volume, **data)
+    return backup_of(id_, instance=instance, at=at, manifest=manifest, **stored)
+
+
+def delete(world, found, last=""):
+    return world.order(ev.Verb.BACKUP_DELETE, ID, instance="db-0", last=last, found=found)
+
+
+@pytest.mark.parametrize(
+    ("backups", "is_last"),
+    [
+        ([made(ID, 2)], True),
+        ([made(ID, 2), made("b", 3)], False),
+        ([made(ID, 2), made("b", 1)], False),
+        ([made(ID, 2), made("b", 3, volume="empty"), made("c", 4, volume="empty")], True),
+        ([made(ID, 2), made("b", 3, "db-1")], True),
+        ([made(ID, 2, shared=True), made("b", 3, "db-1", shared=True)], False),
+        ([made(ID, 2), made("b", 3, verified=False)], True),
+        ([made(ID, 2), made("b", 3, unsupported="later")], True),
+        ([made(ID, 2, unsupported="later")], True),
+        ([made(ID, 2, verified=False, damaged=True)], False),
+        ([backup_of(ID, at=2), backup_of("b", at=1)], False),
+        ([backup_of(ID, at=2), made("b", 3)], True),
+    ],
+)
+def test_the_last_good_backup_of_some_data_goes_only_if_its_instance_is_named(
+    world, backups, is_last
+):
+    found = Found(tuple(backups))
+    for wrong in ("", "db-1"):
+        assert delete(world, found, wrong) == (409 if is_last else 200)
+        assert (f"{ID} --yes-last db-0" in world.answer) == is_last
+    assert delete(world, found, "db-0") == 200
+
+
+def test_what_cannot_be_read_counts_as_no_other_backup_and_as_no_proof_of_none(world):
+    unread = (Unread("archive", Trouble.UNREACHABLE, "no answer", "db-1"),)
+    assert delete(world, Found((made(ID, 2, shared=True),), unread)) == 409
+    assert "as far as archive can be read" in world.answer
+    assert delete(world, Found((), unread)) == 404
+    assert "not all backups could be listed. Repository archive: db-1: no answer" in world.answer
+
+
+def test_a_backup_that_is_being_restored_stays(world):
+    restored = Predecessor("", "", BackupSource("nightly", ID, instance="db-0"))
+    world.core.ledger.put_pod(replace(world.pod("db-1"), replaced=restored))
+
+    assert delete(world, Found((made(ID, 1), made("b", 2))), "db-0") == 409
+    assert "db-1 is being restored" in world.answer
+
+
+def test_an_incomplete_backup_goes_unless_it_may_be_in_the_making(world):
+    found = Found(incomplete=(backup_of(ID, tags=(NEEDS_MANIFEST,)),))
+    assert delete(world, found) == 200
+
+    world.behaviour = {"nightly": RUNS}
+    world.order(ev.Verb.PLAN_START, "backup-nightly")
+    world.until(lambda: "db-0-backup-nightly" in world.running())
+
+    assert delete(world, found) == 409
+
+
+def test_troubles_of_repositories_are_shown_until_they_end(world):
+    troubles = {"archive": "wrong password", "safe": "it is full"}
+    world.step(ev.RepositoriesChecked("db", troubles))
+    view = world.core.view(world.now)
+    assert list(view.backup_faults.values()) == [view.notes[0]]
+    assert view.notes == (
+        "backup-nightly of db is at risk: repository archive: wrong password",
+        "repository safe: it is full",
+    )
+    assert "repository archive: wrong password" in world.warnings
+
+    world.step(ev.RepositoriesChecked("db", {}))
+    assert not world.core.view(world.now).notes
+
+
+def test_backups_that_the_records_know_and_no_repository_has_are_missed():
+    places = [Place("archive", f"shop/db-{n}/nightly") for n in range(4)]
+    found = Found(
+        backups=(backup_of(ID, repository="former"),),
+        unread=(Unread("archive", Trouble.WRONG_PASSWORD, "wrong password", "db-1"),),
+        folders=frozenset({replace(places[0], repository="former"), places[2]}),
+    )
+
+    (vanished,) = with_vanished(found, set(places)).unread[1:]
+
+    assert (vanished.instance, vanished.trouble) == ("db-3", Trouble.NO_SUCH_BACKUP)
+    assert emptied(found, set(places)) == [places[2]]

@@ -1,0 +1,21 @@
+"""`backup now` keeps its effect if the schedule starts a run before an instance got its turn."""
+
+from holdfast.core import events as ev
+from holdfast.core.records.runs import ResultCode
+from holdfast.core.repository.trouble import Trouble
+from tests.unit.core.backups.tasks import PLAN, deployed, fail, result, service, started
+
+
+def test_what_ran_out_of_memory_is_tried_once_more():
+    world = deployed(service('schedule: "* * * * *"', count=1))
+    world.order(ev.Verb.PLAN_START, PLAN)
+    started(world, 0)
+    world.order(ev.Verb.PLAN_START, PLAN)
+    world.settle(70)
+    assert world.core.ledger.runs[PLAN].latest.scheduled
+    fail(world, 0, Trouble.OUT_OF_MEMORY)
+    assert started(world, 0).run == 3
+    fail(world, 0, Trouble.OUT_OF_MEMORY)
+    world.settle(70)
+    found = result(world, 0)
+    assert (found.run, found.code, found.tries) == (4, ResultCode.FAILED, 0)

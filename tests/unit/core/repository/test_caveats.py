@@ -1,0 +1,82 @@
+"""A success says by codes what is amiss, and a restore that fills no volume is none."""
+
+import base64
+import json
+
+import pytest
+
+from holdfast.core.repository import caveats, manifest
+from holdfast.core.repository.caveats import Caveat, Noticed
+from holdfast.core.repository.trouble import Failed
+from holdfast.core.repository.work import Mode
+from tests.unit.core.repository.fakes import DAY, Instance
+
+KEEP = {"last": 1}
+
+
+@pytest.fixture
+def db():
+    instance = Instance()
+    assert codes(instance.do()) == []
+    return instance
+
+
+def codes(line):
+    return [each.code for each in caveats.caveats_in(caveats.read(line[:60])[0])]
+
+
+def test_failures_of_keep_and_prune_have_codes_also_in_a_line_that_is_cut(db):
+    assert codes(db.do(keep=KEEP, prune="false")) == ["prune-failed"]
+    db.own.deletes, db.amiss = False, [Noticed(Caveat.NOTES_DROPPED, "x" * 300)]
+    assert codes(db.do(keep=KEEP)) == ["keep-failed", "notes-dropped"]
+    db.own.deletes, db.amiss = True, []
+    assert codes(db.do(keep=KEEP, prune="true")) == []
+
+
+def test_a_masked_or_unknown_code_is_still_a_warning():
+    assert codes("backup 0123abcd of db-0: [!(not shown)] why") == ["other"]
+    assert codes("backup 0123abcd of db-0: [!4100] why") == ["other", "keep-failed"]
+    assert codes("backup 0123abcd of db-0: 5 bytes: [!4] of a command") == []
+
+
+def test_links_that_lead_out_of_saved_files_are_in_the_manifest(db):
+    db.links = [f"data/{number:02} -> /mnt" for number in range(12)]
+    assert codes(db.do()) == []
+    assert codes(db.do(command="", restore="")) == ["links-lead-out"]
+    assert db.backups()[-1].manifest.links_out == (*db.links[:10], "and 2 more")
+
+
+def test_a_manifest_may_lack_the_optional_keys(db):
+    made = db.backups()[0].manifest
+    told = made.to_json()
+    del told["had_files"], told["links_out"]
+    text = base64.urlsafe_b64encode(json.dumps(told).encode()).decode()
+    assert manifest.decode(text) == made._replace(had_files=False)
+
+
+def test_the_last_backup_of_a_former_volume_stays_though_it_is_damaged(db):
+    (former,) = db.backups()
+    db.own.blocks.clear()
+    db.rows = [b"three"]
+    assert codes(db.do(volume="second", keep=KEEP)) == ["older-damaged"]
+    db.time += 30 * DAY
+    assert codes(db.do(volume="second", keep=KEEP)) == ["no-room-freed"]
+    assert db.backups()[0].id == former.id
+
+
+def test_a_restore_that_leaves_all_volumes_empty_fails(db):
+    db.files = False
+    for mode in (Mode.RESTORE, Mode.VERIFY):
+        with pytest.raises(Failed, match=r"left all volumes empty.*`touch data/\.restored`"):
+            db.do(mode)
+    assert (db.marked, db.backups()[0].verified) == (True, False)
+
+
+def test_empty_volumes_may_be_right(db):
+    db.files = False
+    assert "restored" in db.do(Mode.RESTORE, volumes=())
+    assert "restored" in db.do(Mode.RESTORE, external=True)
+    db.do()
+    assert "restored" in db.do(Mode.RESTORE)
+    db.own.save("nightly", ["nightly", db.installation], [b"without a manifest"])
+    assert "restored" in db.do(Mode.RESTORE)

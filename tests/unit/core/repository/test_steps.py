@@ -1,0 +1,277 @@
+"""Each success of a backup, a restore or a check rests on evidence."""
+
+import io
+import json
+import tarfile
+from contextlib import nullcontext
+
+import pytest
+
+from holdfast.core.repository import contents, damage
+from holdfast.core.repository.manifest import SavedVolume
+from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import Mode
+from tests.unit.core.repository.fakes import DAY, Instance
+
+
+@pytest.fixture
+def db():
+    """An instance with one backup."""
+    instance = Instance()
+    instance.do()
+    return instance
+
+
+def trouble(instance, *arguments, **fields):
+    with pytest.raises(Failed) as failed:
+        instance.do(*arguments, **fields)
+    return failed.value.trouble
+
+
+def as_before(instance, *blocks):
+    instance.own.save("nightly", ["nightly", instance.installation], blocks)
+
+
+def header(name, owner=""):
+    entry, archive = tarfile.TarInfo(name), io.BytesIO()
+    entry.type, entry.uname = tarfile.DIRTYPE, owner
+    with tarfile.open(fileobj=archive, mode="w", format=tarfile.GNU_FORMAT) as tar:
+        tar.addfile(entry)
+    return archive.getvalue()[:512]
+
+
+def test_data_without_its_manifest_is_no_backup(db):
+    db.failure = Failed("it was stopped", Trouble.STOPPED)
+    assert trouble(db) is Trouble.STOPPED
+    assert [each.complete for each in db.backups()] == [True, False]
+    assert trouble(db, Mode.RESTORE) is trouble(db, Mode.RESTORE, backup_id="")
+    assert trouble(db, Mode.RESTORE) is Trouble.NO_SUCH_BACKUP
+
+
+@pytest.mark.parametrize("mode", [Mode.BACK_UP, Mode.CHECK_BACKUP])
+def test_nothing_is_saved_of_half_a_restore_or_into_a_full_repository(db, mode):
+    db.own.is_full = True
+    assert trouble(db, mode) is Trouble.FULL
+    db.marked = True
+    assert trouble(db, mode) is Trouble.HALF_RESTORED
+
+
+@pytest.mark.parametrize("restore", ["load", "head"])
+@pytest.mark.parametrize("arrives", [[b"one"], [b"one", b"twx"], [b"one", b"two", b"more"]])
+def test_a_restore_of_other_bytes_fails_though_nothing_complains(db, arrives, restore):
+    db.own.on_the_way = lambda _: arrives
+    assert trouble(db, Mode.RESTORE, restore=restore) is Trouble.DAMAGED
+    assert db.marked
+
+
+def test_a_backup_without_a_manifest_must_have_the_length_that_restic_names(db):
+    as_before(db, bytes(600), b"rest")
+    db.do(Mode.RESTORE)
+    assert db.filled == [bytes(600), b"rest"]
+    db.own.on_the_way = lambda blocks: blocks[:1]
+    assert trouble(db, Mode.RESTORE) is Trouble.DAMAGED
+
+
+@pytest.mark.parametrize(
+    ("first", "today", "read_by"),
+    [
+        (header("data/./"), {}, ""),
+        (header("data/./"), {"command": "", "restore": "own"}, "own"),
+        (header("data/./"), {"command": "tar -c --numeric-owner data/."}, "load"),
+        (header("data/./", owner="root"), {}, "load"),
+        (header("pg/"), {}, "load"),
+        (header("former/./"), {}, None),
+        (b"a dump", {"command": "", "restore": ""}, None),
+    ],
+    ids=range(7),
+)
+def test_a_backup_without_a_manifest_is_known_by_its_beginning(db, first, today, read_by):
+    as_before(db, first[:100], first[100:])
+    if read_by is None:
+        assert trouble(db, Mode.CHECK_RESTORE, **today) is Trouble.UNSUPPORTED
+    else:
+        db.do(Mode.RESTORE, **today)
+        assert (db.filled_by, b"".join(db.filled)) == (read_by, first)
+
+
+def test_a_backup_is_read_by_its_own_method(db):
+    assert trouble(db, Mode.CHECK_RESTORE, command="", restore="") is Trouble.UNSUPPORTED
+    db.do(command="", restore="")
+    db.do(Mode.RESTORE)
+    assert db.filled_by == ""
+    renamed = (SavedVolume("second", "files", 50),)
+    assert trouble(db, Mode.RESTORE, volumes=renamed) is Trouble.UNSUPPORTED
+
+
+def test_the_check_before_a_restore_changes_nothing_and_judges_only_its_backup(db):
+    db.rows = [b"three"]
+    db.do()
+    changes = db.own.changes
+    db.own.blocks.remove(b"one")
+    assert "can be restored" in db.do(Mode.CHECK_RESTORE)
+    assert trouble(db, Mode.CHECK_RESTORE, restore_check="false") is Trouble.RESTORE_REFUSED
+    assert trouble(db, Mode.CHECK_RESTORE, backup_id=db.backups()[0].id) is Trouble.DAMAGED
+    assert db.own.changes == changes
+
+
+@pytest.mark.parametrize(
+    ("cause", "verified"), [(Trouble.COMMAND_FAILED, False), (Trouble.UNDECIDED, None)]
+)
+def test_only_what_speaks_against_a_backup_is_noted_by_a_test_restore(db, cause, verified):
+    db.failure = Failed("why", cause)
+    assert trouble(db, Mode.VERIFY, verify="check") is cause
+    assert db.backups()[0].verified is verified
+
+
+def test_a_new_backup_stores_lost_blocks_again_and_marks_those_that_lack_any(db):
+    db.own.blocks.clear()
+    db.rows = [b"one", b"three"]
+    assert f"lost blocks of {db.backups()[0].short_id}" in db.do()
+    assert [(each.damaged, each.complete) for each in db.backups()] == [(True, True), (False, True)]
+    db.do(Mode.RESTORE)
+    assert db.filled == db.rows
+
+
+def test_lost_blocks_keep_restic_from_pruning_for_a_week_only(db):
+    keep = {"last": 1, "yearly": 5}
+    db.time += 400 * DAY
+    db.own.blocks.clear()
+    lines = []
+    for day in range(9):
+        db.rows, db.time = [b"day %d" % day], db.time + DAY
+        lines.append(db.do(keep=keep))
+    assert "No room was freed" in lines[1]
+    assert "No room was freed" not in lines[-1]
+    assert db.own.is_whole()
+    assert {block for block in db.own.blocks if block.startswith(b"day")} == {b"day 8"}
+
+
+def test_a_backup_in_another_folder_is_not_given_up_when_its_blocks_are_back(db):
+    db.own.blocks -= {b"one"}
+    db.rows = [b"three"]
+    db.do()
+    assert db.backups()[0].damaged
+    db.own.blocks.add(b"one")
+    db.time += 8 * DAY
+    db.do(folder="shop/db-1/nightly", others=(db.own.folder,), keep={"last": 5})
+    assert len(db.backups()) == 2
+
+
+def test_a_lost_manifest_costs_neither_its_backup_nor_the_prune(db):
+    db.own.blocks &= set(db.rows)
+    db.do()
+    assert [each.good for each in db.backups()] == [True, True]
+    assert db.own.is_whole()
+
+
+@pytest.mark.parametrize("hours", [1, 24, 24 * 7, 24 * 28])
+@pytest.mark.parametrize("check_every", [0, 14 * DAY])
+def test_all_blocks_are_read_once_in_the_time(db, hours, check_every):
+    every = check_every or 28 * DAY
+    for _ in range(-(-every // (hours * 3600))):
+        db.time += hours * 3600
+        db.do(check_every=check_every, keep={"last": 2})
+    parts = {(number, damage.PARTS) for number in range(1, damage.PARTS + 1)}
+    assert db.own.parts_read == [(1, 1)] or set(db.own.parts_read) == parts
+    assert len(db.own.parts_read) <= damage.PARTS + 1
+    assert 1 <= len(contents.readings_in(db.own.snapshots())) <= damage.MOST_NOTES
+
+
+def test_corrupt_blocks_are_dropped_before_a_backup_rests_on_them(db):
+    db.own.corrupt |= {b"one", b"two"}
+    db.rows, db.time = [b"one"], db.time + 28 * DAY
+    db.do()
+    assert [each.damaged for each in db.backups()] == [True, False]
+    db.do(Mode.RESTORE)
+
+
+def test_without_the_regular_check_nothing_is_read_until_a_test_restore_finds_damage(db):
+    db.time += 99 * DAY
+    db.do(check_every=-1)
+    assert db.own.parts_read == []
+    db.own.corrupt.add(b"one")
+    assert trouble(db, Mode.VERIFY) is Trouble.DAMAGED
+    db.do(check_every=-1)
+    assert "is good" in db.do(Mode.VERIFY)
+
+
+def test_reading_leaves_the_backup_its_time_and_goes_on_with_the_next(db):
+    as_before(db, b"of unknown size")
+    db.time, db.seconds_per_part = db.time + 28 * DAY, 100
+    db.do(timeout=1000)
+    assert len(db.own.parts_read) == 3
+    db.do(timeout=1000)
+    assert len(set(db.own.parts_read)) == 6
+
+
+def test_nothing_is_read_while_the_server_is_down(db):
+    db.time += 28 * DAY
+    db.do(snapshot="stop")
+    assert db.own.parts_read == []
+    db.do(Mode.CHECK_BACKUP, snapshot="stop")
+    assert db.own.parts_read == [(1, 1)]
+
+
+def test_a_clock_that_was_ahead_stops_neither_the_check_nor_costs_a_backup(db):
+    db.time += 999 * DAY
+    db.do()
+    db.time -= 998 * DAY
+    assert "seems to be newer" in db.do(keep={"last": 1})
+    db.do(keep={"last": 1})
+    assert (len(db.backups()), db.own.parts_read) == (4, [(1, 1)] * 2)
+
+
+def test_data_goes_only_after_its_backup_is_seen_to_be_gone(db):
+    db.rows, db.own.deletes = [b"three"], False
+    assert "did not delete" in db.do(keep={"last": 1}, prune="prune")
+    assert (b"one" in db.own.blocks, db.asked) == (True, [])
+
+
+def test_the_last_backup_of_a_replaced_volume_stays_and_prune_is_told(db):
+    db.noted = {"WAL": "7"}
+    for _ in range(3):
+        line = db.do(volume="empty", keep={"last": 2}, prune="false")
+    assert "`prune` ended with exit code 1: its last line" in line
+    kept = json.loads(db.asked[-1][1]["BACKUPS_KEPT"])
+    assert [(each["by_keep"], each["notes"]) for each in kept] == [
+        (False, {}),
+        *[(True, db.noted)] * 2,
+    ]
+
+
+def test_a_backup_that_broke_off_does_not_hold_up_prune(db):
+    db.failure = Failed("it was stopped", Trouble.STOPPED)
+    assert trouble(db) is Trouble.STOPPED
+    db.failure = None
+    db.do(prune="prune")
+    assert [each["notes"] for each in json.loads(db.asked[-1][1]["BACKUPS_KEPT"])] == [{}, {}]
+
+
+def test_prune_never_gets_a_part_of_the_list(db):
+    db.noted = {"LONG": "x" * 70_000}
+    assert "did not run" not in db.do(prune="prune")
+    assert "`prune` did not run" in db.do(prune="prune")
+    assert len(db.asked) == 1
+
+
+def test_a_backup_whose_after_fails_is_complete_fails_its_task_and_removes_nothing():
+    instance = Instance()
+    instance.do()
+    instance.failure = Failed("`after` ended with exit code 1", Trouble.COMMAND_FAILED)
+    with pytest.raises(Failed, match="is complete, but `after` ended") as failed:
+        instance.do(after="false", keep={"last": 1})
+    assert failed.value.trouble is Trouble.COMMAND_FAILED
+    assert [each.complete for each in instance.backups()] == [True, True]
+
+
+@pytest.mark.parametrize("trouble", [Trouble.DENIED, Trouble.WRONG_PASSWORD])
+def test_a_witness_of_another_user_is_passed_over_and_the_next_one_is_asked(trouble):
+    def refuse(why):
+        raise Failed("no", why)
+
+    instance = Instance()
+    instance.repository("shop/index").snapshots = lambda: refuse(Trouble.DENIED)
+    instance.repository("shop/db-1/nightly").snapshots = lambda: refuse(trouble)
+    with nullcontext() if trouble is Trouble.DENIED else pytest.raises(Failed):
+        instance.do(witnesses=("shop/index", "shop/db-1/nightly"))
+    assert len(instance.backups()) == (trouble is Trouble.DENIED)
