@@ -113,11 +113,14 @@ class Runner:
             self._looked = 0.0
 
     def _ended(self, name: str, number: int, now: float) -> None:
-        """A try has ended. With `member`, one that has succeeded is enough for all."""
+        """A try has ended. With `member`, one that has succeeded is enough for all, and so is a
+        test restore that has shown the backup to be bad: the others would test the same."""
         book, run, latest = self.book, self.book.log.run(number), self.book.log.latest
         if run is None:
             return
-        if book.backup.member and run.result(book.known(name)).code.is_good and run.rest is None:
+        result = run.result(book.known(name))
+        is_bad = book.verifies and result.trouble in limits.OF_THE_BACKUP
+        if book.backup.member and (result.code.is_good or is_bad) and run.rest is None:
             book.close(run, ResultCode.LEFT, now)
         elif run is latest:
             self._file(name, run)

@@ -162,6 +162,20 @@ def test_if_the_member_fails_another_one_backs_up_for_all():
     assert health(world.core.view(world.now))[0] == 200
 
 
+@pytest.mark.parametrize("trouble", [Trouble.DAMAGED, Trouble.COMMAND_FAILED])
+def test_no_other_member_tests_a_backup_that_was_shown_to_be_bad(trouble):
+    world = deployed(service("member: is-standby", count=3))
+    world.order(ev.Verb.PLAN_START, VERIFY)
+    fail(world, 0, Trouble.NOT_SHARED)  # that says nothing of the backup
+    fail(world, 1, trouble, "it is not good")
+    world.settle(10, after=60.0)
+    assert world.names_launched() == [task(0), task(1)]
+    assert result(world, 2, plan=VERIFY).code is ResultCode.LEFT
+    assert world.status(VERIFY) is Status.ERROR
+    assert "db-1: it failed: it is not good" in world.plan(VERIFY).errors
+    assert f"{VERIFY} db-1" in failures(world)
+
+
 @pytest.mark.parametrize("order", [(task(0), "db-0-server"), ("db-0-server", task(0))])
 @pytest.mark.parametrize("own_end", [MEMORY, "killed by signal SIGKILL"])
 def test_what_killed_the_server_is_named_and_not_tried_again(order, own_end):
