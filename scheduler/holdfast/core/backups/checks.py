@@ -160,7 +160,9 @@ class BackupChecks:
         elif turn is None and self._is_free(question):
             mode = Mode.CHECK_RESTORE if question.source else Mode.CHECK_BACKUP
             run = check_run(mode, self._new_id())
-            asked.turn = Turn(question.task, run, asked.deadline, source=question.source)
+            waiting = None if question.source else ledger.turn_of(name, question.task)
+            parameters = waiting.parameters if waiting else {}  # they are for `member`
+            asked.turn = Turn(question.task, run, asked.deadline, parameters, question.source)
             forgive(ledger, name, question.task)
             ledger.set_turn(name, f"check {question.task}", asked.turn)
 
@@ -194,7 +196,7 @@ class BackupChecks:
         ledger, asked, name = self._ledger, self._asked[question], question.name
         asked.answer = answer
         ledger.look_again(name)
-        if answer.verdict is Verdict.NO:
+        if answer.verdict is Verdict.NO and answer.trouble is not Trouble.LEFT_TO_ANOTHER:
             what = "restore" if question.source else "backup"
             self._out.log(f"{name}: the check before the {what} failed: {answer.words}")
         if asked.turn is None:

@@ -72,6 +72,8 @@ def follow(book: RunBook, checks: BackupChecks, name: str, at_work: float, now: 
     if not result.began and (task is not None or stopped):
         began = task.launched if task is not None else now
         result = replace(result, began=began, deadline=began + book.timeout)
+        if book.stops and book.backup.member:  # the check has asked it, and it may need the server
+            result = replace(result, anyone=True)
         book.put(book.known(name), result)
         set_turn(book, name, result)
         checks.forget(name, of_restores=False)
@@ -102,7 +104,10 @@ def _wait(
     assert run is not None
     answer = checks.known(name, book.backup.name) if book.stops else None
     why = book.why_down(name)
-    if answer is not None and answer.verdict is Verdict.NO and answer.trouble is not None:
+    if answer is not None and answer.trouble is Trouble.LEFT_TO_ANOTHER:
+        checks.forget(name, of_restores=False)
+        _finish(book, name, replace(result, code=ResultCode.LEFT, ended=now))
+    elif answer is not None and answer.verdict is Verdict.NO and answer.trouble is not None:
         checks.forget(name, of_restores=False)
         _fail(book, name, result, answer.trouble, f"it was not stopped: {answer.words}", now)
     elif (why or book.is_paused) and run is latest and run.rest is None:

@@ -25,8 +25,10 @@ MOST_LINKS = 10
 
 def check_backup(work: Work, instance: Instance) -> str:
     """Prove that the repository takes a backup, before the server stops for one. The regular check
-    is made here, too, while the server runs."""
+    is made here, too, and `member` is asked: both while the server runs."""
     _must_be_whole(instance)
+    if left := _left_to_another(work, instance):
+        raise Failed(left, Trouble.LEFT_TO_ANOTHER)
     repository, is_new = _opened(work, instance)
     if not is_new:
         damage.make_safe(work, instance, repository, reads=True)
@@ -38,8 +40,8 @@ def back_up(work: Work, instance: Instance) -> str:
     """Return the last line."""
     try:
         _must_be_whole(instance)
-        if work.commands.member and instance.ask(work.commands.member, {})[0] != 0:
-            return f"{work.instance} leaves this backup to another instance"
+        if left := _left_to_another(work, instance):
+            return left
         repository, is_new = _opened(work, instance)
         whole = is_new or damage.make_safe(work, instance, repository, work.snapshot != "stop")
         made, not_undone = _save(work, instance, repository)
@@ -74,6 +76,13 @@ def made_line(snapshot: str, instance: str, details: str, noticed: Sequence[Noti
     """Return the last line of a backup that was made. Its form is a protocol: the executors of
     every release pass it on, and the scheduler finds the id in it. Only details may be reworded."""
     return last_line(f"backup {snapshot[:8]} of {instance}", [details], noticed)
+
+
+def _left_to_another(work: Work, instance: Instance) -> str:
+    """Return the last line if `member` says no; otherwise ""."""
+    if work.commands.member and instance.ask(work.commands.member, {})[0] != 0:
+        return f"{work.instance} leaves this backup to another instance"
+    return ""
 
 
 def _must_be_whole(instance: Instance) -> None:

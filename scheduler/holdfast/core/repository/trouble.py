@@ -38,6 +38,8 @@ class Trouble(IntEnum):
     """A test restore could not be carried out. That says nothing about the backup."""
     DENIED = 79
     """The user may not use a file or folder of a repository that is a folder."""
+    LEFT_TO_ANOTHER = 80
+    """The check before a stop says no, because `member` does. That is no failure."""
 
 
 class Failed(Exception):

@@ -17,6 +17,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.unrecorded import NOWHERE, runs
 from holdfast.core.records.writers import seen_running
+from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.cause import fetch_failed
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.readiness import Readiness
@@ -249,11 +250,12 @@ class TaskTracker:
         if task.state is not before.state:
             detail = f" ({task.message})" if task.message.text and not task.live else ""
             log(f"{new.name}: task {task.name} is {task.state}{detail}")
-        if task.failed is not None and task.failed is not before.failed:
+        is_answer = task.failed is not None and task.failed.trouble == Trouble.LEFT_TO_ANOTHER
+        if task.failed is not None and task.failed is not before.failed and not is_answer:
             self._out.count(f"task_failures.{task.failed.kind}")
             if task.failed.kind is FailureKind.FETCH:
                 self._read_fetch_error(new, task.id)
-        if task.failures > before.failures and task.not_before > now:
+        if task.failures > before.failures and task.not_before > now and not is_answer:
             wait = task.not_before - now
             log(f"{new.name}: failed {task.failures} times; next try in {wait:.0f} s")
         refused = task.dead and not before.dead and Sign.HALF_RESTORED in status.signs

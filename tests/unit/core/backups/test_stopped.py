@@ -130,3 +130,32 @@ def test_it_is_not_stopped_again_and_again():
     assert world.running() == {SERVER}
     world.settle(25, after=30.0)
     assert world.names_launched().count(task(0)) == 3, "the next check, after 40 minutes"
+
+
+MEMBERS = service("member: is-standby", method="snapshot: stop")
+
+
+def test_member_is_asked_while_the_server_runs_and_only_the_chosen_one_stops():
+    world = deployed(MEMBERS)
+    world.order(ev.Verb.PLAN_START, PLAN, parameters={"no_proxy": "db"})
+    check = started(world, 0)
+    assert (check.mode, check.commands.member) == (Mode.CHECK_BACKUP, "is-standby")
+    assert world.launch_of(task(0)).environment["no_proxy"] == "db"
+    fail(world, 0, Trouble.LEFT_TO_ANOTHER)
+    assert succeed(world, 1).commands.member == "is-standby"
+    backup = succeed(world, 1)
+    assert (backup.mode, backup.commands.member, backup.for_all) == (Mode.BACK_UP, "", True)
+    assert world.settle(5).killed == ["db-1-server"]
+    assert [result(world, n).code for n in (0, 1)] == [ResultCode.LEFT, ResultCode.MADE]
+    assert (world.status(PLAN), failures(world), notes(world)) == (Status.COMPLETE, [], "")
+    assert not [name for name in world.core.view(world.now).counters if "failures" in name]
+
+
+def test_if_member_succeeds_nowhere_the_first_stops_after_a_check_without_it():
+    world = deployed(MEMBERS)
+    world.order(ev.Verb.PLAN_START, PLAN)
+    fail(world, 0, Trouble.LEFT_TO_ANOTHER), fail(world, 1, Trouble.LEFT_TO_ANOTHER)
+    check = succeed(world, 0)
+    assert (check.mode, check.commands.member) == (Mode.CHECK_BACKUP, "")
+    assert succeed(world, 0).mode is Mode.BACK_UP
+    assert (world.settle(5).killed, world.status(PLAN)) == ([SERVER], Status.COMPLETE)

@@ -275,3 +275,10 @@ def test_a_witness_of_another_user_is_passed_over_and_the_next_one_is_asked(trou
     with nullcontext() if trouble is Trouble.DENIED else pytest.raises(Failed):
         instance.do(witnesses=("shop/index", "shop/db-1/nightly"))
     assert len(instance.backups()) == (trouble is Trouble.DENIED)
+
+
+def test_the_check_before_a_stop_asks_member_before_it_opens_the_repository():
+    db = Instance()
+    assert trouble(db, Mode.CHECK_BACKUP, member="false") is Trouble.LEFT_TO_ANOTHER
+    assert not db.own.exists
+    assert "may stop" in db.do(Mode.CHECK_BACKUP, member="true")
