@@ -50,7 +50,7 @@ def lose_block(world: BackupWorld, pick: int) -> None:
 def corrupt_block(world: BackupWorld, pick: int) -> None:
     if (found := _block(world, pick)) is not None:
         world.log(f"{found[0].name} corrupts {found[1][:30]!r}")
-        found[0].corrupt.add(found[1])
+        world.backups.corrupt(*found)
 
 
 def wrong_password(world: BackupWorld, pick: int) -> None:
@@ -150,7 +150,9 @@ COMMANDS: dict[str, Action] = {
     action.__name__: action for action in (replace_empty, change_count, change_keep, change_method)
 }
 
-OF_BACKUPS = TROUBLES | COMMANDS | {"wait": lambda world, pick: None}
+IN_SEQUELS: dict[str, Action] = {"command_misplaces": partial(_command, Defect.MISPLACE)}
+
+OF_BACKUPS = TROUBLES | COMMANDS | IN_SEQUELS | {"wait": lambda world, pick: None}
 """The switches that only these seeds have."""
 
 STORIES = (
@@ -172,6 +174,12 @@ STORIES = (
 OF_SHARDS = (("change_count", "backup_restore"), ("backup_now", "backup_restore"))
 OF_STOPS = (("storage_freezes", "backup_now", "wait"), ("storage_hangs", "backup_now", "wait"))
 """Each seed has one of these: by chance alone they would be rare."""
+
+SEQUELS = (
+    ((20.0, "corrupt_block"), (150.0, "backup_now"), (170.0, "backup_now")),
+    ((20.0, "command_misplaces"), (1.0, "backup_verify"), (15.0, "backup_restore")),
+)
+"""One seed of eleven goes on with one of these. Each step has the seconds since the one before."""
 
 USUAL = sorted(
     {*SCHEDULER, *MACHINES, "pod_restart", "recover", "restore", "destroy", "drain", "host_closed"}
@@ -201,4 +209,8 @@ def plan(seed: int) -> list[Fault]:
         for kind in chance.choices(some, k=chance.choice(number)):
             near = chance.choice(timed)[0] + chance.uniform(-4.0, 10.0)
             timed.append((max(1.0, near), kind))
+    at = max(timed)[0]
+    for seconds, kind in SEQUELS[seed // 11 % len(SEQUELS)] if seed % 11 == 5 else ():
+        at += seconds
+        timed.append((at, kind))
     return [Fault(round(time, 2), kind, chance.randrange(10_000)) for time, kind in sorted(timed)]

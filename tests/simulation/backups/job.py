@@ -24,6 +24,7 @@ class Defect(Enum):
     HANG = "hang"
     EXCEED_MEMORY = "take more memory than the container has"
     REJECT = "reject every backup, in `verify` and `restore-check`"
+    MISPLACE = "restore beside the volumes"
 
 
 @dataclass(slots=True)
@@ -77,6 +78,11 @@ class Job:
         """The writes that the volume had, once all of them were read from a consistent copy."""
         self.troubled = False
         """Whether a call to the repository has met a fault."""
+        self.skewed = False
+        """Whether it has read a wrong clock."""
+        self.left = False
+        """Whether `member` has said no."""
+        self.stand_in = Content("stand-in")
         self.code: int | None = None
         self._site = site
         self._clock = site.storage.clock
@@ -109,6 +115,7 @@ class Job:
         self.process.freeze(lasts)
 
     def now(self) -> float:
+        self.skewed = self.skewed or bool(self.container.skew)
         return START + self._clock.now + self.container.skew
 
     def say(self, text: str) -> None:
@@ -120,7 +127,8 @@ class Job:
     def ask(self, command: str, variables: Mapping[str, str]) -> tuple[int, str]:
         if command == self.work.commands.member:
             self.wait(0.2)
-            return int(self.work.instance not in self._site.members), ""
+            self.left = not (self.container.serves() and self.work.instance in self._site.members)
+            return int(self.left), ""
         return (1, "no") if self.run_command() in (Defect.FAIL, Defect.REJECT) else (0, "")
 
     def run_command(self) -> Defect | None:
@@ -178,7 +186,7 @@ class Job:
 
     @contextmanager
     def testing(self, length: int) -> Iterator["Target"]:
-        yield Target(Content("stand-in"), self.run_command)
+        yield Target(self.stand_in, self.run_command)
 
 
 class Target:
@@ -193,15 +201,18 @@ class Target:
 
     def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
         unpacks = command in ("", UNPACK)
+        defect = None
         for number, block in enumerate(blocks):
             if number == 0 and unpacks and block != TAR:
                 raise Failed("tar: This does not look like a tar archive", Trouble.COMMAND_FAILED)
-            if number == 2 and self._run_command() is Defect.FAIL:
+            if number == 2 and (defect := self._run_command()) is Defect.FAIL:
                 raise Failed("`restore` ended with exit code 1", Trouble.COMMAND_FAILED)
             if block == END and unpacks:
                 return
             if block not in (END, TAR if unpacks else DUMP):
                 self._content.writes.append(block)
+        if defect is Defect.MISPLACE:
+            self._content.writes.clear()
 
     def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
         if self._run_command() in (Defect.FAIL, Defect.REJECT):

@@ -3,8 +3,11 @@
 COMPLETE: a backup that is listed as complete has exactly the data of its volume. It rests on no
 block that was gone when it began, and the next one marks those that have lost blocks.
 
-KEEP: retention removes neither the last backup of some data, nor one of another installation. A
-backup that is still listed loses nothing by a removal.
+READ: a block that has been corrupt for `check-every` is found by the next backup, unless its time
+for reading runs out.
+
+KEEP: retention removes neither the last backup of some data, even a damaged one, nor one of another
+installation. A backup that is still listed loses nothing by a removal.
 
 SPARED: retention removes no backup that is being restored, or whose restore waits.
 """
@@ -14,9 +17,13 @@ from dataclasses import dataclass
 
 from holdfast.core.repository.contents import Stored, backups_in
 from holdfast.core.repository.manifest import FILE
+from holdfast.core.repository.work import Mode
 from tests.simulation.backups.data import packed
 from tests.simulation.backups.job import Job
 from tests.simulation.backups.repository import Caller, Folder, Saved, Storage, Watch
+
+LATE_SECONDS = 10.0
+"""So much later than `check-every` says a block may be read: the parts have fixed times."""
 
 
 @dataclass(slots=True)
@@ -50,6 +57,10 @@ class RepositoryJudge(Watch):
         self._violate = violate
         self._note = note
         self._judged: set[str] = set()
+        self._corrupt_since: dict[tuple[str, bytes], float] = {}
+        self._last_read: dict[Caller, float] = {}
+        self._skewed: set[str] = set()
+        """The folders whose notes on reading may have wrong times."""
         storage.watch = self
 
     def made_by(self, job: Job) -> Made | None:
@@ -68,9 +79,32 @@ class RepositoryJudge(Watch):
         if isinstance(by, Job):
             by.troubled = True
 
+    def corrupt(self, folder: Folder, block: bytes) -> None:
+        if block not in folder.corrupt:
+            folder.corrupt.add(block)
+            self._corrupt_since[folder.name, block] = self._storage.clock.now
+
+    def read_blocks(self, by: Caller) -> None:
+        self._last_read[by] = self._storage.clock.now
+
+    def _judge_reading(self, job: Job) -> None:
+        """With `snapshot: stop` it is the check that reads."""
+        work, folder = job.work, self._storage.folders[job.work.folder]
+        if (work.mode is Mode.CHECK_BACKUP) != (work.snapshot == "stop") or job.skewed:
+            return
+        took = self._last_read.get(job, job.began) - job.began
+        if folder.name in self._skewed or took > work.timeout / 4:
+            return
+        for block in sorted(folder.corrupt):
+            age = job.began - self._corrupt_since[folder.name, block]
+            if age > work.check_every + LATE_SECONDS:
+                self._violate("READ", f"{folder.name} has had a corrupt block for {age:.0f} s")
+
     def saved(self, folder: Folder, saved: Saved, by: Caller) -> None:
         if not isinstance(by, Job):
             return
+        if by.skewed:
+            self._skewed.add(folder.name)
         if saved.file == by.work.name:
             self.made[saved.id[:8]] = Made(saved, by)
         elif saved.file == FILE and (made := self.made_by(by)) is not None:
@@ -94,7 +128,11 @@ class RepositoryJudge(Watch):
         new = self.made_by(job)
         if new is not None and new.manifest is None:
             self._note("a backup without its manifest")
-        if new is None or job.code != 0 or job.troubled:
+        if job.code != 0 or job.troubled:
+            return
+        if new is not None or job.work.mode is Mode.CHECK_BACKUP:
+            self._judge_reading(job)
+        if new is None:
             return
         folder = self._folder(new)
         for listed in _listed(folder):
@@ -121,7 +159,7 @@ class RepositoryJudge(Watch):
                 self._violate("KEEP", f"{made.id} is removed by another installation")
             elif self.is_in_use(made.id) and not by.troubled:
                 self._violate("SPARED", f"{made.id} is removed, and a restore needs it")
-            elif made.manifest is not None and folder.can_read(made.saved):
+            elif made.manifest is not None:
                 self._judge_removal(made, by)
         if isinstance(by, Job):
             self._note_what_stays(folder, by)
@@ -133,13 +171,14 @@ class RepositoryJudge(Watch):
             self._violate("KEEP", f"{name} is removed, and no other backup has its data")
 
     def _stands_in(self, other: Made, made: Made, since: float) -> bool:
-        """Return whether it has that data, or had it as far as one could know at that time."""
+        """Return whether it has that data, or had it as far as one could know at that time. A
+        damaged one stands in only for a damaged one."""
         there = self.exists(other) or (other.deleted is not None and other.deleted >= since)
         return (
             there
             and other.manifest is not None
             and set(other.writes) >= set(made.writes)
-            and not _lost_before(self._folder(other), other, since)
+            and not (self.can_read(made) and _lost_before(self._folder(other), other, since))
         )
 
     def _note_what_stays(self, folder: Folder, by: Job) -> None:

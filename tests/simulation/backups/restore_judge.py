@@ -1,7 +1,8 @@
 """Judges restores by the data that arrives.
 
 RESTORED: a server starts only on exactly the data of the backup that an operator chose. A restore
-of all instances leaves out no part of the data.
+of all instances leaves out no part of the data. No restore or test restore succeeds that leaves all
+volumes empty.
 """
 
 from collections.abc import Callable, Mapping
@@ -60,6 +61,10 @@ class RestoreJudge:
             self._violate("RESTORED", "a shard gets a later backup than the one that was chosen")
 
     def job_ended(self, job: Job) -> None:
+        filled = {Mode.RESTORE: job.content, Mode.VERIFY: job.stand_in}.get(job.work.mode)
+        if filled is not None and job.code == 0 and not filled.writes:
+            what = f"{job.work.mode.value} of {job.work.instance}"
+            self._violate("RESTORED", f"{what} succeeds, and has left the volume empty")
         if job.work.mode is not Mode.RESTORE:
             return
         made = self._made[job.work.backup_id[:8]]

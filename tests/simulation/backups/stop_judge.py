@@ -1,6 +1,7 @@
 """Judges why and for how long servers are stopped.
 
 CHECKED: no server is stopped for a backup or a restore, unless a check has said yes just before.
+None is stopped to leave the backup to another.
 DOWN: none stays down for a backup past its deadline, whatever the repository does.
 """
 
@@ -82,6 +83,12 @@ class StopJudge:
 
     def _checks(self, mode: Mode) -> list[Job]:
         return [job for job in self._jobs if job.work.mode is mode and job.code is not None]
+
+    def job_ended(self, job: Job) -> None:
+        name = job.work.instance
+        stopped = job.work.mode is Mode.BACK_UP and name in self._down
+        if stopped and job.left and job.work.snapshot == "stop":
+            self._violate("CHECKED", f"{name} is stopped, and leaves the backup to another")
 
     def server_starts(self, pod: str, task: str) -> None:
         down = self._down.get(pod)

@@ -195,6 +195,7 @@ class BackupWorld(World):
         self.seen.add(f"{job.work.mode.value} ends with {job.code}")
         self.backups.job_ended(job)
         self.restores.job_ended(job)
+        self.stops.job_ended(job)
 
     def job_ends_container(self, job: Job) -> None:
         self.log(f"{job.work.mode.value} of {job.work.instance} exceeds the memory")

@@ -1,0 +1,76 @@
+"""Rules that chance seldom comes to. Each has a story that ends well, and a bug that it shows."""
+
+from dataclasses import replace
+
+import pytest
+
+from holdfast.core.backups import tries
+from holdfast.core.repository import damage, restoring, retention
+from tests.simulation.backups.faults import DEPLOYED
+from tests.simulation.faults import Fault
+from tests.simulation.run import BACKUPS, run
+
+ALONE = 44
+"""The seed of one instance with a `command`, `keep: {last: 1}`, and no schedule."""
+MEMBERS = 55
+"""The seed of two copies with `snapshot: stop`, of which `member` chooses the second."""
+
+
+def reads_only_the_last_part_that_is_due(patch):
+    right = damage.due_parts
+    patch.setattr(damage, "due_parts", lambda *times: right(*times)[-1:])
+
+
+def takes_empty_volumes_for_restored(patch):
+    right = restoring._fill
+    patch.setattr(
+        restoring, "_fill", lambda work, *rest: right(work._replace(external=True), *rest)
+    )
+
+
+def keeps_no_damaged_backup_for_its_data(patch):
+    right = retention._uncovered
+    patch.setattr(retention, "_uncovered", lambda all_: right([b for b in all_ if not b.damaged]))
+
+
+def gives_up_the_last_backup_of_its_data(patch):
+    patch.setattr(retention, "is_dispensable", lambda backup, backups: True)
+
+
+def asks_member_after_the_stop(patch):
+    right = tries.set_turn
+
+    def set_turn(book, name, result):
+        right(book, name, replace(result, anyone=False))
+
+    patch.setattr(tries, "set_turn", set_turn)
+
+
+CORRUPT = ((40.0, "corrupt_block", 0), (200.0, "backup_now", 0), (360.0, "backup_now", 0))
+MISPLACED = (40.0, "command_misplaces", 500)
+LOST = (
+    (40.0, "replace_empty", 0),
+    (60.0, "lose_block", 2),
+    (70.0, "backup_now", 0),
+    (150.0, "backup_now", 0),
+)
+
+STORIES = [
+    (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
+    (takes_empty_volumes_for_restored, "RESTORED", ALONE, (MISPLACED, (41.0, "backup_verify", 0))),
+    (takes_empty_volumes_for_restored, "RESTORED", ALONE, (MISPLACED, (41.0, "backup_restore", 4))),
+    (keeps_no_damaged_backup_for_its_data, "KEEP", ALONE, LOST),
+    (gives_up_the_last_backup_of_its_data, "KEEP", ALONE, LOST),
+    (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),
+]
+"""Each follows a first backup."""
+
+
+@pytest.mark.parametrize(("plant", "rule", "seed", "story"), STORIES)
+def test_a_story_ends_well_unless_its_bug_is_planted(plant, rule, seed, story, monkeypatch):
+    monkeypatch.setattr(damage, "GRACE", 30.0)
+    faults = [Fault(DEPLOYED, "backup_now", 0), *(Fault(*each) for each in story)]
+    assert run(seed, faults, service=BACKUPS).violations == ()
+    plant(monkeypatch)
+    violations = run(seed, faults, service=BACKUPS).violations
+    assert [text.partition(":")[0] for text in violations[:1]] == [rule]
