@@ -125,8 +125,16 @@ def prune() -> None:
     as_owner()
     kept, system = json.loads(os.environ["BACKUPS_KEPT"]), wal.system_of(DATABASE)
     with archive_of(os.environ["FRAMEWORK_NAME"], system) as archive:
-        files = wal_rules.unneeded(archive.files(), kept, system)
+        present = archive.files()
+        files = wal_rules.unneeded(present, kept, system)
         if files:
+            timeline = wal_rules.whole_segments(os.listdir(DATABASE / "pg_wal"))[-1].timeline
+            wal_rules.require_alone(
+                datetime.now(timezone.utc),
+                wal_rules.beginnings(timeline, archive.history(timeline)),
+                wal_rules.whole_segments(present),
+                lru_cache(maxsize=8)(archive.commits),
+            )
             archive.delete(files)
     say(f"removed {len(files)} segments from the WAL archive")
 

@@ -2,10 +2,12 @@
 
 Usage, for a folder: python3 wal.py archive FOLDER FILE
                      python3 wal.py restore FOLDER NAME FILE    exit code 1: it has no such file
+       for a store:  python3 wal.py upload SERVICE SYSTEM FILE
 
 It needs Python 3.8 or later and nothing else.
 """
 
+import errno
 import gzip
 import os
 import re
@@ -13,18 +15,29 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 import zlib
 from datetime import datetime, timezone
 from pathlib import Path
 from shlex import quote
-from typing import Callable, Dict, List, NamedTuple, Optional, Sequence
+from typing import Callable, Dict, List, NamedTuple, Optional, Sequence, Set
 
-from wal_rules import Segment, number_at, offset
+from wal_rules import Refused, Segment, adds_to, number_at, offset
 
 ARCHIVE = os.environ.get("WAL_ARCHIVE", "")
 OPTIONS = os.environ.get("WAL_ARCHIVE_OPTIONS", "")
 LIST_SECONDS = 90.0
-DELETE_SECONDS = 3600.0
+DELETE_SECONDS = UPLOAD_SECONDS = 3600.0
+PROGRAM = f"{sys.executable} {quote(os.path.abspath(__file__))}"
+SYSTEM = "$(od -An -tu8 -N8 global/pg_control | tr -d ' ')"
+"""The identifier of the database, in its folder. It is part of the name of the archive's folder:
+another database of the same name cannot write there."""
+
+FSTAB = Path("/etc/fstab")
+USED = Path("holdfast_archive")
+"""In the folder of the database, and so in its copies: the folder to which it has archived."""
+
+NO_LINKS = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS)
 PROMOTED = "no recovery target specified"
 """The reason in the history of a timeline that continues all of the former one."""
 
@@ -40,34 +53,24 @@ ENDED = re.compile(r"desc: (COMMIT|ABORT)")
 
 
 def archive_command(service: str) -> str:
-    return f"{_command('archive', service)} %p"
+    """Return a command to run in the folder of the database."""
+    if ARCHIVE.startswith("/"):
+        return f"{PROGRAM} archive {quote(ARCHIVE)}/{service}-{SYSTEM} %p"
+    return f"{PROGRAM} upload {service} {SYSTEM} %p"
 
 
-def restore_command(service: str, system: str = "") -> str:
-    """Return a command that ends with 1 if the archive has no such file, and above if it fails."""
-    return f"{_command('restore', service, system)} %f %p"
+def restore_command(service: str, system: str = SYSTEM) -> str:
+    """Return a command that ends with 1 if the archive has no such file, and above if it fails.
+    With the identifier of the database as `system`, it runs in any folder."""
+    if ARCHIVE.startswith("/"):
+        return f"{PROGRAM} restore {quote(ARCHIVE)}/{service}-{system} %f %p"
+    return f"barman-cloud-wal-restore {OPTIONS} {ARCHIVE} {service}-{system} %f %p"
 
 
 def strict_restore_command(service: str) -> str:
     """Return one that ends recovery if it fails: PostgreSQL would take that for the end of the
     log."""
     return f"{restore_command(service)}; code=$?; [ $code -lt 2 ] || code=255; exit $code"
-
-
-def _command(action: str, service: str, system: str = "") -> str:
-    """Return a command for the archive of that service, to run in the folder of the database.
-
-    The archive's folder has the identifier of the database, too, which pg_control begins with:
-    another one of that name cannot overwrite it. With that identifier as `system`, the command
-    runs in any folder.
-    """
-    system = system or "$(od -An -tu8 -N8 global/pg_control | tr -d ' ')"
-    folder = f"{service}-{system}"
-    if ARCHIVE.startswith("/"):
-        program = f"{sys.executable} {quote(os.path.abspath(__file__))}"
-        return f"{program} {action} {quote(ARCHIVE)}/{folder}"
-    compress = "--gzip " if action == "archive" else ""
-    return f"barman-cloud-wal-{action} {compress}{OPTIONS} {ARCHIVE} {folder}"
 
 
 def system_of(database: Path) -> str:
@@ -77,21 +80,103 @@ def system_of(database: Path) -> str:
 
 
 def archive(folder: str, file: str) -> None:
-    """Copy a file to the folder, whole or not at all. Other members do the same."""
-    target = Path(folder, f"{Path(file).name}.gz")
-    target.parent.mkdir(mode=0o700, exist_ok=True)  # the archive itself is there, or not mounted
-    packed = gzip.compress(Path(file).read_bytes(), 1, mtime=0)
-    if target.exists() and target.read_bytes() == packed:
+    """Copy a file to the folder, whole or not at all. Other members do the same. Raises Refused."""
+    name, offered = Path(file).name, Path(file).read_bytes()
+    target = Path(folder, f"{name}.gz")
+    is_known = USED.exists() and USED.read_text() == folder
+    _make_folder(target.parent, is_known)
+    is_stored = not target.exists() and _store(target, offered, replace=False)
+    if not is_stored and _is_improved(target, name, offered):
+        _store(target, offered, replace=True)
+    _sync(target.parent)  # also if the member that has stored it did not get so far
+    if not is_known:
+        try:
+            USED.write_text(folder)
+        except OSError as error:  # a full disk gets room only if archiving succeeds
+            print(f"wal.py: {error}", file=sys.stderr)
+
+
+def _make_folder(folder: Path, is_known: bool) -> None:
+    """Make the folder of a new archive. Raises Refused if its disk may not be mounted."""
+    point = _unmounted(folder)
+    if point:
+        raise Refused(f"{point} is in {FSTAB}, but not mounted. Mount it on this agent")
+    if folder.is_dir():
         return
+    if is_known:
+        raise Refused(
+            f"{folder} is gone. Mount its disk on this agent. To begin an empty archive, make that"
+            " folder for the user of PostgreSQL, and make a backup"
+        )
+    if Path("standby.signal").exists():
+        raise Refused(
+            f"{folder} is missing. Mount its disk on this agent, or wait until the leader makes it"
+        )
+    folder.mkdir(mode=0o700, exist_ok=True)
+    _sync(folder.parent)
+
+
+def _unmounted(folder: Path) -> Optional[Path]:
+    """Return a folder above it on which this machine should have a disk, and has none."""
+
+    def points(table: Path) -> Set[Path]:
+        lines = table.read_text(errors="replace").splitlines() if table.exists() else []
+        rows = (line.split() for line in lines)
+        return {Path(row[1]) for row in rows if row[1:] and not row[0].startswith("#")}
+
+    real = folder.resolve()
+    missing = points(FSTAB) - points(Path("/proc/self/mounts")) - {Path("/")}
+    return next((each for each in (real, *real.parents) if each in missing), None)
+
+
+def _is_improved(target: Path, name: str, offered: bytes) -> bool:
+    """Return whether a member's copy is to replace the archived file. Raises Refused."""
+    packed = target.read_bytes()
+    try:
+        if packed:
+            return adds_to(name, gzip.decompress(packed), offered)
+    except (gzip.BadGzipFile, EOFError, zlib.error) as error:
+        target.with_name(f"{target.name}.damaged").write_bytes(packed)
+        print(f"wal.py: {target} is stored again: {error}", file=sys.stderr)
+    return True
+
+
+def _store(target: Path, content: bytes, replace: bool) -> bool:
+    """Return False if another member was faster, unless its file is to be replaced."""
     partial = target.with_name(f"{target.name}.{os.environ['POD_INSTANCE']}")
+    partial.unlink(missing_ok=True)  # after a crash it can be a link to the target
     with partial.open("wb") as copy:
-        copy.write(packed)
+        copy.write(gzip.compress(content, 1, mtime=0))
         copy.flush()
         os.fsync(copy.fileno())
-    partial.replace(target)
-    directory = os.open(target.parent, os.O_RDONLY)
-    os.fsync(directory)
-    os.close(directory)
+    try:
+        if replace:
+            partial.replace(target)
+        else:
+            os.link(partial, target)
+    except FileExistsError:
+        return False
+    except OSError as error:
+        if error.errno not in NO_LINKS:
+            raise
+        if not replace and target.exists():
+            return False
+        partial.replace(target)
+    finally:
+        partial.unlink(missing_ok=True)
+    return True
+
+
+def _sync(folder: Path) -> None:
+    opened = os.open(folder, os.O_RDONLY)
+    os.fsync(opened)
+    os.close(opened)
+
+
+def upload(service: str, system: str, file: str) -> None:
+    """Copy a file to the object store. Raises Refused and Unreachable."""
+    with tempfile.TemporaryDirectory(prefix="wal-", dir=Path(__file__).parent) as place:
+        Archive(service, system, Path(place)).upload(Path(file))
 
 
 def restore(folder: str, name: str, file: str) -> None:
@@ -133,6 +218,13 @@ class Archive(NamedTuple):
             return [str(file) for file in Path(ARCHIVE, self._folder).iterdir()]
         except OSError as error:
             raise Unreachable(str(error)) from error
+
+    def upload(self, file: Path) -> None:
+        """Add a file to an object store. barman-cloud itself would overwrite any of that name."""
+        archived = self._fetch(file.name)
+        if archived is None or adds_to(file.name, archived.read_bytes(), file.read_bytes()):
+            command = f"exec barman-cloud-wal-archive --gzip {OPTIONS} {ARCHIVE} {self._folder}"
+            _run(("sh", "-c", f"{command} {quote(str(file))}"), "", UPLOAD_SECONDS, (0,))
 
     def delete(self, files: Sequence[str]) -> None:
         if not ARCHIVE.startswith("/"):
@@ -227,9 +319,13 @@ def _run(
 
 
 if __name__ == "__main__":
-    commands: Dict[str, Callable[..., None]] = {"archive": archive, "restore": restore}
+    commands: Dict[str, Callable[..., None]] = {
+        "archive": archive,
+        "restore": restore,
+        "upload": upload,
+    }
     try:
         commands[sys.argv[1]](*sys.argv[2:])
-    except (OSError, EOFError, zlib.error) as error:
+    except (OSError, EOFError, zlib.error, Refused, Unreachable) as error:
         print(f"wal.py: {error}", file=sys.stderr)
         sys.exit(2)

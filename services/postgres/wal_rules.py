@@ -1,10 +1,13 @@
-"""Decides which archived WAL a restore needs, and which no backup needs. It does no I/O.
+"""Decides which copy of WAL is archived, which WAL a restore needs, and which no backup needs.
+It does no I/O.
 
 It needs Python 3.8 or later and nothing else.
 """
 
 import re
-from datetime import datetime
+import struct
+from datetime import datetime, timedelta
+from functools import partial
 from typing import Any, Callable, Collection, Dict, List, Mapping, NamedTuple, Optional, Sequence
 
 SEGMENT_MB = 16
@@ -15,6 +18,15 @@ FILE = re.compile(r"([0-9A-F]{24})(\.partial)?(?:\.gz|\.bz2|\.snappy)?")
 """The name of a segment in the archive. History files of timelines and backups do not match."""
 
 LABEL = re.compile(r"START WAL LOCATION: ([0-9A-F]+/[0-9A-F]+) \(file ([0-9A-F]{24})\)")
+
+PAGE, SHORT_HEADER, LONG_HEADER, RECORD_HEADER = 8192, 24, 40, 24
+PAGE_BEGINS = struct.Struct("=HHIQI")
+"""The version, flags, timeline and position of a page, and what is left of an unfinished record."""
+RECORD_BEGINS = struct.Struct("=I4xQ")
+"""The length of a record, and the position of the one before it."""
+
+IN_USE = timedelta(hours=1)
+"""A database that runs archives a commit every few minutes."""
 
 
 class Segment(NamedTuple):
@@ -48,6 +60,52 @@ def offset(position: str) -> int:
 
 def number_at(position: int) -> int:
     return position // (SEGMENT_MB << 20)
+
+
+def adds_to(name: str, archived: bytes, offered: bytes) -> bool:
+    """Return whether a member's copy of a file has all that the archived one has, and more.
+    Raises Refused if each has something that the other lacks.
+
+    When a timeline ends, members archive as much of its last segment as each has received.
+    """
+    if archived == offered:
+        return False
+    there, here = _written(archived), _written(offered)
+    if there and here and (there.startswith(here) or here.startswith(there)):
+        return len(here) > len(there)
+    raise Refused(
+        f"the archive has another {name}, which is kept. Either a restore was undone, or another"
+        " database writes there: give that one an archive of its own. Then move the files of"
+        f" timeline {name[:8]} and later ones out of the archive, and make a backup"
+    )
+
+
+def _written(segment: bytes) -> bytes:
+    """Return a segment without its unused end, which has zeros or older WAL; nothing for another
+    kind of file."""
+    if len(segment) != SEGMENT_MB << 20:
+        return b""
+    version, _, timeline, start, unfinished = PAGE_BEGINS.unpack_from(segment)
+    page = 0
+    for following in range(PAGE, len(segment), PAGE):
+        its_version, _, its_timeline, position, _ = PAGE_BEGINS.unpack_from(segment, following)
+        if (its_version, position) != (version, start + following) or its_timeline < timeline:
+            break
+        page, timeline = following, its_timeline
+    left = PAGE_BEGINS.unpack_from(segment, page)[4]
+    end = page + (SHORT_HEADER if page else LONG_HEADER) + _aligned(left)
+    is_first = unfinished >= page // PAGE * (PAGE - SHORT_HEADER) - (LONG_HEADER - SHORT_HEADER)
+    before = range(0 if is_first else start, start + end)
+    while end + RECORD_BEGINS.size <= page + PAGE:
+        length, previous = RECORD_BEGINS.unpack_from(segment, end)
+        if length < RECORD_HEADER or previous not in before:
+            break
+        before, end = range(start + end, start + end + 1), end + _aligned(length)
+    return segment[: min(end, page + PAGE)]
+
+
+def _aligned(length: int) -> int:
+    return (length + 7) // 8 * 8
 
 
 def whole_segments(files: Collection[str]) -> List[Segment]:
@@ -98,6 +156,33 @@ def unneeded(files: Collection[str], kept: Sequence[Mapping[str, Any]], system: 
     return [file for file, name in found if name and segment_named(name[1]).number < first]
 
 
+def require_alone(
+    now: datetime, begins: Mapping[int, int], archived: Sequence[Segment], commits: Commits
+) -> None:
+    """Raise Refused if another database writes to the archive, whose backups are not known here:
+    one that began with a backup of this one under the same name, or the original of this one.
+
+    `begins` are the `beginnings` of this database's timeline, and `archived` the `whole_segments`.
+    What a restore has taken back is not in its history either, but ends before its timeline begins.
+    """
+    foreign = [each for each in archived if each != _in_history(begins, each.number)]
+    for timeline in sorted({each.timeline for each in foreign}):
+        last = _last_commit([each for each in foreign if each.timeline == timeline], commits)
+        if last is None or last < now - IN_USE:
+            continue
+        own = (commits(each) for each in archived if each.timeline == max(begins))
+        if last > next((max(times) for times in own if times), now):
+            raise Refused(
+                f"no WAL was removed: another database writes timeline {timeline} to this archive."
+                " Stop it, or give it an archive of its own"
+            )
+
+
+def _in_history(begins: Mapping[int, int], number: int) -> Segment:
+    """Return the segment that recovery reads at that place of the log."""
+    return Segment(max(t for t in begins if number_at(begins[t]) <= number), number)
+
+
 def beginnings(timeline: int, history: str) -> Dict[int, int]:
     """Return where a timeline and each of its ancestors begin, by its history file."""
     found, position = {}, 0
@@ -125,9 +210,7 @@ def require_reached(
             " backup from after that restore, or the one that it used: see `holdfast backup list`"
         )
 
-    def read_by_recovery(number: int) -> Segment:
-        return Segment(max(t for t in begins if number_at(begins[t]) <= number), number)
-
+    read_by_recovery = partial(_in_history, begins)
     present, first = set(archived), number_at(position)
     end = first
     while read_by_recovery(end) in present:

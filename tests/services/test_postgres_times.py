@@ -1,5 +1,6 @@
 """services/postgres returns to any time that its archive has, with a real PostgreSQL."""
 
+import gzip
 import json
 import os
 import re
@@ -13,12 +14,13 @@ from typing import IO
 
 import pytest
 from wal import MARK
+from wal_rules import Refused, adds_to, offset
 
 from holdfast_executor.output import telling_line
 from tests.cluster.running_service import wait_until
 
 SERVICE = Path(__file__).parents[2] / "services/postgres"
-BIN = Path("/usr/lib/postgresql/15/bin")
+BIN = Path(os.environ.get("POSTGRES_BIN", "/usr/lib/postgresql/15/bin"))
 USER = "postgres" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root
 
 Stream = IO[bytes] | int | None
@@ -239,6 +241,26 @@ def test_a_backup_of_an_idle_standby_is_restored_without_the_archive(database: D
 
 
 @pytest.mark.slow
+def test_copies_of_a_real_segment_are_compared_by_their_records(database: Database) -> None:
+    database.restore()
+    ends = []
+    for size in (1, 300, 20_000, 1):
+        database.sql(f"SELECT pg_logical_emit_message(true, 'test', repeat('x', {size}))")
+        ends.append(offset(database.sql("SELECT pg_current_wal_flush_lsn()")) % (16 << 20))
+    name = database.sql("SELECT pg_walfile_name(pg_switch_wal())")
+    database.stop()
+    (file,) = database.archive.glob(f"*/{name}.gz")
+    whole = gzip.decompress(file.read_bytes())
+    older = gzip.decompress(min(database.archive.glob(f"*/{'?' * 24}.gz")).read_bytes())
+
+    for end in ends:
+        part = whole[:end] + older[end:]
+        assert (adds_to(name, part, whole), adds_to(name, whole, part)) == (True, False)
+        with pytest.raises(Refused):
+            adds_to(name, whole[: end - 12] + b"other" + part[end - 7 :], whole)
+
+
+@pytest.mark.slow
 def test_wal_goes_with_the_backups_that_need_it(database: Database) -> None:
     """This test comes last: it removes WAL that the others need."""
     database.restore()
@@ -253,6 +275,13 @@ def test_wal_goes_with_the_backups_that_need_it(database: Database) -> None:
 
     with pytest.raises(RuntimeError, match="holdfast backup delete old"):
         database.command("prune", BACKUPS_KEPT=json.dumps([old | {"notes": None}, new]))
+    database.command("backup", stdout=subprocess.DEVNULL)  # archives a later commit
+    last = max(database.archive.glob(f"*/{'?' * 24}.gz"))
+    of_a_copy = last.with_name(f"000000FF{last.name[8:]}")
+    database.run("cp", last, of_a_copy)
+    with pytest.raises(RuntimeError, match="another database writes timeline 255"):
+        database.command("prune", BACKUPS_KEPT=json.dumps([old, new]))
+    of_a_copy.unlink()
     assert database.refusal(early, old["notes"]) == ""
     database.command("prune", BACKUPS_KEPT=json.dumps([old, new]))
 

@@ -124,3 +124,29 @@ def test_a_backup_without_notes_is_found_by_its_time():
     for minute in (1, 13, 30):  # before the archive, in its gap, after it
         with pytest.raises(Refused, match="nothing from the time of the backup"):
             wal_rules.written_at(at(minute), archived, commits)
+
+
+def sharing(minutes, timeline, history="", now=None):
+    """Return why no WAL may go. `minutes` has the time of the commit in each segment."""
+    try:
+        wal_rules.require_alone(
+            now or at(59),
+            wal_rules.beginnings(timeline, history),
+            sorted(Segment(*each) for each in minutes),
+            lambda segment: [at(minutes[segment])],
+        )
+    except Refused as error:
+        return str(error)
+    return ""
+
+
+def test_nothing_goes_while_a_copy_and_its_original_share_the_archive():
+    both = {(1, 4): 1, (1, 5): 2, (1, 6): 50, (2, 5): 10, (2, 6): 51}
+    assert "another database writes timeline 2" in sharing(both, 1)
+    assert "another database writes timeline 1" in sharing(both, 2, FAILOVER)
+    assert sharing(both, 1, now=at(59).replace(hour=9)) == "", "the copy has stopped"
+
+
+def test_what_a_restore_has_taken_back_is_no_other_database():
+    minutes = {(1, 4): 1, (1, 5): 2, (1, 6): 40, (2, 5): 45, (3, 5): 50, (3, 6): 55}
+    assert sharing(minutes, 3, "1\t0/5000100\tbefore\n") == ""
