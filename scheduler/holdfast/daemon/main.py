@@ -1,7 +1,6 @@
 """`holdfast-scheduler`: the command that runs a scheduler."""
 
 import os
-import signal
 from collections.abc import Mapping
 from dataclasses import fields, replace
 from functools import partial
@@ -239,8 +238,7 @@ def _run(options: Options) -> None:
     except (BadCredentials, MesosSettingsError, ZkSettingsError) as error:
         raise Fatal(str(error), EXIT_BAD_INPUT) from error
     ending = Ending()
-    signal.signal(signal.SIGTERM, ending.on_signal)
-    signal.signal(signal.SIGINT, ending.on_signal)
+    ending.on_signals()
     usual = _zookeeper(framework.zookeeper)
     records = _zookeeper(options.zookeeper or framework.zookeeper)
     zk_login = zk_login or (records.auth if records.hosts == usual.hosts else None)

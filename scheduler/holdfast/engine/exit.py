@@ -1,9 +1,9 @@
 """Ends the scheduler's process, with exit codes that tell the reason."""
 
+import queue
 import signal
 import threading
 import time
-from types import FrameType
 
 import structlog
 
@@ -46,9 +46,22 @@ class Ending:
         if self.engine is not None:
             self.engine.stop()
 
-    def on_signal(self, number: int, _frame: FrameType | None) -> None:
-        log.info("stopping; tasks keep running", signal=signal.Signals(number).name)
-        self()
+    def on_signals(self) -> None:
+        """End at SIGTERM or SIGINT.
+
+        A handler interrupts the main thread, which may hold the lock of the log or of `stop` just
+        then. So it takes no lock, and leaves the work to a thread.
+        """
+        received: queue.SimpleQueue[int] = queue.SimpleQueue()
+
+        def wait() -> None:
+            name = signal.Signals(received.get()).name
+            log.info("stopping; tasks keep running", signal=name)
+            self()
+
+        threading.Thread(target=wait, name="signals", daemon=True).start()
+        for each in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(each, lambda number, _: received.put(number))
 
 
 def end_without_zookeeper(store: ZooKeeperStore, session_timeout: float, ending: Ending) -> None:
