@@ -23,7 +23,7 @@ import click
 
 from benchmarks.report import HEADINGS, Row, machine, table
 from benchmarks.rig import Failed
-from holdfast.backup.agent.restic import SHARED
+from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.on_agent import FRAMEWORK, REPOSITORY
 from holdfast.backup.program import program_text
 from holdfast.core.repository.manifest import SavedVolume

@@ -20,14 +20,9 @@ from holdfast.backup.agent.commands import FOLDER
 from holdfast.backup.agent.container import variables_inside
 from holdfast.backup.agent.download import fetch
 from holdfast.backup.agent.instance import OnAgent
-from holdfast.backup.agent.restic import (
-    STALL_SECONDS,
-    URL,
-    Options,
-    Restic,
-    must_be_shared,
-    path_of,
-)
+from holdfast.backup.agent.restic import Restic
+from holdfast.backup.agent.restic_runner import STALL_SECONDS, Options
+from holdfast.backup.agent.restic_urls import URL, must_be_shared, path_of
 from holdfast.core.repository import steps
 from holdfast.core.repository.contents import data_tags
 from holdfast.core.repository.restoring import file_in

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from holdfast.backup.agent.restic import URL
+from holdfast.backup.agent.restic_urls import URL
 from holdfast.backup.urls import plain_url, why_refused
 from holdfast.core.repository.work import PASSWORD
 from holdfast.secrets.delivery import RepositoryAccess

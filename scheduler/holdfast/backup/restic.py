@@ -9,7 +9,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from holdfast.backup import folders
-from holdfast.backup.agent.restic import STALL_SECONDS, URL, Options, Restic, json_in
+from holdfast.backup.agent.restic import Restic, json_in
+from holdfast.backup.agent.restic_runner import STALL_SECONDS, Options
+from holdfast.backup.agent.restic_urls import URL
 from holdfast.backup.repositories import Repositories
 from holdfast.core.records.catalog import Backup
 from holdfast.core.repository import upkeep

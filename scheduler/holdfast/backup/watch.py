@@ -9,8 +9,8 @@ from dataclasses import dataclass, field, replace
 import structlog
 
 from holdfast.backup import folders, index
-from holdfast.backup.agent.restic import SHARED
 from holdfast.backup.agent.restic_failures import failure
+from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.listing import Lister, Reading, as_listing
 from holdfast.backup.restic import SECONDS, open_folder
 from holdfast.core.backups.repositories import recorded, why_unread, with_vanished

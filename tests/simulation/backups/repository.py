@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from enum import Enum
 from typing import Protocol
 
-from holdfast.backup.agent.restic import STALL_SECONDS
+from holdfast.backup.agent.restic_runner import STALL_SECONDS
 from holdfast.core.repository.contents import Snapshot
 from holdfast.core.repository.trouble import Failed, Trouble
 from tests.simulation.clock import Clock

@@ -8,6 +8,7 @@ import random
 import pytest
 
 from holdfast.backup.agent import restic as real
+from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.core.repository.contents import seconds
 from holdfast.core.repository.trouble import Failed, Trouble
 from tests.restics import restic  # noqa: F401 (a fixture)
@@ -46,7 +47,7 @@ class Real:
     def __init__(self, program, root):
         self._program, self._root = program, root
         self._url = str(root)
-        (root / real.SHARED).touch()
+        (root / SHARED).touch()
 
     def open(self, password=simulated.PASSWORD):
         environment = {"RESTIC_REPOSITORY": self._url, "RESTIC_PASSWORD": password}

@@ -14,7 +14,9 @@ from pathlib import Path
 import pytest
 
 from holdfast.backup import on_agent
-from holdfast.backup.agent.restic import SHARED, URL, Options, Restic
+from holdfast.backup.agent.restic import Restic
+from holdfast.backup.agent.restic_runner import Options
+from holdfast.backup.agent.restic_urls import SHARED, URL
 from holdfast.backup.program import program_text
 from holdfast.core.repository import upkeep
 from holdfast.core.repository.manifest import SavedVolume

@@ -5,7 +5,7 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
-from holdfast.backup.agent.restic import SHARED
+from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.repositories import read_repositories
 from holdfast.backup.restic import open_folder
 from holdfast.backup.store import BackupStore

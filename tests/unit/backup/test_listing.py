@@ -10,7 +10,8 @@ import time
 import pytest
 
 from holdfast.backup import folders, listing
-from holdfast.backup.agent.restic import SHARED, Restic
+from holdfast.backup.agent.restic import Restic
+from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.repositories import BadRepositories
 from holdfast.backup.restic import Size
 from holdfast.core.records.backups import BackupRecord

@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from holdfast.backup.agent.permissions import denial
-from holdfast.backup.agent.restic import Options, Restic
+from holdfast.backup.agent.restic import Restic
 from holdfast.backup.agent.restic_call import Owner
+from holdfast.backup.agent.restic_runner import Options
 from holdfast.backup.password import Change, State
 from holdfast.backup.restic import open_folder
 from holdfast.core.repository.trouble import Failed, Trouble

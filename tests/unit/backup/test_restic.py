@@ -14,10 +14,12 @@ import psutil
 import pytest
 
 from holdfast.backup.agent import restic as port
-from holdfast.backup.agent.restic import SHARED, Options, json_in, urls_of
+from holdfast.backup.agent.restic import json_in
 from holdfast.backup.agent.restic_call import Ended
 from holdfast.backup.agent.restic_failures import ADVICE, is_missing
 from holdfast.backup.agent.restic_locks import is_left_behind
+from holdfast.backup.agent.restic_runner import Options
+from holdfast.backup.agent.restic_urls import SHARED, URL, urls_of
 from holdfast.core.repository import upkeep
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import Mode
@@ -200,7 +202,7 @@ def test_a_full_repository_is_told(tmp_path, request):
 def locking(archive):
     """Yield a restic that has locked the repository for itself, and stands still."""
     environment, locks = {**os.environ, **archive.settings}, archive.place / "locks"
-    environment[port.URL] = str(archive.place)
+    environment[URL] = str(archive.place)
     with subprocess.Popen(["restic", "check", "-q", "--no-cache"], env=environment) as process:
         try:
             while not [name for name in os.listdir(locks) if len(name) == 64]:

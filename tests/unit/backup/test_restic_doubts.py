@@ -11,10 +11,11 @@ from datetime import UTC, datetime
 
 import pytest
 
-from holdfast.backup.agent import commands
-from holdfast.backup.agent import restic as port
-from holdfast.backup.agent.restic import URL, Options, Restic
+from holdfast.backup.agent import commands, restic_locks
+from holdfast.backup.agent.restic import Restic
 from holdfast.backup.agent.restic_locks import is_left_behind
+from holdfast.backup.agent.restic_runner import Options
+from holdfast.backup.agent.restic_urls import URL
 from holdfast.core.repository import upkeep
 from holdfast.core.repository.trouble import Trouble
 from tests.restics import current, restic  # noqa: F401
@@ -142,7 +143,7 @@ def test_the_lock_of_a_restic_that_runs_on_this_machine_stays(archive, saving):
 
 @pytest.mark.parametrize("restic", ["debian"], indirect=True)  # 0.18 tries for half a minute
 def test_a_lock_that_the_storage_does_not_hand_out_stays(archive, saving, monkeypatch):
-    monkeypatch.setattr(port, "LOCK_PAUSE", 1.0)
+    monkeypatch.setattr(restic_locks, "LOCK_PAUSE", 1.0)
     program = archive.folder / "busy"
     program.write_text(
         '#!/bin/sh\ntest "$1" = cat && { echo "503 Slow Down" >&2; exit 1; }\nexec restic "$@"\n'

@@ -1,0 +1,117 @@
+"""Starts restic for one folder of a repository, and finds out why it has failed.
+
+Part of the program on agents, and used by the scheduler: Python 3.8 and the standard library are
+all it has.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import Callable, Mapping, NamedTuple, Sequence
+
+from holdfast.backup.agent import permissions
+from holdfast.backup.agent import restic_failures as failures
+from holdfast.backup.agent.restic_call import Call, Ended, Limits, Owner
+from holdfast.backup.agent.restic_urls import URL, path_of, urls_of
+from holdfast.core.repository.trouble import Failed, Trouble
+
+OPEN_SECONDS, STALL_SECONDS = 30.0, 300.0
+"""How long restic may get no further while it opens a repository, and at other work."""
+
+
+class Options(NamedTuple):
+    """`limit` is the seconds of each call, `stall` those without progress, which is also how long
+    a lock is waited for. `host` is the name that snapshots get. `cache` is restic's folder for
+    that; "" for none. `flags` are added to each call.
+
+    `own`: only this caller saves here, one thing at a time. The file `note` has the ids of its
+    processes that may have left a lock. By both, locks of killed runs are known.
+
+    `masked` removes credentials from errors, and `show` gets restic's errors as they come.
+    The scheduler is not `of_service`, and may work as the `owner` of the folder.
+    """
+
+    limit: float | None = None
+    stall: float = STALL_SECONDS
+    host: str = "holdfast"
+    cache: str = ""
+    flags: Sequence[str] = ()
+    own: bool = False
+    note: str = os.devnull
+    masked: Callable[[str], str] = str
+    show: Callable[[bytes], object] | None = None
+    of_service: bool = True
+    owner: Owner | None = None
+
+
+class Runner:
+    """`urls` are where the folder may be; calls go to the first unless they name one. `early` has
+    the calls that were started before anybody asked for them, by their words."""
+
+    def __init__(
+        self, program: str, environment: Mapping[str, str], folder: str, options: Options
+    ) -> None:
+        self._program, self.environment, self.options = program, environment, options
+        self.urls = urls_of(environment[URL], folder)
+        self.early: dict[tuple[str, ...], Call] = {}
+
+    def start(
+        self,
+        words: Sequence[str],
+        url: str,
+        stall: float = STALL_SECONDS,
+        cwd: str | None = None,
+        quiet: bool = False,
+    ) -> Call:
+        if tuple(words) in self.early:
+            return self.early.pop(tuple(words))
+        options = self.options
+        cache = f"--cache-dir={options.cache}" if options.cache else "--no-cache"
+        try:
+            return Call(
+                [self._program, *words, cache, *options.flags],
+                {**self.environment, URL: url},
+                Limits(options.limit, min(stall, options.stall)),
+                None if quiet else options.show,
+                cwd,
+                options.owner,
+            )
+        except OSError as error:
+            raise Failed(f"restic could not be started: {error}") from error
+
+    def attempt(self, *words: str, url: str = "", stall: float = STALL_SECONDS) -> Ended:
+        """Return what came of a command whose failure may be an answer, and is not shown."""
+        with self.start(words, url or self.urls[0], stall, quiet=True) as call:
+            return call.end()
+
+    def answer(self, *words: str) -> Ended:
+        """Return the success of a short command."""
+        ended = self.attempt(*words, stall=OPEN_SECONDS)
+        if ended.code != 0:
+            raise self.failure(ended, Trouble.UNREACHABLE)
+        return ended
+
+    def must_answer(self, failed: Ended) -> list[str]:
+        """Raise Failed if the cause of a failure is known, or the repository does not answer a
+        second look. Return the ids of its locks."""
+        if failures.trouble_of(failed) is not None or self._denial(failed) is not None:
+            raise self.failure(failed, Trouble.OTHER)
+        return sorted(self.answer("list", "locks", "--no-lock").output.decode().split())
+
+    def failure(self, ended: Ended, otherwise: Trouble) -> Failed:
+        if (denial := self._denial(ended)) is not None:
+            return denial
+        trouble = failures.trouble_of(ended) or otherwise
+        words = self.words(ended)
+        return failures.failure(trouble, f"restic: {words}" if trouble is Trouble.OTHER else words)
+
+    def words(self, ended: Ended) -> str:
+        return failures.last_words(ended._replace(errors=self.options.masked(ended.errors)))
+
+    def _denial(self, ended: Ended) -> Failed | None:
+        root, options = path_of(self.environment[URL]), self.options
+        path = permissions.denied_in(root, ended.errors) if root else None
+        if root is None or path is None:
+            return None
+        user = options.owner.user if options.owner else os.geteuid()
+        return permissions.denial(root, path, user, options.of_service or bool(options.owner))
