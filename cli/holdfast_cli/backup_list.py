@@ -141,6 +141,8 @@ def _facts(backup: dict[str, Any]) -> Iterator[tuple[str, str]]:
         yield "volume", f"{volume['path']}, {output.megabytes(volume['size_mb'])}, {volume['id']}"
     for link in made.get("links_out", ()):
         yield "NOT saved", f"what is behind the link {link}" if " -> " in link else link
+    for line in made.get("failed_lines", ()):
+        yield "FAILED", f"{line}, so data may be missing"
     yield "digest", made["digest"]
     for name, value in made["notes"].items():
         yield "note", f"{name}={value}"

@@ -150,7 +150,10 @@ COMMANDS: dict[str, Action] = {
     action.__name__: action for action in (replace_empty, change_count, change_keep, change_method)
 }
 
-IN_SEQUELS: dict[str, Action] = {"command_misplaces": partial(_command, Defect.MISPLACE)}
+IN_SEQUELS: dict[str, Action] = {
+    "command_misplaces": partial(_command, Defect.MISPLACE),
+    "command_loses_line": partial(_command, Defect.LOSE_LINE),
+}
 
 OF_BACKUPS = TROUBLES | COMMANDS | IN_SEQUELS | {"wait": lambda world, pick: None}
 """The switches that only these seeds have."""
@@ -178,6 +181,7 @@ OF_STOPS = (("storage_freezes", "backup_now", "wait"), ("storage_hangs", "backup
 SEQUELS = (
     ((20.0, "corrupt_block"), (150.0, "backup_now"), (170.0, "backup_now")),
     ((20.0, "command_misplaces"), (1.0, "backup_verify"), (15.0, "backup_restore")),
+    ((20.0, "command_loses_line"), (1.0, "backup_now"), (20.0, "replace_empty")),
 )
 """One seed of eleven goes on with one of these. Each step has the seconds since the one before."""
 

@@ -25,6 +25,7 @@ class Defect(Enum):
     EXCEED_MEMORY = "take more memory than the container has"
     REJECT = "reject every backup, in `verify` and `restore-check`"
     MISPLACE = "restore beside the volumes"
+    LOSE_LINE = "go on after a line that fails, in `command`"
 
 
 @dataclass(slots=True)
@@ -75,11 +76,13 @@ class Job:
         self.password = site.password
         self.began = site.storage.clock.now
         self.read: tuple[bytes, ...] | None = None
-        """The writes that the volume had, once all of them were read from a consistent copy."""
+        """The writes that the volume had, once all of them were read from a consistent copy;
+        only the first if a line has failed."""
         self.troubled = False
         """Whether a call to the repository has met a fault."""
         self.skewed = False
         """Whether it has read a wrong clock."""
+        self.lines: list[str] = []
         self.left = False
         """Whether `member` has said no."""
         self.stand_in = Content("stand-in")
@@ -151,6 +154,9 @@ class Job:
     def links_out(self) -> Sequence[str]:
         return ()
 
+    def failed_lines(self) -> Sequence[str]:
+        return self.lines
+
     def noticed(self) -> Sequence[Noticed]:
         return ()
 
@@ -168,6 +174,8 @@ class Job:
         if serves():
             self._site.data.write(self.content)
         writes, torn = tuple(self.content.writes), False
+        if by_command and self._site.defect(self.work.instance) is Defect.LOSE_LINE:
+            writes, self.lines = writes[:1], ["line 2 of `command`"]
         blocks = packed(writes, by_command)
         for number, block in enumerate(blocks):
             if number == len(blocks) // 2 and self.run_command() is Defect.FAIL:

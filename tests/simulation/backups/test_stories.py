@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core.backups import tries
 from holdfast.core.repository import damage, restoring, retention
+from holdfast.core.repository.contents import Stored
 from tests.simulation.backups.faults import DEPLOYED
 from tests.simulation.faults import Fault
 from tests.simulation.run import BACKUPS, run
@@ -37,6 +38,10 @@ def gives_up_the_last_backup_of_its_data(patch):
     patch.setattr(retention, "is_dispensable", lambda backup, backups: True)
 
 
+def takes_half_a_dump_for_all(patch):
+    patch.setattr(Stored, "failed_lines", ())
+
+
 def asks_member_after_the_stop(patch):
     right = tries.set_turn
 
@@ -54,6 +59,7 @@ LOST = (
     (70.0, "backup_now", 0),
     (150.0, "backup_now", 0),
 )
+HALF = ((40.0, "command_loses_line", 50), (41.0, "backup_now", 0), (80.0, "replace_empty", 0))
 
 STORIES = [
     (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
@@ -61,6 +67,7 @@ STORIES = [
     (takes_empty_volumes_for_restored, "RESTORED", ALONE, (MISPLACED, (41.0, "backup_restore", 4))),
     (keeps_no_damaged_backup_for_its_data, "KEEP", ALONE, LOST),
     (gives_up_the_last_backup_of_its_data, "KEEP", ALONE, LOST),
+    (takes_half_a_dump_for_all, "KEEP", ALONE, HALF),
     (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),
 ]
 """Each follows a first backup."""

@@ -18,6 +18,7 @@ from holdfast.backup.agent.restic import Restic
 from holdfast.backup.agent.restic_runner import Options
 from holdfast.backup.agent.restic_urls import SHARED, URL
 from holdfast.backup.program import program_text
+from holdfast.core.launch.backup import unsure_in
 from holdfast.core.repository import upkeep
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.trouble import Trouble
@@ -60,6 +61,7 @@ class Archive:
         )
         work = work._replace(run=1, volumes=(SavedVolume("v1", "data", 50),), data=("v1",))
         work = work._replace(snapshot=snapshot, **{"memory_mb": 256, **fields})
+        work = work._replace(unsure=unsure_in(work.commands))
         restic = shutil.which("restic")
         digest = _digest(restic)
         told = {"environment": self.settings, "restic_url": f"file://{restic}"}

@@ -19,7 +19,8 @@ from tests.unit.api.serving import multi_app, serving, single_app
 from tests.unit.backup.shelf import FIRST, Shelf
 from tests.unit.made_up_backups import backup_of, manifest_of
 
-NEW = backup_of("cccccccc", at=3, manifest=manifest_of("c", volume="new", notes={"VERSION": "15"}))
+SAID = {"volume": "new", "notes": {"VERSION": "15"}, "failed_lines": ("line 2 of `command`",)}
+NEW = backup_of("cccccccc", at=3, manifest=manifest_of("c", **SAID))
 DAMAGED = backup_of("bbbbbbbb", at=2, manifest=manifest_of("b"), verified=False, damaged=True)
 OLD = backup_of("aaaaaaaa", at=1, manifest=manifest_of("a"))
 BROKEN = backup_of("dddddddd", at=4, tags=(NEEDS_MANIFEST,))
@@ -83,6 +84,7 @@ def test_a_backup_is_shown_with_its_manifest(holdfast, monkeypatch):
         "method the files of the volumes",
         "volume data, 100 MB, new",
         "note VERSION=15",
+        "FAILED line 2 of `command`, so data may be missing",
     } <= set(lines)
 
 

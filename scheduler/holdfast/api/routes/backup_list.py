@@ -28,7 +28,8 @@ class ManifestBody(TypedDict):
     """What a backup says of itself. `method` is `command` or `files`, `count` the number of
     instances at that time, `length` the bytes of the data. `for_all`: it has the data of all
     instances. `notes` are what the service has noted. `had_files`: the volumes were not empty.
-    `links_out` names the first links whose targets are not in the backup.
+    `links_out` names the first links whose targets are not in the backup. `failed_lines` names
+    the lines of its commands that failed without ending them: it may lack data.
     """
 
     service: Annotated[str, Example("hello")]
@@ -43,6 +44,7 @@ class ManifestBody(TypedDict):
     notes: Annotated[dict[str, str], Example({"VERSION": "7.0.15"})]
     had_files: Annotated[bool, Example(True)]
     links_out: Annotated[list[str], Example(["data/pg -> /mnt/large/pg"])]
+    failed_lines: Annotated[list[str], Example(["line 2 of `command`"])]
 
 
 class BackupBody(TypedDict):

@@ -25,10 +25,11 @@ FOLDER = ".holdfast-backup"
 """In the sandbox: what is kept from one backup to the next."""
 
 SHELL = """\
-test -x /bin/bash && exec /bin/bash --posix "$1" -o pipefail -c "$0"
+test -x /bin/bash && exec /bin/bash --posix "$1" -o pipefail -c "$2$0"
 exec /bin/sh "$1" -c "$0"
 """
-"""Runs a command with an option. Where there is bash, a pipe fails with any of its programs."""
+"""Runs a command with an option. Where there is bash, a pipe fails with any of its programs, and
+a preamble runs first."""
 
 NO_IMAGE: Mapping[str, str] = {}
 """The variables of commands of this program: they do not run in the image of a pod."""
@@ -64,12 +65,16 @@ def remove(path: str) -> None:
 
 
 def shell(
-    command: str, environment: Mapping[str, str], whole: bool = False, **options: Any
+    command: str,
+    environment: Mapping[str, str],
+    whole: bool = False,
+    preamble: str = "",
+    **options: Any,
 ) -> subprocess.Popen[bytes]:
     """Start a command of svc.yml. It fails at the first of its lines that fails, so that half the
     data is not taken for all, unless it must run as a `whole`."""
     errexit = "+e" if whole else "-e"
-    return start(("/bin/sh", "-c", SHELL, command, errexit), environment, **options)
+    return start(("/bin/sh", "-c", SHELL, command, errexit, preamble), environment, **options)
 
 
 def start(
@@ -161,11 +166,14 @@ def alone(name: str) -> Iterator[int]:
 
 
 @contextmanager
-def around(before: str, after: str, environment: Mapping[str, str], lock: int) -> Iterator[None]:
+def around(
+    before: str, after: str, environment: Mapping[str, str], lock: int, preamble: str = ""
+) -> Iterator[None]:
     """Run `before`, and `after` in any case: also if `before` fails, or this program is killed."""
     with undone(after, environment, lock, "`after`"):
         if before:
-            with running(before, environment, stdout=sys.stderr.fileno()) as process:
+            log = sys.stderr.fileno()
+            with running(before, environment, preamble=preamble, stdout=log) as process:
                 if (code := process.wait()) != 0:
                     raise Failed(f"`before` ended with exit code {code}", Trouble.COMMAND_FAILED)
         yield

@@ -27,6 +27,7 @@ from holdfast.backup.agent.commands import (
     undone,
 )
 from holdfast.backup.agent.container import CONTAINER, SANDBOX
+from holdfast.backup.agent.failed_lines import FailedLines
 from holdfast.backup.agent.isolation import isolated, stand_in
 from holdfast.backup.agent.output import Output
 from holdfast.backup.agent.restic_call import BLOCK, widen
@@ -62,7 +63,8 @@ class OnAgent:
         self._repository = repository
         self._volumes = [volume.path for volume in work.volumes]
         self._notes = os.path.join(FOLDER, f"{work.name}.notes")
-        self._told = Output()
+        self._sandbox = SANDBOX if CONTAINER in environment else os.getcwd()
+        self._told, self._lines = Output(), FailedLines(work, self._sandbox)
         self._noticed: list[Noticed] = []
 
     def repository(self, folder: str) -> Repository:
@@ -84,12 +86,13 @@ class OnAgent:
     @contextmanager
     def data(self) -> Iterator[Iterator[bytes]]:
         commands = self._work.commands
-        sandbox = SANDBOX if CONTAINER in self._environment else os.getcwd()
-        environment = {**self._environment, notes.VARIABLE: os.path.join(sandbox, self._notes)}
+        noted = os.path.join(self._sandbox, self._notes)
+        environment = {**self._environment, notes.VARIABLE: noted}
         with alone(self._work.name) as lock, ExitStack() as later:
             remove(self._notes)
             open(self._notes, "x").close()
-            with around(commands.before, commands.after, environment, lock):
+            watched = self._lines.watching("before", commands.before)
+            with watched as trap, around(commands.before, commands.after, environment, lock, trap):
                 if self._work.snapshot != "clone":
                     with self._output(environment, ".") as blocks:
                         yield blocks
@@ -106,7 +109,11 @@ class OnAgent:
         if not command:
             command, name, environment = files.pack(self._volumes), "tar", NO_IMAGE
         pipes = {"stdout": subprocess.PIPE, "stderr": self._told.pipe}
-        with running(command, environment, cwd=folder, **pipes) as process:
+        with ExitStack() as later:
+            trap = later.enter_context(self._lines.watching("command", command))
+            process = later.enter_context(
+                running(command, environment, preamble=trap, cwd=folder, **pipes)
+            )
             yield _written_by(process, name, self._told)
 
     def has_files(self) -> bool:
@@ -114,6 +121,9 @@ class OnAgent:
 
     def links_out(self) -> Sequence[str]:
         return [self._masked(each)[:LONGEST_LINK] for each in files.links_out(self._volumes)]
+
+    def failed_lines(self) -> Sequence[str]:
+        return self._lines.found
 
     def noticed(self) -> Sequence[Noticed]:
         words = self._told.lost_attribute()
@@ -134,7 +144,7 @@ class OnAgent:
     def restoring(self) -> Iterator[Target]:
         backup = self._environment.get(ENV_RESTORES, "")
         half_restored.begin(self._volumes, backup)
-        yield Volumes(self._volumes, self._environment, self._told)
+        yield Volumes(self._volumes, self._environment, self._told, self._lines)
         half_restored.complete(self._volumes, backup)
 
     @contextmanager
@@ -149,7 +159,7 @@ class OnAgent:
             stand_in(place, self._volumes)
             environment = {**self._environment, ON_TRIAL: "true"}
             isolate = isolated(place, self._volumes)
-            yield Volumes(self._volumes, environment, self._told, isolate, place)
+            yield Volumes(self._volumes, environment, self._told, self._lines, isolate, place)
 
 
 def _written_by(process: subprocess.Popen[bytes], name: str, told: Output) -> Iterator[bytes]:

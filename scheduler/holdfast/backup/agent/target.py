@@ -9,10 +9,12 @@ import os
 import select
 import signal
 import subprocess
+from contextlib import contextmanager
 from typing import Callable, Iterator, Mapping, Sequence
 
 from holdfast.backup.agent import files
 from holdfast.backup.agent.commands import NO_IMAGE, running
+from holdfast.backup.agent.failed_lines import FailedLines
 from holdfast.backup.agent.isolation import NOT_ISOLATED
 from holdfast.backup.agent.output import Output
 from holdfast.backup.agent.restic_call import LOOK_SECONDS, widen
@@ -34,35 +36,40 @@ class Volumes:
         paths: Sequence[str],
         environment: Mapping[str, str],
         output: Output,
+        lines: FailedLines,
         isolate: Callable[[], None] | None = None,
         place: str = "",
     ) -> None:
         self._environment, self._isolate, self._place = environment, isolate, place
-        self._paths, self._output = paths, output
+        self._paths, self._output, self._lines = paths, output, lines
 
     def has_files(self) -> bool:
         return files.has_files([os.path.join(self._place, path) for path in self._paths])
 
     def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
         environment = {**self._environment, **variables} if command else NO_IMAGE
-        with running(
-            command or files.UNPACK,
-            environment,
-            stdin=subprocess.PIPE,
-            stdout=self._output.pipe,
-            stderr=self._output.pipe,
-            preexec_fn=self._isolate,
-        ) as process:
+        key, command = ("restore", command) if command else ("", files.UNPACK)
+        with self._running(key, command, environment, subprocess.PIPE) as process:
             assert process.stdin is not None
             _feed(process, process.stdin.fileno(), blocks)
             process.stdin.close()
-            self._must_succeed("`restore`" if command else "tar", process.wait())
+            self._must_succeed("`restore`" if key else "tar", process.wait())
 
     def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
-        environment = {**self._environment, **variables}
-        pipes = {"stdout": self._output.pipe, "stderr": self._output.pipe}
-        with running(command, environment, preexec_fn=self._isolate, **pipes) as process:
+        with self._running(key, command, {**self._environment, **variables}) as process:
             self._must_succeed(f"`{key}`", process.wait())
+
+    @contextmanager
+    def _running(
+        self, key: str, command: str, environment: Mapping[str, str], stdin: int | None = None
+    ) -> Iterator[subprocess.Popen[bytes]]:
+        pipes = {"stdin": stdin, "stdout": self._output.pipe, "stderr": self._output.pipe}
+        with self._lines.watching(key, command, self._place) as trap:
+            started = running(
+                command, environment, preamble=trap, preexec_fn=self._isolate, **pipes
+            )
+            with started as process:
+                yield process
 
     def _must_succeed(self, name: str, code: int) -> None:
         words = self._output.last_line()

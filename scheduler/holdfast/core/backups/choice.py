@@ -254,6 +254,11 @@ def _checked(
     for backup in chosen.values():
         _refuse_unusable(backup)
         told += _failed_test(backup, force)
+        if lines := backup.stored.failed_lines:
+            told.append(
+                f"Backup {backup.id} of {backup.instance} may LACK data: {', '.join(lines)} failed"
+                " when it was made"
+            )
         told += _missing_volumes(pod, backup, force)
         command = _reader(spec, backup)
         if wanted is not None:

@@ -16,6 +16,7 @@ from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast.service.backup_section import UNPACK
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.hosted import backup_folder, index_folder
+from holdfast.service.lost_failures import unsure_steps
 from holdfast.service.model import (
     ANY_MEMBER,
     RESTORE_FROM,
@@ -35,6 +36,9 @@ MOST_VOLUMES = 50
 """A longer list of volumes is replaced by its digest."""
 
 WITNESSES = 4
+
+MOST_STEPS = 100
+"""So many steps of a command are watched for a failure that the shell passes over."""
 
 REPORT_SECONDS = 3.0
 """The task is told to end so long before its deadline: it knows better what has hindered it."""
@@ -194,6 +198,7 @@ def as_backup(
             time=source.time,
         )
         environment |= {RESTORE_TIME: source.time, RESTORE_FROM: maker}
+    work = work._replace(unsure=unsure_in(work.commands))
     return launch._replace(
         command=shlex.join((*_PYTHON, program, work.encode())),
         environment=environment,
@@ -201,6 +206,22 @@ def as_backup(
         reports=True,
         beside=launch.container is not None,
     )
+
+
+def unsure_in(commands: Commands) -> dict[str, list[tuple[int, int, str]]]:
+    """Return `Work.unsure`, for the commands that write or read the data."""
+    texts = {
+        "before": commands.before,
+        "command": commands.command,
+        "restore": commands.restore,
+        "new-identity": commands.new_identity,
+        "verify": commands.verify,
+    }
+    return {
+        key: [(step.line, step.last, step.begins) for step in steps[:MOST_STEPS]]
+        for key, text in texts.items()
+        if (steps := unsure_steps(text))
+    }
 
 
 def work_of(command: str) -> Work | None:

@@ -33,6 +33,7 @@ CAVEAT_WORDS = {
     Caveat.OLDER_DAMAGED: "older backups are or may be damaged, see `holdfast backup list`",
     Caveat.NOTES_DROPPED: "some of its notes are not in the manifest",
     Caveat.ATTRIBUTES_LOST: "files lack extended attributes or ACLs that they had",
+    Caveat.LINE_FAILED: "a line of a command failed and the shell went on, so data may be MISSING",
 }
 """They do not depend on the last line of the task, which may be cut or masked."""
 

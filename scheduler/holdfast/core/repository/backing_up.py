@@ -6,7 +6,7 @@ import json
 from typing import Iterable, Iterator, Sequence
 
 from holdfast.core.repository import contents, damage, manifest, retention, upkeep
-from holdfast.core.repository.caveats import Caveat, Noticed, last_line
+from holdfast.core.repository.caveats import Caveat, Noticed, last_line, of_failed_lines
 from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository
 from holdfast.core.repository.stream import Meter
@@ -51,6 +51,7 @@ def back_up(work: Work, instance: Instance) -> str:
     details, noticed = [f"{made.length} bytes"], list(instance.noticed())
     if made.links_out:
         noticed.insert(0, Noticed(Caveat.LINKS_LEAD_OUT, f"Links: {', '.join(made.links_out)}"))
+    noticed[:0] = of_failed_lines(made.failed_lines)
     try:
         if not whole:
             if lost := damage.mark(repository, instance.installation):
@@ -63,7 +64,9 @@ def back_up(work: Work, instance: Instance) -> str:
         text = f"backup {made.snapshot[:8]} is complete, but {not_undone}"
         raise Failed(text, not_undone.trouble)
     try:
-        if removed := _apply_keep(work, instance, repository, made.snapshot, noticed):
+        if made.failed_lines:
+            details.append("No old backup was removed")
+        elif removed := _apply_keep(work, instance, repository, made.snapshot, noticed):
             details.append(f"Removed, as `keep` says: {', '.join(removed)}")
     except Failed as error:
         caveat = Caveat.KEEP_FAILED if work.keep else Caveat.PRUNE_FAILED
@@ -149,6 +152,7 @@ def _save(
         notes=instance.notes(),
         had_files=had_files and instance.has_files(),
         links_out=tuple(links),
+        failed_lines=tuple(instance.failed_lines()),
     )
     text = json.dumps(made.to_json(), indent=2).encode()
     repository.save(manifest.FILE, contents.manifest_tags(made), [text])

@@ -23,6 +23,7 @@ class Caveat(IntEnum):
     OLDER_DAMAGED = 32
     NOTES_DROPPED = 64
     ATTRIBUTES_LOST = 128
+    LINE_FAILED = 256
 
     @property
     def code(self) -> str:
@@ -35,6 +36,11 @@ class Noticed(NamedTuple):
 
     caveat: Caveat
     words: str
+
+
+def of_failed_lines(lines: Sequence[str]) -> list[Noticed]:
+    """Return the caveat on lines whose failure the shell has passed over, if there are any."""
+    return [Noticed(Caveat.LINE_FAILED, f"Failed: {', '.join(lines)}")] if lines else []
 
 
 _MARK = re.compile(r"\A[^:]*: \[!(\d{1,9}\] )?")

@@ -74,6 +74,11 @@ class Stored(NamedTuple):
         return self.complete and not self.unsupported and self.verified is not False
 
     @property
+    def failed_lines(self) -> tuple[str, ...]:
+        """The lines of its commands that failed, for people. With any, it may lack data."""
+        return self.manifest.failed_lines if self.manifest else ()
+
+    @property
     def run(self) -> int:
         """The number of the run that made it; 0 if it has none."""
         return next((int(each) for each in _values(self.tags, RUN) if each.isdecimal()), 0)

@@ -39,7 +39,9 @@ class Manifest(NamedTuple):
     such as the version of its server. `ended` is in seconds since the epoch.
 
     `had_files` says that the volumes were seen to have a file. `links_out` are the first links of
-    saved volumes whose targets were not saved, as `LINK -> TARGET`. A manifest may lack both.
+    saved volumes whose targets were not saved, as `LINK -> TARGET`. `failed_lines` name the lines
+    of `before` and `command` that failed without ending it, so data may be missing. A manifest may
+    lack these three.
     """
 
     snapshot: str
@@ -62,10 +64,12 @@ class Manifest(NamedTuple):
     format: int = VERSION
     had_files: bool = False
     links_out: tuple[str, ...] = ()
+    failed_lines: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         volumes = [volume._asdict() for volume in self.volumes]
-        return {**self._asdict(), "volumes": volumes, "links_out": list(self.links_out)}
+        lists = {"links_out": list(self.links_out), "failed_lines": list(self.failed_lines)}
+        return {**self._asdict(), "volumes": volumes, **lists}
 
     def encode(self) -> str:
         """Return it as a text without the commas that separate restic's tags."""
@@ -84,12 +88,12 @@ _TYPES: Mapping[str, type | tuple[type, ...]] = {
     **dict.fromkeys(("snapshot", "service", "installation", "name", "pod", "method"), str),
     **dict.fromkeys(("index", "count", "run", "length"), int),
     **dict.fromkeys(("unpacks", "for_all", "had_files"), bool),
-    **dict.fromkeys(("volumes", "data", "links_out"), list),
+    **dict.fromkeys(("volumes", "data", "links_out", "failed_lines"), list),
     "digest": str,
     "ended": (int, float),
     "notes": dict,
 }
-_OPTIONAL: Mapping[str, Any] = {"had_files": False, "links_out": []}
+_OPTIONAL: Mapping[str, Any] = {"had_files": False, "links_out": [], "failed_lines": []}
 
 
 def decode(text: str) -> Manifest | Unreadable:
@@ -103,8 +107,8 @@ def decode(text: str) -> Manifest | Unreadable:
         fields = {key: found[key] for key in _TYPES}
         if wrong := [key for key in _TYPES if not isinstance(fields[key], _TYPES[key])]:
             raise TypeError(wrong[0])
-        fields["data"] = tuple(map(str, found["data"]))
-        fields["links_out"] = tuple(map(str, found["links_out"]))
+        for key in ("data", "links_out", "failed_lines"):
+            fields[key] = tuple(map(str, found[key]))
         fields["volumes"] = tuple(
             SavedVolume(str(each["id"]), str(each["path"]), float(each["size_mb"]))
             for each in found["volumes"]

@@ -90,6 +90,9 @@ class Instance(Protocol):
     def links_out(self) -> Sequence[str]:
         """Return the links in its volumes whose targets are in none of them, for people."""
 
+    def failed_lines(self) -> Sequence[str]:
+        """Return the lines of commands that have failed so far without ending them, for people."""
+
     def noticed(self) -> Sequence[Noticed]:
         """Return what was amiss so far in what has succeeded here."""
 

@@ -8,7 +8,7 @@ from itertools import chain
 from typing import Generator, Iterator
 
 from holdfast.core.repository import contents, method, upkeep
-from holdfast.core.repository.caveats import last_line
+from holdfast.core.repository.caveats import last_line, of_failed_lines
 from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository, Target
 from holdfast.core.repository.stream import Meter
@@ -61,7 +61,7 @@ def restore(work: Work, instance: Instance) -> str:
         except Failed as error:
             instance.say(f"The backup list still says that it cannot be restored: {error}")
     outcome = f"restored {work.instance} from backup {backup.short_id}"
-    return last_line(outcome, (), instance.noticed())
+    return _succeeded(outcome, instance)
 
 
 def verify(work: Work, instance: Instance) -> str:
@@ -88,7 +88,11 @@ def verify(work: Work, instance: Instance) -> str:
         raise error.within(f"backup {backup.short_id} is not good") from error
     upkeep.report(repository, backup, instance.installation, contents.VERIFIED)
     outcome = f"backup {backup.short_id} was restored on trial, and is good"
-    return last_line(outcome, (), instance.noticed())
+    return _succeeded(outcome, instance)
+
+
+def _succeeded(outcome: str, instance: Instance) -> str:
+    return last_line(outcome, (), [*of_failed_lines(instance.failed_lines()), *instance.noticed()])
 
 
 def _fill(work: Work, repository: Repository, backup: Stored, target: Target) -> None:

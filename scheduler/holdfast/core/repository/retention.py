@@ -26,7 +26,7 @@ def last_of_their_data(backups: Sequence[Stored]) -> list[Stored]:
 
     A later one has it only if it was made of the same volumes, and in no earlier run. New volumes
     may have begun empty, or with an older backup. Backups without a manifest count as of volumes
-    that no other has.
+    that no other has. One with failed lines does not have the data of one without.
     """
     return _uncovered([each for each in backups if each.good])
 
@@ -48,6 +48,8 @@ def _uncovered(backups: Sequence[Stored]) -> list[Stored]:
 def _covers(later: Stored, earlier: Stored) -> bool:
     if later.manifest is None or earlier.manifest is None:
         return later.manifest is earlier.manifest and later.folder == earlier.folder
+    if later.failed_lines and not earlier.failed_lines:
+        return False
     if later.manifest.run < earlier.manifest.run:  # the clock of an agent may have been wrong
         return False
     return set(later.manifest.data) >= set(earlier.manifest.data)
@@ -73,8 +75,9 @@ def to_remove(
     """Return those that are to go, of the backups of one instance, or of all with the same data.
 
     Never one of another installation, one that this release cannot read, the last that passed a
-    test restore, or the last of its data. Damaged ones push out no other. An incomplete one does
-    not say whose data it is, and goes once it is older than a backup that `keep` lets go.
+    test restore, or the last of its data. Damaged ones, and those with failed lines, push out no
+    other. An incomplete one does not say whose data it is, and goes once it is older than a backup
+    that `keep` lets go.
     """
     if not keep:
         return []
@@ -83,6 +86,7 @@ def to_remove(
     kept = [
         *by_policy(complete, keep),
         *by_policy([each for each in complete if not each.damaged], keep),
+        *by_policy([each for each in complete if not (each.damaged or each.failed_lines)], keep),
         *_newest_first([each for each in complete if each.verified])[:1],
         *last_of_their_data(complete),
         *_uncovered([each for each in complete if not each.damaged]),  # `verify` may be wrong

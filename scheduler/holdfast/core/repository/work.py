@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from enum import Enum
-from typing import Mapping, NamedTuple
+from typing import Mapping, NamedTuple, Sequence
 
 from holdfast.core.repository.manifest import SavedVolume
 
@@ -52,6 +52,9 @@ class Work(NamedTuple):
     `source_service` made it, and `time` is the point in time, in ISO 8601. `timeout` is the seconds
     that are left, 0 for no limit. All data of the folder is read once in `check_every` seconds:
     0 means the default, and less than that never.
+
+    `unsure` has by key of svc.yml the steps whose failure `set -e` passes over: the first and the
+    last line of each, and how it begins.
     """
 
     mode: Mode
@@ -78,6 +81,7 @@ class Work(NamedTuple):
     timeout: float = 0.0
     memory_mb: float = 0.0
     check_every: float = 0.0
+    unsure: Mapping[str, Sequence[tuple[int, int, str]]] = {}
 
     @property
     def instance(self) -> str:
@@ -94,4 +98,5 @@ class Work(NamedTuple):
         found["mode"] = Mode(found["mode"])
         found["commands"] = Commands(**found["commands"])
         found["volumes"] = tuple(SavedVolume(*volume) for volume in found["volumes"])
+        found["unsure"] = {key: list(map(tuple, each)) for key, each in found["unsure"].items()}
         return Work(**found)

@@ -228,3 +228,10 @@ def test_a_service_that_was_lost_begins_with_its_own_backup():
 def test_it_never_begins_empty_or_as_the_original(given, svc_yml, why):
     with pytest.raises(CannotRestore, match=why):
         begin(given, svc_yml, *day(0), unread=[Unread("second", Trouble.OTHER, "no answer")])
+
+
+def test_the_answer_names_a_line_that_failed_when_the_backup_was_made():
+    backup = saved(failed_lines=("line 2 of `command`",))
+    told = "Backup 1a2b3c4d of db-0 may LACK data: line 2 of `command` failed when it was made"
+    assert restore(backup.id, ONE, backup).notes == (told,)
+    assert begin(backup.id, ONE, backup).notes == (told,)

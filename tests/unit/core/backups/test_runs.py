@@ -150,6 +150,12 @@ def test_a_run_that_was_ordered_does_not_wait_for_ever_for_one_that_is_down():
     assert result(world, 1).code is ResultCode.MADE
 
 
+def test_the_task_is_told_which_steps_may_fail_unnoticed():
+    world = deployed(service(method='command: "cd a\\ndump >a && mv a b\\ncat b", restore: load'))
+    world.order(ev.Verb.PLAN_START, PLAN)
+    assert started(world, 0).unsure == {"command": [(2, 2, "dump")]}
+
+
 def test_if_the_member_fails_another_one_backs_up_for_all():
     world = deployed(service("member: is-standby"))
     world.order(ev.Verb.PLAN_START, PLAN)

@@ -94,6 +94,7 @@ class Instance:
         self.rows = [b"one", b"two"]
         self.marked, self.filled, self.filled_by, self.failure = False, None, None, None
         self.files, self.links, self.amiss = True, [], []
+        self.lines = []
         self.own = self.repository(FOLDER)
 
     def do(self, mode=Mode.BACK_UP, *, volume="first", **fields):
@@ -136,6 +137,9 @@ class Instance:
 
     def links_out(self):
         return self.links
+
+    def failed_lines(self):
+        return self.lines
 
     def noticed(self):
         return self.amiss

@@ -49,7 +49,7 @@ def test_links_that_lead_out_of_saved_files_are_in_the_manifest(db):
 def test_a_manifest_may_lack_the_optional_keys(db):
     made = db.backups()[0].manifest
     told = made.to_json()
-    del told["had_files"], told["links_out"]
+    del told["had_files"], told["links_out"], told["failed_lines"]
     text = base64.urlsafe_b64encode(json.dumps(told).encode()).decode()
     assert manifest.decode(text) == made._replace(had_files=False)
 
@@ -80,3 +80,24 @@ def test_empty_volumes_may_be_right(db):
     assert "restored" in db.do(Mode.RESTORE)
     db.own.save("nightly", ["nightly", db.installation], [b"without a manifest"])
     assert "restored" in db.do(Mode.RESTORE)
+
+
+def test_after_a_failed_line_the_backup_is_stored_and_nothing_is_removed(db):
+    db.do()
+    db.lines = ["line 2 of `command`"]
+    line = db.do(keep=KEEP, prune="drop-logs")
+    assert (codes(line), "line 2 of `command`" in line) == (["line-failed"], True)
+    assert [each.failed_lines for each in db.backups()] == [(), (), ("line 2 of `command`",)]
+    assert db.asked == []
+    assert codes(db.do(Mode.RESTORE)) == codes(db.do(Mode.VERIFY)) == ["line-failed"]
+
+
+def test_a_backup_with_a_failed_line_pushes_out_none_without(db):
+    for volume, lines in (("first", ["line 2"]), ("second", []), ("second", ["line 2"])):
+        db.lines = lines
+        db.do(volume=volume)
+    before, db.lines = db.backups(), []
+    db.do(volume="second", keep={"last": 2})
+    assert db.backups()[:-1] == before
+    db.do(volume="second", keep={"last": 2})
+    assert db.backups()[:-2] == before[:2]
