@@ -89,7 +89,11 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     spec: Json = next((each for each in pods if each["type"] == pod_type), {})
     as_of = f"as of {moment}" if moment else f"from {output.age(time.time() - found['at'])} ago"
     data = _effect(spec, as_of)
-    made_by = (found.get("manifest") or {}).get("installation")
+    manifest: Json = found.get("manifest") or {}
+    saved = {each["path"] for each in manifest.get("volumes", ())}
+    if manifest and (added := sorted({each["path"] for each in _volumes(spec)} - saved)):
+        data += f" The backup was made WITHOUT the volume {', '.join(added)}."
+    made_by = manifest.get("installation")
     if made_by and made_by not in api.get("state", "frameworkId").data:
         data += f" The backup was made under ANOTHER framework id: {made_by}."
     if spec.get("min_serving_copies") is None:
@@ -101,10 +105,14 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     return str(pod_type)
 
 
+def _volumes(pod: Json) -> list[Json]:
+    parts = (*pod.get("tasks", ()), *pod.get("resource_sets", ()))
+    return [*pod.get("shared_volumes", ()), *(each for part in parts for each in part["volumes"])]
+
+
 def _effect(pod: Json, as_of: str) -> str:
     """Return what an instance of the pod starts with, and what becomes of its data."""
-    parts = (*pod.get("tasks", ()), *pod.get("resource_sets", ()))
-    if pod.get("shared_volumes") or any(each["volumes"] for each in parts):
+    if _volumes(pod):
         return (
             f"with data {as_of}, without later writes. The current volumes are kept, so agents need"
             " the same room again for the new ones. Addresses may change: see `holdfast endpoints`."

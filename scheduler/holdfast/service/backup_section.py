@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from holdfast.service import vocabulary
 from holdfast.service.model import (
+    AccessMode,
     BackupSpec,
     Goal,
     InstanceSteps,
@@ -17,7 +18,7 @@ from holdfast.service.model import (
     trial_plan,
 )
 from holdfast.service.pod_section import check_name
-from holdfast.service.schedule import BadSchedule, next_time
+from holdfast.service.schedule import BadSchedule, next_time, surprise_in
 from holdfast.service.section import Section, open_section
 
 ROOT = "root"
@@ -64,12 +65,25 @@ def read_backups(
         reads_volumes = task.backup is not None and task.backup.snapshot is not SnapshotMode.COMMAND
         if reads_volumes and not has_volumes:
             backup.error("snapshot", f"{type_!r} has no volume; use a `command`")
+        elif reads_volumes and (others := writable_mounts(pod)):
+            backup.warn("snapshot", f"does not save {', '.join(others)}. A `command` can")
         trial = trial_plan(entry.name)
         if {task.name, trial} & taken or any(task.name == each.name for each in pod.tasks):
             backup.error("", f"there is a plan or a task {task.name!r} or {trial!r}; rename one")
         types[type_] = replace(pod, tasks=(*pod.tasks, task))
         made += backup_plans(type_, entry.name)
     return tuple(types.values()), (*plans, *made)
+
+
+def writable_mounts(pod: PodSpec) -> list[str]:
+    """Return the places besides its volumes where a pod may keep data, for people."""
+    kinds = (("host", pod.host_volumes), ("external", pod.external_volumes))
+    return [
+        f"the {kind} volume {volume.container_path}"
+        for kind, volumes in kinds
+        for volume in volumes
+        if volume.mode is not AccessMode.RO
+    ]
 
 
 def backup_plans(type_: str, name: str) -> tuple[PlanSpec, PlanSpec]:
@@ -91,6 +105,13 @@ def _schedule(backup: Section) -> str:
             f" found {schedule!r}: {error}",
         )
         return ""
+    if not schedule and "schedule" in backup.node.entries:
+        backup.warn(
+            "schedule",
+            "is empty, so only `holdfast backup now` makes backups. Give it a time, or remove it",
+        )
+    elif doubt := surprise_in(schedule):
+        backup.warn("schedule", doubt)
     return schedule
 
 

@@ -6,6 +6,7 @@ from functools import partial
 
 from holdfast.core import events as ev
 from holdfast.core.repository.work import Mode
+from tests.simulation.backups.data import Content
 from tests.simulation.backups.job import Container, Defect, Job
 from tests.simulation.backups.repository import Fault as StorageFault
 from tests.simulation.backups.repository import Folder
@@ -102,6 +103,24 @@ def replace_empty(world: BackupWorld, pick: int) -> None:
     world.order(ev.Verb.POD_REPLACE, name, empty=(name,), force=True)
 
 
+def _first_content(world: BackupWorld) -> Content:
+    return next(job.content for job in world.site.jobs)
+
+
+def write_much(world: BackupWorld, pick: int) -> None:
+    _first_content(world).writes.append(b"many rows " * 500)
+
+
+def wipe_volume(world: BackupWorld, pick: int) -> None:
+    """A clean-up deletes all data. The volume stays the same."""
+    del _first_content(world).writes[1:]
+
+
+def lose_index(world: BackupWorld, pick: int) -> None:
+    for folder in world.site.storage.folders.values():
+        folder.index.clear()
+
+
 def change_count(world: BackupWorld, pick: int) -> None:
     if world.settings.kind is not Kind.SINGLE:
         world.change(count=chosen([n for n in (1, 2, 3) if n != world.settings.count], pick))
@@ -153,7 +172,8 @@ COMMANDS: dict[str, Action] = {
 IN_SEQUELS: dict[str, Action] = {
     "command_misplaces": partial(_command, Defect.MISPLACE),
     "command_loses_line": partial(_command, Defect.LOSE_LINE),
-}
+    "command_stops_reading": partial(_command, Defect.STOP_READING),
+} | {action.__name__: action for action in (write_much, wipe_volume, lose_index)}
 
 OF_BACKUPS = TROUBLES | COMMANDS | IN_SEQUELS | {"wait": lambda world, pick: None}
 """The switches that only these seeds have."""

@@ -25,6 +25,7 @@ class Defect(Enum):
     EXCEED_MEMORY = "take more memory than the container has"
     REJECT = "reject every backup, in `verify` and `restore-check`"
     MISPLACE = "restore beside the volumes"
+    STOP_READING = "end a test restore after the first write"
     LOSE_LINE = "go on after a line that fails, in `command`"
 
 
@@ -87,6 +88,8 @@ class Job:
         """Whether `member` has said no."""
         self.stand_in = Content("stand-in")
         self.code: int | None = None
+        self.line = ""
+        self.had_files = bool(content.writes)
         self._site = site
         self._clock = site.storage.clock
         self.process = Process(self._clock, self._run, container.lives)
@@ -100,7 +103,7 @@ class Job:
             code, line = 0, steps.carry_out(self.work, self)
         except Failed as error:
             code, line = int(error.trouble), str(error)
-        self.code = code
+        self.code, self.line = code, line
         self.container.ended(self, code, line)
 
     def _time_out(self, error: Failed) -> None:
@@ -194,33 +197,40 @@ class Job:
 
     @contextmanager
     def testing(self, length: int) -> Iterator["Target"]:
-        yield Target(self.stand_in, self.run_command)
+        self.stand_in.writes = []
+        yield Target(self.stand_in, self.run_command, is_test=True)
 
 
 class Target:
     """The port `Target`. Like `cat > file`, `restore` takes whatever it gets."""
 
-    def __init__(self, content: Content, run_command: Callable[[], Defect | None]) -> None:
-        self._content = content
+    def __init__(
+        self, content: Content, run_command: Callable[[], Defect | None], is_test: bool = False
+    ) -> None:
+        self._content, self._is_test = content, is_test
         self._run_command = run_command
 
     def has_files(self) -> bool:
         return bool(self._content.writes)
 
-    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
+    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> int:
         unpacks = command in ("", UNPACK)
-        defect = None
+        defect, taken = None, 0
         for number, block in enumerate(blocks):
             if number == 0 and unpacks and block != TAR:
                 raise Failed("tar: This does not look like a tar archive", Trouble.COMMAND_FAILED)
             if number == 2 and (defect := self._run_command()) is Defect.FAIL:
                 raise Failed("`restore` ended with exit code 1", Trouble.COMMAND_FAILED)
+            if defect is Defect.STOP_READING and self._is_test:
+                return taken
+            taken += len(block)
             if block == END and unpacks:
-                return
+                return taken
             if block not in (END, TAR if unpacks else DUMP):
                 self._content.writes.append(block)
         if defect is Defect.MISPLACE:
             self._content.writes.clear()
+        return taken
 
     def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
         if self._run_command() in (Defect.FAIL, Defect.REJECT):

@@ -159,7 +159,7 @@ class Restic:
 
     def repair(self) -> None:
         with self._locked(exclusive=True, writes=True) as folder:
-            folder.index &= folder.blocks
+            folder.index = set(folder.blocks)
 
     def has_blocks(self, snapshot: str) -> bool:
         self._reach()

@@ -2,12 +2,14 @@
 
 RESTORED: a server starts only on exactly the data of the backup that an operator chose. A restore
 of all instances leaves out no part of the data. No restore or test restore succeeds that leaves all
-volumes empty.
+volumes empty, unless the saved ones were. One that reads only a part says so.
 """
 
 from collections.abc import Callable, Mapping
 
 from holdfast.core.records.pods import Pod
+from holdfast.core.repository import caveats
+from holdfast.core.repository.restoring import TRAILER
 from holdfast.core.repository.work import Mode
 from tests.simulation.backups.data import Content
 from tests.simulation.backups.job import Job
@@ -60,11 +62,20 @@ class RestoreJudge:
         elif not any(all(_is_no_later(each, made) for each in sources.values()) for made in named):
             self._violate("RESTORED", "a shard gets a later backup than the one that was chosen")
 
+    def _judge_success(self, job: Job, filled: Content) -> None:
+        (made,) = (each for id_, each in self._made.items() if f"backup {id_}" in job.line)
+        what = f"{job.work.mode.value} of {job.work.instance} succeeds"
+        lacking = sum(map(len, made.writes)) - sum(map(len, filled.writes))
+        if not filled.writes:
+            if made.job.had_files:
+                self._violate("RESTORED", f"{what}, and has left the volume empty")
+        elif lacking > TRAILER and not caveats.read(job.line)[0] & caveats.Caveat.INPUT_LEFT:
+            self._violate("RESTORED", f"{what} without a warning, and lacks {lacking} bytes")
+
     def job_ended(self, job: Job) -> None:
         filled = {Mode.RESTORE: job.content, Mode.VERIFY: job.stand_in}.get(job.work.mode)
-        if filled is not None and job.code == 0 and not filled.writes:
-            what = f"{job.work.mode.value} of {job.work.instance}"
-            self._violate("RESTORED", f"{what} succeeds, and has left the volume empty")
+        if filled is not None and job.code == 0:
+            self._judge_success(job, filled)
         if job.work.mode is not Mode.RESTORE:
             return
         made = self._made[job.work.backup_id[:8]]

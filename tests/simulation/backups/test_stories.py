@@ -42,6 +42,14 @@ def takes_half_a_dump_for_all(patch):
     patch.setattr(Stored, "failed_lines", ())
 
 
+def takes_an_emptied_volume_for_its_data(patch):
+    patch.setattr(retention, "_has_shrunk", lambda later, earlier: False)
+
+
+def does_not_count_what_restore_reads(patch):
+    patch.setattr(restoring, "TRAILER", 10**9)
+
+
 def asks_member_after_the_stop(patch):
     right = tries.set_turn
 
@@ -60,6 +68,9 @@ LOST = (
     (150.0, "backup_now", 0),
 )
 HALF = ((40.0, "command_loses_line", 50), (41.0, "backup_now", 0), (80.0, "replace_empty", 0))
+MUCH = ((40.0, "write_much", 0), (41.0, "backup_now", 0))
+WIPED = (*MUCH, (70.0, "wipe_volume", 0), (71.0, "backup_now", 0))
+UNREAD = (*MUCH, (70.0, "command_stops_reading", 50), (71.0, "backup_verify", 0))
 
 STORIES = [
     (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
@@ -68,6 +79,8 @@ STORIES = [
     (keeps_no_damaged_backup_for_its_data, "KEEP", ALONE, LOST),
     (gives_up_the_last_backup_of_its_data, "KEEP", ALONE, LOST),
     (takes_half_a_dump_for_all, "KEEP", ALONE, HALF),
+    (takes_an_emptied_volume_for_its_data, "KEEP", ALONE, WIPED),
+    (does_not_count_what_restore_reads, "RESTORED", ALONE, UNREAD),
     (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),
 ]
 """Each follows a first backup."""
@@ -81,3 +94,16 @@ def test_a_story_ends_well_unless_its_bug_is_planted(plant, rule, seed, story, m
     plant(monkeypatch)
     violations = run(seed, faults, service=BACKUPS).violations
     assert [text.partition(":")[0] for text in violations[:1]] == [rule]
+
+
+def test_a_backup_is_restored_though_its_index_is_lost(monkeypatch):
+    story = ((DEPLOYED, "backup_now", 0), (40.0, "lose_index", 0), (41.0, "backup_restore", 4))
+
+    def is_restored():
+        outcome = run(ALONE, [Fault(*each) for each in story], service=BACKUPS)
+        assert outcome.violations == ()
+        return any("restore of db-0 ends with 0: restored" in line for line in outcome.trace)
+
+    assert is_restored()
+    monkeypatch.setattr(damage, "mend_index", lambda repository, backup: False)
+    assert not is_restored()

@@ -15,6 +15,7 @@ import pytest
 
 from holdfast.backup.agent import half_restored
 from holdfast.backup.program import program_text, sources
+from holdfast.core.repository.caveats import Caveat
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Commands, Mode, Work
@@ -71,8 +72,25 @@ def test_a_restore_fails_with_its_command_or_without_its_backup(archive):
     for restore in ("cat >/dev/null; exit 3", "exit 3"):
         assert "`restore` ended with exit code 3" in archive.restore(restore)
         assert archive.trouble is Trouble.COMMAND_FAILED
+    for restore, read in (("head -c 7 >back", 7), ("head -c 4999000 >back", 4999000)):
+        assert archive.restore(restore) == ""
+        assert f"[!{Caveat.INPUT_LEFT:d}] `restore` has read {read} of 5000000" in archive.told
     assert "no complete backup abcdef12" in archive.restore(backup_id="abcdef12")
     assert archive.trouble is Trouble.NO_SUCH_BACKUP
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_emptied", [True, False])
+def test_a_restore_rebuilds_a_damaged_index_but_not_that_of_another_service(archive, is_emptied):
+    assert archive.run("echo rows") == ""
+    for file in archive.place.glob("index/*"):
+        file.unlink()
+        if is_emptied:
+            file.touch()
+    assert archive.restore(source_service="another") != ""
+    assert archive.trouble is Trouble.DAMAGED
+    assert archive.restore() == ""
+    assert (archive.folder / "back").read_text() == "rows\n"
 
 
 @pytest.mark.parametrize(

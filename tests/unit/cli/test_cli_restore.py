@@ -93,6 +93,7 @@ def test_the_question_tells_of_room_and_of_another_installation(monkeypatch):
     told = scheduler.restore(typed="n\n").output
     assert "agents need the same room again" in told
     assert "ANOTHER framework id: before" in told
+    assert "WITHOUT the volume data" in told
     assert scheduler.answers == [BEGUN]
 
 

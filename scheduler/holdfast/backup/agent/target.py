@@ -5,10 +5,13 @@ Part of the program on agents: Python 3.8 and the standard library are all it ha
 
 from __future__ import annotations
 
+import fcntl
 import os
 import select
 import signal
 import subprocess
+import sys
+import termios
 from contextlib import contextmanager
 from typing import Callable, Iterator, Mapping, Sequence
 
@@ -46,14 +49,17 @@ class Volumes:
     def has_files(self) -> bool:
         return files.has_files([os.path.join(self._place, path) for path in self._paths])
 
-    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
+    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> int:
         environment = {**self._environment, **variables} if command else NO_IMAGE
         key, command = ("restore", command) if command else ("", files.UNPACK)
-        with self._running(key, command, environment, subprocess.PIPE) as process:
-            assert process.stdin is not None
-            _feed(process, process.stdin.fileno(), blocks)
-            process.stdin.close()
-            self._must_succeed("`restore`" if key else "tar", process.wait())
+        reading, writing = os.pipe()
+        with open(reading, "rb", 0), open(writing, "wb", 0) as pipe:
+            with self._running(key, command, environment, reading) as process:
+                written = _feed(process, writing, blocks)
+                pipe.close()
+                self._must_succeed("`restore`" if key else "tar", process.wait())
+            left = fcntl.ioctl(reading, termios.FIONREAD, bytes(4))
+        return written - int.from_bytes(left, sys.byteorder)
 
     def run(self, key: str, command: str, variables: Mapping[str, str]) -> None:
         with self._running(key, command, {**self._environment, **variables}) as process:
@@ -92,20 +98,19 @@ class Volumes:
         raise Failed(why, Trouble.COMMAND_FAILED)
 
 
-def _feed(process: subprocess.Popen[bytes], pipe: int, blocks: Iterator[bytes]) -> None:
-    """Write the blocks for as long as the process reads. What it has left running may hold the
-    pipe, and never read."""
+def _feed(process: subprocess.Popen[bytes], pipe: int, blocks: Iterator[bytes]) -> int:
+    """Write the blocks for as long as the process lives, and return how many bytes that were."""
     widen(pipe)
     os.set_blocking(pipe, False)
     ready = select.poll()
     ready.register(pipe, select.POLLOUT)
+    written = 0
     for block in blocks:
         left = memoryview(block)
         while left:
             if ready.poll(LOOK_SECONDS * 1000):
-                try:
-                    left = left[os.write(pipe, left) :]
-                except BrokenPipeError:
-                    return
+                taken = os.write(pipe, left)
+                left, written = left[taken:], written + taken
             elif process.poll() is not None:
-                return
+                return written
+    return written

@@ -15,7 +15,7 @@ from holdfast.core.records.pods import BackupSource
 from holdfast.core.repository.manifest import FILES
 from holdfast.core.repository.method import restore_command
 from holdfast.core.repository.trouble import Failed
-from holdfast.service.backup_section import UNPACK
+from holdfast.service.backup_section import UNPACK, writable_mounts
 from holdfast.service.instance_names import service_key, type_of
 from holdfast.service.model import (
     RESTORE_TIME,
@@ -259,7 +259,7 @@ def _checked(
                 f"Backup {backup.id} of {backup.instance} may LACK data: {', '.join(lines)} failed"
                 " when it was made"
             )
-        told += _missing_volumes(pod, backup, force)
+        told += _missing_volumes(pod, backup, force) + _left_out(pod, backup)
         command = _reader(spec, backup)
         if wanted is not None:
             _refuse_time(spec, command, backup, wanted, found, now)
@@ -285,7 +285,10 @@ def _refuse_unusable(backup: Backup) -> None:
     if not backup.stored.complete:
         raise CannotRestore(f"{what} is incomplete: it is being made, or broke off. {another}")
     if backup.stored.damaged:
-        raise CannotRestore(f"{what} is damaged: the repository has lost parts of it. {another}")
+        raise CannotRestore(
+            f"{what} is damaged: the repository has lost parts of it. {another}, or bring its files"
+            f" back and type `holdfast backup verify {backup.id}`"
+        )
 
 
 def _failed_test(backup: Backup, force: bool | None) -> list[str]:
@@ -312,6 +315,19 @@ def _missing_volumes(pod: PodSpec, backup: Backup, force: bool | None) -> list[s
         return [f"Backup {text}"]
     otherwise = ". If `restore` writes nothing there, add --force" if may_force else ""
     raise CannotRestore(f"backup {text}. Add it to the pod {pod.type}{otherwise}")
+
+
+def _left_out(pod: PodSpec, backup: Backup) -> list[str]:
+    """Name the places of the pod's data that the backup does not have."""
+    if (made := backup.manifest) is None:
+        return []
+    told, saved = [], {each.path for each in made.volumes}
+    if added := [each.path for each in pod.volumes if each.path not in saved]:
+        result = "It starts EMPTY" if made.unpacks else "It has only what `restore` writes there"
+        told.append(f"Backup {backup.id} was made without the volume {', '.join(added)}. {result}")
+    if made.method == FILES and (others := writable_mounts(pod)):
+        told.append(f"Backup {backup.id} does not have {', '.join(others)}, which is NOT restored")
+    return told
 
 
 def _reader(spec: BackupSpec, backup: Backup) -> str:

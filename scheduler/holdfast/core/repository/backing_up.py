@@ -44,6 +44,7 @@ def back_up(work: Work, instance: Instance) -> str:
             return left
         repository, is_new = _opened(work, instance)
         whole = is_new or damage.make_safe(work, instance, repository, work.snapshot != "stop")
+        earlier = contents.backups_in(work.folder, repository.snapshots() or ())
         made, not_undone = _save(work, instance, repository)
     except Failed as error:
         raise error.within("no backup was made") from error
@@ -51,7 +52,7 @@ def back_up(work: Work, instance: Instance) -> str:
     details, noticed = [f"{made.length} bytes"], list(instance.noticed())
     if made.links_out:
         noticed.insert(0, Noticed(Caveat.LINKS_LEAD_OUT, f"Links: {', '.join(made.links_out)}"))
-    noticed[:0] = of_failed_lines(made.failed_lines)
+    noticed[:0] = [*of_failed_lines(made.failed_lines), *_of_size(made, earlier)]
     try:
         if not whole:
             if lost := damage.mark(repository, instance.installation):
@@ -79,6 +80,14 @@ def made_line(snapshot: str, instance: str, details: str, noticed: Sequence[Noti
     """Return the last line of a backup that was made. Its form is a protocol: the executors of
     every release pass it on, and the scheduler finds the id in it. Only details may be reworded."""
     return last_line(f"backup {snapshot[:8]} of {instance}", [details], noticed)
+
+
+def _of_size(made: manifest.Manifest, earlier: Sequence[Stored]) -> list[Noticed]:
+    words = "The volumes have no file" if not made.had_files else "It is much smaller"
+    return [
+        Noticed(Caveat.MUCH_SMALLER, f"{words}, so backup {each.short_id} stays")
+        for each in retention.far_larger(earlier, made)[:1]
+    ]
 
 
 def _left_to_another(work: Work, instance: Instance) -> str:

@@ -24,6 +24,8 @@ class Caveat(IntEnum):
     NOTES_DROPPED = 64
     ATTRIBUTES_LOST = 128
     LINE_FAILED = 256
+    MUCH_SMALLER = 512
+    INPUT_LEFT = 1024
 
     @property
     def code(self) -> str:

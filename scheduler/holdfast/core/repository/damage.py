@@ -42,6 +42,14 @@ def make_safe(work: Work, instance: Instance, repository: Repository, reads: boo
     return False
 
 
+def mend_index(repository: Repository, backup: Stored) -> bool:
+    """Rebuild an index that is not right, and return whether it has all of that backup now."""
+    if repository.is_whole():
+        return False
+    repository.repair()
+    return repository.has_blocks(backup.id)
+
+
 def read_until(snapshots: Sequence[Snapshot], now: float, every: float) -> float:
     """Return the time up to which the parts have been read; all are due if it is `every` ago."""
     backups = contents.backups_in("", snapshots)

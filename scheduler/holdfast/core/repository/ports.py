@@ -52,9 +52,9 @@ class Repository(Protocol):
 class Target(Protocol):
     """Where a backup is restored: the volumes of the instance, or stand-ins for a test."""
 
-    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> None:
-        """Hand the blocks to the command, or unpack them if that is "". It may leave some unread.
-        If `blocks` raises, the command is killed before it sees the end of its input."""
+    def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> int:
+        """Hand the blocks to the command, or unpack them if that is "". Return how many bytes it
+        has read. If `blocks` raises, it is killed before it sees the end of its input."""
 
     def has_files(self) -> bool:
         """Return whether one of its volumes has a file."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 from contextlib import closing
 from itertools import chain
-from typing import Generator, Iterator
+from typing import Callable, Generator, Iterator, TypeVar
 
-from holdfast.core.repository import contents, method, upkeep
-from holdfast.core.repository.caveats import last_line, of_failed_lines
+from holdfast.core.repository import contents, damage, method, upkeep
+from holdfast.core.repository.caveats import Caveat, Noticed, last_line, of_failed_lines
 from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository, Target
 from holdfast.core.repository.stream import Meter
@@ -21,21 +21,30 @@ NOTES, BEGAN = "RESTORE_NOTES", "RESTORE_BEGAN"
 OF_THE_BACKUP = (Trouble.DAMAGED, Trouble.COMMAND_FAILED)
 """The failures of a test restore that speak against the backup."""
 
+T = TypeVar("T")
+
+TRAILER = 100
+"""So many bytes may be left unread without a warning, such as the end of a compressed archive."""
+
 
 def check_restore(work: Work, instance: Instance) -> str:
     """Prove that the backup is there and fits, before the server stops for its restore.
 
-    It changes nothing: the folder may be another service's, or a backup be running there.
+    It writes no report: the folder may be another service's, or a backup be running there.
     """
     repository = instance.repository(work.folder)
     backup = _found(repository, work.backup_id)
-    with closing(_proven(repository, backup)) as blocks:
-        method.command_for(backup, work, b"".join(_beginning(backup, blocks)))
-        if backup.damaged or not repository.is_whole():
-            try:
-                _drain(blocks)  # only that tells whether what is lost belongs to this backup
-            except Failed as error:
-                raise error.within(f"backup {backup.short_id} cannot be read") from error
+
+    def read() -> None:
+        with closing(_proven(repository, backup, Meter())) as blocks:
+            method.command_for(backup, work, b"".join(_beginning(backup, blocks)))
+            if backup.damaged or not repository.is_whole():
+                try:
+                    _drain(blocks)  # only that tells whether what is lost belongs to this backup
+                except Failed as error:
+                    raise error.within(f"backup {backup.short_id} cannot be read") from error
+
+    _with_repair(work, repository, read)
     if work.commands.restore_check:
         code, words = instance.ask(work.commands.restore_check, _variables(backup))
         if code != 0:
@@ -47,12 +56,17 @@ def check_restore(work: Work, instance: Instance) -> str:
 def restore(work: Work, instance: Instance) -> str:
     """Fill the new volumes. They count as half restored until all has succeeded."""
     repository = instance.repository(work.folder)
-    try:
+
+    def fill() -> tuple[Stored, list[Noticed]]:
         with instance.restoring() as target:
             backup = _found(repository, work.backup_id)
-            _fill(work, repository, backup, target)
+            noticed = _fill(work, repository, backup, target)
             if work.commands.new_identity:
                 target.run("new-identity", work.commands.new_identity, _variables(backup))
+        return backup, noticed
+
+    try:
+        backup, noticed = _with_repair(work, repository, fill)
     except Failed as error:
         raise error.within("nothing was started") from error
     if backup.verified is False and not (work.commands.new_identity or work.commands.verify):
@@ -61,7 +75,7 @@ def restore(work: Work, instance: Instance) -> str:
         except Failed as error:
             instance.say(f"The backup list still says that it cannot be restored: {error}")
     outcome = f"restored {work.instance} from backup {backup.short_id}"
-    return _succeeded(outcome, instance)
+    return _succeeded(outcome, instance, noticed)
 
 
 def verify(work: Work, instance: Instance) -> str:
@@ -72,11 +86,16 @@ def verify(work: Work, instance: Instance) -> str:
     else:
         backup = _last(work, instance)
         repository = instance.repository(backup.folder)
-    try:
+
+    def test() -> list[Noticed]:
         with instance.testing(_length(repository, backup)) as target:
-            _fill(work, repository, backup, target)
+            noticed = _fill(work, repository, backup, target)
             if work.commands.verify:
                 target.run("verify", work.commands.verify, _variables(backup))
+        return noticed
+
+    try:
+        noticed = _with_repair(work._replace(backup_id=backup.id), repository, test)
     except Failed as error:
         if error.trouble not in OF_THE_BACKUP:
             raise error.within(f"backup {backup.short_id} was not verified") from error
@@ -88,18 +107,39 @@ def verify(work: Work, instance: Instance) -> str:
         raise error.within(f"backup {backup.short_id} is not good") from error
     upkeep.report(repository, backup, instance.installation, contents.VERIFIED)
     outcome = f"backup {backup.short_id} was restored on trial, and is good"
-    return _succeeded(outcome, instance)
+    return _succeeded(outcome, instance, noticed)
 
 
-def _succeeded(outcome: str, instance: Instance) -> str:
-    return last_line(outcome, (), [*of_failed_lines(instance.failed_lines()), *instance.noticed()])
+def _with_repair(work: Work, repository: Repository, read: Callable[[], T]) -> T:
+    """Read again if only the index was damaged. A backup would mend that, too, but the server may
+    be down by now. The folder of another service is never changed."""
+    try:
+        return read()
+    except Failed as error:
+        if error.trouble is not Trouble.DAMAGED or work.source_service not in ("", work.service):
+            raise
+        try:
+            is_mended = damage.mend_index(repository, _found(repository, work.backup_id))
+        except Failed as other:
+            why = f"{error}. Its index may be the cause, and was not rebuilt: {other}"
+            raise Failed(why, error.trouble) from other
+        if not is_mended:
+            raise
+    return read()
 
 
-def _fill(work: Work, repository: Repository, backup: Stored, target: Target) -> None:
-    with closing(_proven(repository, backup)) as blocks:
+def _succeeded(outcome: str, instance: Instance, noticed: list[Noticed]) -> str:
+    lines = of_failed_lines(instance.failed_lines())
+    return last_line(outcome, (), [*lines, *noticed, *instance.noticed()])
+
+
+def _fill(work: Work, repository: Repository, backup: Stored, target: Target) -> list[Noticed]:
+    """Return what was amiss. A `restore` may read only a part on purpose, so that is no failure."""
+    meter = Meter()
+    with closing(_proven(repository, backup, meter)) as blocks:
         first = _beginning(backup, blocks)
         command = method.command_for(backup, work, b"".join(first))
-        target.fill(command, chain(first, blocks), _variables(backup))
+        taken = target.fill(command, chain(first, blocks), _variables(backup))
         _drain(blocks)  # tar, for one, stops reading before the end
     had_files = backup.manifest is not None and backup.manifest.had_files
     if had_files and work.volumes and not work.external and not target.has_files():
@@ -108,12 +148,14 @@ def _fill(work: Work, repository: Repository, backup: Stored, target: Target) ->
             f" elsewhere, add the line `touch {work.volumes[0].path}/.restored`",
             Trouble.COMMAND_FAILED,
         )
+    if meter.content - taken <= TRAILER:
+        return []
+    return [Noticed(Caveat.INPUT_LEFT, f"`restore` has read {taken} of {meter.length} bytes")]
 
 
-def _proven(repository: Repository, backup: Stored) -> Generator[bytes, None, None]:
+def _proven(repository: Repository, backup: Stored, meter: Meter) -> Generator[bytes, None, None]:
     """Yield the data, and raise Failed in place of its end unless it is what was saved."""
-    meter, made = Meter(), backup.manifest
-    length = _length(repository, backup)
+    made, length = backup.manifest, _length(repository, backup)
     yield from meter.through(repository.read(backup.id, file_in(backup.folder)))
     if meter.length != length:
         why = f"{meter.length} of {length} bytes were read"

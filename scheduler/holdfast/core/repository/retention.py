@@ -6,6 +6,7 @@ from datetime import datetime, timezone
 from typing import Mapping, Sequence
 
 from holdfast.core.repository.contents import Stored
+from holdfast.core.repository.manifest import Manifest
 
 PERIODS = {
     "hourly": "%Y-%m-%d %H",
@@ -20,13 +21,17 @@ RECENT_SECONDS = 7 * 24 * 3600
 """Without `last` and `hourly`, all so recent stay: a backup after an accident replaces none from
 before it."""
 
+SHRUNK = 4
+"""A backup does not stand in for one that is so many times as large."""
+
 
 def last_of_their_data(backups: Sequence[Stored]) -> list[Stored]:
     """Return the good backups whose data no later good one has.
 
     A later one has it only if it was made of the same volumes, and in no earlier run. New volumes
     may have begun empty, or with an older backup. Backups without a manifest count as of volumes
-    that no other has. One with failed lines does not have the data of one without.
+    that no other has. One with failed lines does not have the data of one without, nor a small one
+    that of a far larger one.
     """
     return _uncovered([each for each in backups if each.good])
 
@@ -35,6 +40,24 @@ def is_dispensable(backup: Stored, backups: Sequence[Stored]) -> bool:
     """Return whether it is incomplete, or a later good backup has its data."""
     later = (each for each in backups if each.good and each.at > backup.at)
     return not backup.complete or any(_covers(each, backup) for each in later)
+
+
+def far_larger(backups: Sequence[Stored], made: Manifest) -> list[Stored]:
+    """Return the good backups of the same data that have far more than a new one, the newest first.
+    Only the last and the recent ones count: after that, the smaller size is the usual one."""
+    same = [b for b in backups if b.good and b.manifest and set(made.data) >= set(b.manifest.data)]
+    return [
+        each
+        for number, each in enumerate(_newest_first(same))
+        if number == 0 or each.at > made.ended - RECENT_SECONDS
+        if each.manifest and _has_shrunk(made, each.manifest)
+    ]
+
+
+def _has_shrunk(later: Manifest, earlier: Manifest) -> bool:
+    if earlier.had_files and not later.had_files:
+        return True
+    return later.method == earlier.method and later.length * SHRUNK < earlier.length
 
 
 def _uncovered(backups: Sequence[Stored]) -> list[Stored]:
@@ -49,6 +72,8 @@ def _covers(later: Stored, earlier: Stored) -> bool:
     if later.manifest is None or earlier.manifest is None:
         return later.manifest is earlier.manifest and later.folder == earlier.folder
     if later.failed_lines and not earlier.failed_lines:
+        return False
+    if _has_shrunk(later.manifest, earlier.manifest):
         return False
     if later.manifest.run < earlier.manifest.run:  # the clock of an agent may have been wrong
         return False

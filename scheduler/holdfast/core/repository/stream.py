@@ -7,14 +7,17 @@ from typing import Iterable, Iterator
 
 
 class Meter:
-    """Has the length and the digest of what has passed."""
+    """Has the length and the digest of what has passed. `content` is the length without the zeros
+    at its end, with which tar fills its last record."""
 
     def __init__(self) -> None:
-        self.length = 0
+        self.length = self.content = 0
         self._hash = hashlib.sha256()
 
     def through(self, blocks: Iterable[bytes]) -> Iterator[bytes]:
         for block in blocks:
+            if filled := len(block.rstrip(b"\0")):
+                self.content = self.length + filled
             self.length += len(block)
             self._hash.update(block)
             yield block

@@ -3,7 +3,7 @@
 from holdfast.core import events as ev
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.repository.contents import Stored
-from holdfast.core.repository.manifest import COMMAND, Manifest
+from holdfast.core.repository.manifest import COMMAND, Manifest, SavedVolume
 from holdfast.mesos.room import Room
 from holdfast.service.instance_names import type_and_index
 from tests.unit.core.made_up_offers import offer
@@ -27,7 +27,7 @@ def saved(id_="1a2b3c4d", instance="db-0", at=AT, *, old=False, stored=None, **s
         method=COMMAND,
         unpacks=False,
         for_all=False,
-        volumes=(),
+        volumes=(SavedVolume("v", "data", 100),),
         data=(),
         length=1,
         digest="",

@@ -230,6 +230,15 @@ def test_it_never_begins_empty_or_as_the_original(given, svc_yml, why):
         begin(given, svc_yml, *day(0), unread=[Unread("second", Trouble.OTHER, "no answer")])
 
 
+def test_the_answer_names_the_volumes_that_the_backup_does_not_have():
+    backup = saved(method=FILES, unpacks=True, volumes=())
+    mounted = "host-volumes: {log: {host-path: /log, container-path: wal, mode: RW}}\n    volume:"
+    assert restore(backup.id, ONE.replace("volume:", mounted, 1), backup).notes == (
+        "Backup 1a2b3c4d was made without the volume data. It starts EMPTY",
+        "Backup 1a2b3c4d does not have the host volume wal, which is NOT restored",
+    )
+
+
 def test_the_answer_names_a_line_that_failed_when_the_backup_was_made():
     backup = saved(failed_lines=("line 2 of `command`",))
     told = "Backup 1a2b3c4d of db-0 may LACK data: line 2 of `command` failed when it was made"

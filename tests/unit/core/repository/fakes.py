@@ -160,6 +160,7 @@ class Instance:
     def fill(self, command, blocks, _variables):
         self.filled_by = command
         self.filled = [next(blocks)] if command == "head" else list(blocks)
+        return sum(map(len, self.filled))
 
     def run(self, _key, _command, _variables):
         if self.failure:

@@ -101,3 +101,30 @@ def test_a_backup_with_a_failed_line_pushes_out_none_without(db):
     assert db.backups()[:-1] == before
     db.do(volume="second", keep={"last": 2})
     assert db.backups()[:-2] == before[:2]
+
+
+@pytest.mark.parametrize("change", [{"rows": [b"x"]}, {"files": False}])
+def test_a_backup_of_far_less_data_warns_for_a_week_and_never_pushes_out_the_last_full_one(
+    db, change
+):
+    (full,) = db.backups()
+    vars(db).update(change)
+    db.time += 30 * DAY
+    line = db.do(keep=KEEP)
+    assert (codes(line), full.short_id in line) == (["much-smaller"], True)
+    assert codes(db.do(keep=KEEP)) == []
+    assert [each.id == full.id for each in db.backups()] == [True, False]
+    db.rows, db.files = [b"as much again"], True
+    assert codes(db.do(keep=KEEP)) == []
+    assert len(db.backups()) == 1
+    vars(db).update(change)
+    assert [codes(db.do(keep=KEEP)) for _ in range(2)] == [["much-smaller"]] * 2
+
+
+@pytest.mark.parametrize("mode", [Mode.RESTORE, Mode.VERIFY])
+@pytest.mark.parametrize(("rest", "told"), [(b"row" * 50, ["input-left"]), (bytes(9000), [])])
+def test_a_restore_that_leaves_more_than_padding_unread_says_so(db, mode, rest, told):
+    db.rows = [b"first", rest]
+    db.do()
+    assert codes(db.do(mode, restore="head")) == told
+    assert codes(db.do(mode)) == []

@@ -103,15 +103,18 @@ def test_a_backup_is_read_by_its_own_method(db):
     assert trouble(db, Mode.RESTORE, volumes=renamed) is Trouble.UNSUPPORTED
 
 
-def test_the_check_before_a_restore_changes_nothing_and_judges_only_its_backup(db):
+def test_the_check_before_a_restore_stores_nothing_and_judges_only_its_backup(db):
     db.rows = [b"three"]
     db.do()
     changes = db.own.changes
     db.own.blocks.remove(b"one")
     assert "can be restored" in db.do(Mode.CHECK_RESTORE)
     assert trouble(db, Mode.CHECK_RESTORE, restore_check="false") is Trouble.RESTORE_REFUSED
-    assert trouble(db, Mode.CHECK_RESTORE, backup_id=db.backups()[0].id) is Trouble.DAMAGED
+    first, saved = db.backups()[0].id, dict(db.own.saved)
+    assert trouble(db, Mode.CHECK_RESTORE, backup_id=first, source_service="b") is Trouble.DAMAGED
     assert db.own.changes == changes
+    assert trouble(db, Mode.CHECK_RESTORE, backup_id=first) is Trouble.DAMAGED
+    assert db.own.saved == saved
 
 
 @pytest.mark.parametrize(

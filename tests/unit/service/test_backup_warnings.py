@@ -1,0 +1,53 @@
+"""A section of `backups` that is valid, and does less than it seems to, gets a warning."""
+
+import pytest
+
+from holdfast.service.load import read_definition
+from tests.unit.service.definitions import read_template
+
+SVC_YML = """\
+name: db
+pods:
+  db:
+    count: 1
+    volume: {{path: data, type: ROOT, size: 100}}
+    host-volumes: {{log: {{host-path: /log, container-path: wal, mode: {mode}}}}}
+    tasks:
+      server: {{goal: RUNNING, cmd: serve, cpus: 1, memory: 64}}
+backups:
+  nightly:
+    pod: db
+    to: archive
+    snapshot: stop
+    schedule: {schedule}
+"""
+
+
+def warnings(schedule="17 2 * * *", mode="RO"):
+    text = SVC_YML.format(schedule=schedule, mode=mode)
+    found = read_definition(text, source="svc.yml", read_template=read_template, environment={})
+    return [(each.line, each.message) for each in found.warnings]
+
+
+@pytest.mark.parametrize(
+    ("schedule", "words"),
+    [
+        ("", "is empty"),
+        ("''", "is empty"),
+        ("0 0 3 * * *", "the first is the second"),
+        ("'*/90 * * * *'", "not mean every 90 minutes"),
+        ("0 */36 * * *", "not mean every 36 hours"),
+    ],
+)
+def test_a_schedule_that_may_mean_something_else(schedule, words):
+    ((line, message),) = warnings(schedule)
+    assert (line, words in message) == (14, True)
+
+
+@pytest.mark.parametrize("schedule", ["'*/15 * * * *'", "0 */24 * * 0L", "0 1-23/2 */2 * *"])
+def test_a_usual_schedule_has_none(schedule):
+    assert warnings(schedule) == []
+
+
+def test_a_snapshot_leaves_out_a_host_volume_that_the_pod_may_write_to():
+    assert warnings(mode="RW") == [(13, "does not save the host volume wal. A `command` can")]
