@@ -21,7 +21,7 @@ from holdfast.core.repository.trouble import Trouble
 from tests.restics import current, restic  # noqa: F401
 from tests.unit.backup.archive import FOLDER, Archive, corrupt, needs_restic, wait_until
 from tests.unit.backup.shelf import Shelf
-from tests.unit.backup.test_restic import failure_of, serving
+from tests.unit.backup.test_restic import failure_of, rclone, rclone_serving, serving  # noqa: F401
 
 pytestmark = [needs_restic, pytest.mark.slow]
 
@@ -31,14 +31,14 @@ def archive(tmp_path, restic):  # noqa: F811
     return Archive(tmp_path)
 
 
-def refusing(root, refused):
-    """Return a REST server for reading, which answers 403 for paths with a text in `refused`."""
+def refusing(root, refused, status=403):
+    """Return a REST server for reading, which refuses paths with a text in `refused`."""
 
     class Server(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             path, code, body = root / self.path.lstrip("/"), 200, b""
             if any(each in self.path for each in refused):
-                code = 403
+                code = status
             elif path.is_dir():
                 files = [each for each in path.rglob("*") if each.is_file()]
                 body = json.dumps([{"name": f.name, "size": f.stat().st_size} for f in files])
@@ -75,6 +75,48 @@ def test_files_that_the_storage_refuses_are_neither_absent_nor_lost(tmp_path):
         assert failure_of(folder().read_part, 1, 1).trouble is Trouble.UNREACHABLE
         refused[:] = ["/snapshots/"]
         assert failure_of(folder().snapshots).trouble is Trouble.UNREACHABLE
+
+
+@pytest.mark.parametrize("status", [403, 503])  # at the second one all versions try again
+def test_a_refused_file_of_blocks_is_named_and_can_be_moved_away(archive, restic, status):  # noqa: F811
+    (archive.folder / "rows").write_bytes(os.urandom(100_000))
+    assert archive.run("cat rows") == ""
+    (pack,) = archive.packs(at_least=100_000)
+    with serving(refusing(archive.folder / "archive", [pack.name], status)) as url:
+        folder = Restic(restic, {**archive.settings, URL: f"rest:{url}"}, FOLDER, Options(stall=8))
+        failure = failure_of(folder.read_part, 1, 1)
+    assert failure.trouble is Trouble.UNREACHABLE
+    (named,) = re.findall(r"refuses (\S+)\. Make it readable, or move it away", str(failure))
+    assert list((archive.folder / "archive").glob(named)) == [pack]
+
+    pack.rename(archive.folder / "away")
+    assert archive.run("cat rows", check_every=1) == archive.restore() == ""
+    assert (archive.folder / "back").read_bytes() == (archive.folder / "rows").read_bytes()
+
+
+def test_nothing_is_saved_or_removed_in_a_remote_folder_that_has_lost_its_config(archive, rclone):  # noqa: F811
+    flat = archive.folder / "archive" / FOLDER.replace("/", "~")
+    assert archive.run("echo rows") == ""
+    archive.place.rename(flat)
+    (flat / "config").rename(archive.folder / "config")
+    (former,) = (flat / "keys").iterdir()
+    files = {each for each in flat.rglob("*") if each.is_file()}
+    with rclone_serving("restic", archive.folder / "archive") as (number, _):
+        archive.use(f"rest:http://127.0.0.1:{number}")
+        assert "`config`" in archive.run("echo more")
+        assert archive.trouble is Trouble.DAMAGED
+        new = set((flat / "keys").iterdir()) - {former}  # of restic before 0.17
+        for key in (former, *new):  # it takes whichever the storage lists first
+            archive.use(f"rest:http://127.0.0.1:{number}", RESTIC_KEY_HINT=key.name)
+            assert "move the folder away" in archive.run("echo more", keep={"last": 1})
+    assert {each for each in flat.rglob("*") if each.is_file()} - new - {flat / "config"} == files
+
+    (archive.folder / "config").replace(flat / "config")
+    for key in new:
+        key.unlink()
+    flat.rename(archive.place)
+    archive.use(f"{archive.folder}/archive")
+    assert (archive.restore(), (archive.folder / "back").read_text()) == ("", "rows\n")
 
 
 def test_no_backup_is_removed_while_a_manifest_cannot_be_read(archive):

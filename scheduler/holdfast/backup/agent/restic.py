@@ -93,6 +93,8 @@ class Restic:
             elif self._former and failures.trouble_of(ended) is Trouble.WRONG_PASSWORD:
                 self._runner.environment = {**self._runner.environment, PASSWORD: self._former}
                 self._former = ""
+            elif failures.has_other_key(ended):
+                raise self._config_replaced()
             elif not failures.is_missing(ended):
                 raise self._runner.failure(ended, Trouble.UNREACHABLE)
             elif len(self._runner.urls) > 1:
@@ -105,9 +107,14 @@ class Restic:
     def create(self) -> None:
         self._changes()
         ended = self._runner.attempt("init", url=self._url(), stall=OPEN_SECONDS)
+        if failures.is_not_empty(ended):
+            raise self._config_lost()
         if ended.code != 0:
             raise self._runner.failure(ended, Trouble.UNREACHABLE)
-        self._listing = []
+        if path_of(self._url()) is None:
+            self.snapshots()  # before 0.17, `init` also succeeds among old backups
+        else:
+            self._listing = []
 
     def is_whole(self) -> bool:
         return self._passes(*_CHECK)
@@ -116,6 +123,7 @@ class Restic:
         subset = f"--read-data-subset={part}/{parts}"
         ended = self._runner.attempt(*_CHECK, subset, url=self._url())
         if ended.code != 0:
+            self._must_be_handed_out(ended)
             self._runner.must_answer(ended)
             has_begun = b"read group #" in ended.output
             if not has_begun and not failures.shows_loss(ended):
@@ -243,6 +251,10 @@ class Restic:
         if len(found) < len(ids):
             ended = self._runner.answer(*_LIST)
             found.update((each["id"], each) for each in json_in(ended.output) or ())
+        if ids and not found and failures.shows_loss(ended):
+            index = self._runner.attempt("list", "blobs", "--no-lock", stall=OPEN_SECONDS)
+            if failures.shows_loss(index):  # a repair would remove it, and `prune` then all blocks
+                raise self._config_replaced()
         if unread := sorted(set(ids) - set(found)):
             why = (
                 f"{len(unread)} of its snapshots cannot be read. Make snapshots/{unread[0][:8]}*"
@@ -294,10 +306,42 @@ class Restic:
         must_be_shared(root)
         with suppress(FileNotFoundError):
             if os.listdir(os.path.join(root, self.folder, "snapshots")):
+                raise self._config_lost()
+
+    def _config_lost(self) -> Failed:
+        return Failed(
+            f"{self._place()} of the repository has backups, but has lost its file `config`."
+            " Put that back, or move the folder away",
+            Trouble.DAMAGED,
+        )
+
+    def _config_replaced(self) -> Failed:
+        return Failed(
+            f"`config` in {self._place()} is not that of its backups. Put the former one back and"
+            " delete files in `keys` as new as this one, or move the folder away",
+            Trouble.DAMAGED,
+        )
+
+    def _place(self) -> str:
+        """Return the name that the folder has in the storage."""
+        return self._runner.urls[0][len(self._runner.environment[URL]) + 1 :]
+
+    def _must_be_handed_out(self, check: Ended) -> None:
+        """Raise Failed if the storage answers, but refuses a file of blocks that it has. A new
+        backup must not rest on it, and it is not known to be lost."""
+        named = tuple(failures.not_loaded(check))
+        if not named or self._runner.denial(check) is not None:
+            return
+        packs = self._runner.answer("list", "packs", "--no-lock").output.decode().split()
+        for id_ in sorted(each for each in packs if each.startswith(named)):
+            ended = self._runner.attempt("cat", "pack", id_, "--no-lock", stall=OPEN_SECONDS)
+            if ended.code != 0 and failures.not_loaded(ended) and not failures.shows_loss(ended):
+                self._runner.answer("list", "locks", "--no-lock")
                 raise Failed(
-                    f"{self.folder} of the repository has backups, but has lost its file `config`."
-                    " Put that back, or move the folder away",
-                    Trouble.DAMAGED,
+                    f"the storage refuses {self._place()}/data/{id_[:2]}/{id_[:10]}*. Make it"
+                    " readable, or move it away: then it counts as lost"
+                    f" ({self._runner.words(ended)})",
+                    Trouble.UNREACHABLE,
                 )
 
     def _breaks_again(self, words: Sequence[str], where: int) -> bool:

@@ -58,6 +58,9 @@ _LOSS = re.compile(
     r"|ciphertext verification failed|(invalid|wrong) data returned|returned invalid hash"
 )
 _LOST_FILE = re.compile(r"pack ([0-9a-f]{8})[0-9a-f]*: (?:does not exist|unexpected file size)")
+_NOT_LOADED = re.compile(r"Load\(<data/([0-9a-f]{8,})>")
+_OTHER_KEY = re.compile(r"^Fatal: config or key \w+ is damaged: ciphertext verification", re.M)
+_NOT_EMPTY = re.compile(r"^Fatal: .*repository already contains (keys|snapshots)$", re.MULTILINE)
 _OF_HELPERS = ("rclone: ", "subprocess ")
 _NOISE = re.compile(r"\s|(github\.com/|main\.|runtime\.|golang\.org/)\S*$|Is there a repository at")
 
@@ -90,6 +93,21 @@ def shows_loss(ended: Ended) -> bool:
 def lost_files(check: Ended) -> list[str]:
     """Return the short ids of the files of blocks that a check found gone or cut short."""
     return _LOST_FILE.findall(check.errors)
+
+
+def not_loaded(ended: Ended) -> list[str]:
+    """Return the short ids of the files of blocks for which the storage gave an error."""
+    return _NOT_LOADED.findall(ended.errors)
+
+
+def has_other_key(ended: Ended) -> bool:
+    """Return whether the password has opened a key, and that key does not open `config`."""
+    return ended.code == FAILURE and _OTHER_KEY.search(_plain(ended.errors)) is not None
+
+
+def is_not_empty(init: Ended) -> bool:
+    """Return whether restic 0.17 or later has found the rest of a repository."""
+    return _NOT_EMPTY.search(init.errors) is not None
 
 
 def trouble_of(ended: Ended) -> Trouble | None:

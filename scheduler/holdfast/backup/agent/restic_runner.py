@@ -94,12 +94,12 @@ class Runner:
     def must_answer(self, failed: Ended) -> list[str]:
         """Raise Failed if the cause of a failure is known, or the repository does not answer a
         second look. Return the ids of its locks."""
-        if failures.trouble_of(failed) is not None or self._denial(failed) is not None:
+        if failures.trouble_of(failed) is not None or self.denial(failed) is not None:
             raise self.failure(failed, Trouble.OTHER)
         return sorted(self.answer("list", "locks", "--no-lock").output.decode().split())
 
     def failure(self, ended: Ended, otherwise: Trouble) -> Failed:
-        if (denial := self._denial(ended)) is not None:
+        if (denial := self.denial(ended)) is not None:
             return denial
         trouble = failures.trouble_of(ended) or otherwise
         words = self.words(ended)
@@ -108,7 +108,7 @@ class Runner:
     def words(self, ended: Ended) -> str:
         return failures.last_words(ended._replace(errors=self.options.masked(ended.errors)))
 
-    def _denial(self, ended: Ended) -> Failed | None:
+    def denial(self, ended: Ended) -> Failed | None:
         root, options = path_of(self.environment[URL]), self.options
         path = permissions.denied_in(root, ended.errors) if root else None
         if root is None or path is None:
