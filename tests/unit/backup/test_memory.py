@@ -32,6 +32,27 @@ def test_the_nearest_limit_counts_and_the_page_cache_does_not(tmp_path, version)
     assert memory.container(str(tmp_path)).room() == 200 * MB
 
 
+@pytest.mark.parametrize(
+    ("file", "text", "is_used"),
+    [
+        ("/proc/sys/vm/swappiness", "60\n", True),
+        ("/proc/sys/vm/swappiness", "0\n", False),
+        ("/cgroup/mesos/memory.swap.max", "max\n", True),
+        ("/cgroup/mesos/memory.swap.max", "0\n", False),
+    ],
+)
+def test_swap_counts_only_if_the_kernel_would_use_it(monkeypatch, file, text, is_used):
+    files = {
+        "/proc/meminfo": "SwapFree: 1000000 kB\n",
+        "/cgroup/mesos/a/memory.max": f"{320 * MB}\n",
+        "/cgroup/mesos/a/memory.stat": f"active_anon {310 * MB}\n",
+        file: text,
+    }
+    monkeypatch.setattr(memory, "_read", lambda path: files.get(path, ""))
+    full = memory.Container("/cgroup/mesos/a", ("active_anon",), "memory.max")
+    assert (full.room() > 0) is is_used
+
+
 def test_the_threads_of_restic_go_by_the_memory_and_not_by_the_cores(monkeypatch):
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(16))
     assert [memory.bounds(mb, None)["GOMAXPROCS"] for mb in (64, 256, 1024)] == ["2", "2", "8"]

@@ -12,6 +12,7 @@ from __future__ import annotations
 import os
 import time
 from contextlib import suppress
+from pathlib import Path
 from threading import Thread
 from typing import NamedTuple
 
@@ -39,6 +40,9 @@ _VERSION_2 = (
 )
 """What the kernel cannot take back, in `memory.stat` of each version of cgroups."""
 
+_SWAP_LIMITS = ("memory.memsw.limit_in_bytes", "memory.swap.max")
+"""They hold for all cgroups below, too."""
+
 
 class Container(NamedTuple):
     """The cgroup in this `folder`, the `keys` of what it uses, and the file with its limit."""
@@ -64,11 +68,12 @@ class Container(NamedTuple):
         """Return the bytes that the kernel can move to swap in place of killing."""
         words = _read("/proc/meminfo").split()
         free = int(words[words.index("SwapFree:") + 1]) << 10 if "SwapFree:" in words else 0
-        both = _read(f"{self.folder}/memory.memsw.limit_in_bytes").strip()
-        alone = _read(f"{self.folder}/memory.swap.max").strip()
-        is_limited = alone.isdigit() or (both.isdigit() and int(both) < NO_LIMIT)
-        is_off = _read(f"{self.folder}/memory.swappiness").strip() == "0"
-        return 0 if is_limited or is_off else min(free, limit)
+        folders = (Path(self.folder), *Path(self.folder).parents)
+        limits = (_read(f"{each}/{file}").strip() for each in folders for file in _SWAP_LIMITS)
+        is_limited = any(each.isdigit() and int(each) < NO_LIMIT for each in limits)
+        # Version 2 goes by the machine's setting. At 0 the kernel kills, however much swap is free.
+        swappiness = _read(f"{self.folder}/memory.swappiness") or _read("/proc/sys/vm/swappiness")
+        return 0 if is_limited or swappiness.strip() == "0" else min(free, limit)
 
 
 def container(proc: str = "/proc/self") -> Container | None:
