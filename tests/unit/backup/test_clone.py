@@ -88,7 +88,7 @@ def test_a_copy_is_as_the_volume_was_at_one_moment(
     assert server.status() != psutil.STATUS_STOPPED
     assert not (disk / "volume" / clone.COPIES).exists()
     (tmp_path / "back").mkdir()
-    assert archive.restore(f"cd back; {files.UNPACK}", command="", volumes=()) == ""
+    assert archive.restore(f"cd back; {files.unpack(())}", command="", volumes=()) == ""
     assert attributes_in(tmp_path / "back/data/folder") == attributes
     assert not (tmp_path / "back/data/lost+found").exists()
     one, two = (int((tmp_path / "back/data" / name).read_text()) for name in ("one", "two"))

@@ -7,6 +7,7 @@ their names. Part of the program on agents: Python 3.8 and the standard library 
 from __future__ import annotations
 
 import os
+import re
 import shlex
 from contextlib import suppress
 from typing import Iterator, Sequence
@@ -15,11 +16,9 @@ from holdfast.backup.agent import clone, half_restored
 from holdfast.backup.agent.container import SANDBOX
 from holdfast_executor.contract import restore_mark
 
-_NOT_COPIED = (restore_mark.ATTRIBUTE, half_restored.RESTORED, "security.selinux")
+NOT_COPIED = (restore_mark.ATTRIBUTE, half_restored.RESTORED, "security.selinux")
 _TAR = ["exec", "tar", "--numeric-owner", "--xattrs", "--xattrs-include=*"]
-_TAR += [f"--xattrs-exclude={name}" for name in _NOT_COPIED]
-
-UNPACK = shlex.join([*_TAR, "--extract", "--same-permissions", "--keep-directory-symlink"])
+_TAR += [f"--xattrs-exclude={name}" for name in NOT_COPIED]
 
 NOT_DATA = (restore_mark.OF_THE_DISK, restore_mark.FILE, clone.COPIES)
 
@@ -32,6 +31,33 @@ def pack(volumes: Sequence[str]) -> str:
     words = [*_TAR, "--create", "--sparse", _SAME_EACH_TIME, "--anchored", "--no-wildcards"]
     words += [f"--exclude={volume}/./{name}" for volume in volumes for name in NOT_DATA]
     return shlex.join([*words, "--", *(f"{volume}/." for volume in volumes)])
+
+
+def unpack(volumes: Sequence[str]) -> str:
+    """Return the command that unpacks what `pack` has written, in the current folder.
+
+    A tar with the fix of CVE-2025-45582 follows no link out of its folder, which a volume can be.
+    So it works in a folder above all of them, and gets their real paths.
+    """
+    words = [*_TAR, "--extract", "--same-permissions", "--keep-directory-symlink"]
+    here = os.getcwd()
+    real = {os.path.join(here, os.path.normpath(each)): os.path.realpath(each) for each in volumes}
+    links = {path: target for path, target in real.items() if path != target}
+    if links:
+        top = os.path.commonpath([os.path.dirname(each) for each in (here, *links.values())])
+        words += [f"--directory={top}", _renaming("", os.path.relpath(here, top))]
+        for path in sorted(links, reverse=True):  # a volume before the one that it is in
+            words.append(
+                _renaming(f"{os.path.relpath(path, top)}/", os.path.relpath(links[path], top))
+            )
+    return shlex.join(words)
+
+
+def _renaming(beginning: str, folder: str) -> str:
+    """Return the option that puts a folder in the place of the beginning of names. The targets of
+    symbolic links stay."""
+    old, new = re.sub(r"[\\.*[^$]", r"\\\g<0>", beginning), re.sub(r"[\\&]", r"\\\g<0>", folder)
+    return f"--transform=s\n^{old}\n{new}/\nS"
 
 
 def _entries(volume: str) -> Iterator[os.DirEntry[str]]:

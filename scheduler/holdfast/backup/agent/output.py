@@ -12,7 +12,9 @@ import sys
 import threading
 from contextlib import suppress
 
-_OF_TAR = re.compile(rb"^tar: .*Cannot .*(xattr|attribute|ACL).*$", re.MULTILINE)
+_OF_TAR = re.compile(
+    rb"^tar: (.*Cannot .*(xattr|attribute|ACL).*|XATTR support is not available)$", re.MULTILINE
+)
 """GNU tar tells only in words that it could not read or set an attribute, and ends with 0."""
 
 TAIL, PIPE_HOLDS = 4096, 1 << 20
@@ -40,6 +42,11 @@ class Output:
         """Return the first warning of tar about an attribute; "" without one."""
         self._pass_on()
         return self._of_tar.decode("utf-8", "replace")
+
+    def note_lost_attribute(self, words: str) -> None:
+        """Add a warning about one that was not left to tar."""
+        with self._lock:
+            self._of_tar = self._of_tar or words.encode("utf-8", "replace")
 
     def _follow(self) -> None:
         ready = select.poll()

@@ -20,6 +20,7 @@ from holdfast.backup.agent.commands import NO_IMAGE, running
 from holdfast.backup.agent.failed_lines import FailedLines
 from holdfast.backup.agent.isolation import NOT_ISOLATED
 from holdfast.backup.agent.output import Output
+from holdfast.backup.agent.read_only import ReadOnlyFiles
 from holdfast.backup.agent.restic_call import LOOK_SECONDS, widen
 from holdfast.core.repository.trouble import Failed, Trouble
 
@@ -50,8 +51,18 @@ class Volumes:
         return files.has_files([os.path.join(self._place, path) for path in self._paths])
 
     def fill(self, command: str, blocks: Iterator[bytes], variables: Mapping[str, str]) -> int:
-        environment = {**self._environment, **variables} if command else NO_IMAGE
-        key, command = ("restore", command) if command else ("", files.UNPACK)
+        if command:
+            return self._read("restore", command, {**self._environment, **variables}, blocks)
+        read_only = ReadOnlyFiles()
+        blocks = blocks if os.geteuid() == 0 else read_only.taken_from(blocks)
+        real = () if self._isolate else self._paths  # a test restore must not reach them
+        taken = self._read("", files.unpack(real), NO_IMAGE, blocks)
+        self._output.note_lost_attribute(read_only.set_attributes(self._place))
+        return taken
+
+    def _read(
+        self, key: str, command: str, environment: Mapping[str, str], blocks: Iterator[bytes]
+    ) -> int:
         reading, writing = os.pipe()
         with open(reading, "rb", 0), open(writing, "wb", 0) as pipe:
             with self._running(key, command, environment, reading) as process:
