@@ -209,7 +209,7 @@ def _apply_keep(
 
 def _let_prune(work: Work, instance: Instance, left: Sequence[Stored]) -> list[str]:
     """Run `prune`, and return what went wrong. With a part of the list it would remove too much."""
-    kept = _described([each for each in left if each.complete], work)
+    kept = _described([each for each in left if each.complete], work, instance.installation)
     if len(kept) > MOST_KEPT_BYTES:
         return [f"`prune` did not run: {len(left)} backups do not fit into ${KEPT}. Keep fewer"]
     code, words = instance.ask(work.commands.prune, {KEPT: kept})
@@ -229,11 +229,10 @@ def _must_be_last(backups: Sequence[Stored], made: str) -> None:
         )
 
 
-def _described(backups: Sequence[Stored], work: Work) -> str:
+def _described(backups: Sequence[Stored], work: Work, installation: str) -> str:
     """Return them for `prune`, the oldest first. `by_keep` is false for those that `keep` does not
     ask for, such as the last backup of a replaced volume."""
-    good = [each for each in backups if each.good]
-    asked = {each.id for each in (retention.by_policy(good, work.keep) if work.keep else good)}
+    asked = {each.id for each in retention.asked_for(backups, work.keep, installation)}
     return json.dumps(
         [
             {

@@ -94,6 +94,25 @@ def by_policy(backups: Sequence[Stored], keep: Mapping[str, int]) -> list[Stored
     return kept
 
 
+def asked_for(
+    backups: Sequence[Stored], keep: Mapping[str, int], installation: str
+) -> list[Stored]:
+    """Return the complete backups that stay by the numbers of `keep`, and so need their logs. One
+    of another installation does until later ones have taken its place, and pushes out none."""
+    if not keep:
+        return list(backups)
+    own = [each for each in backups if installation in each.tags and not each.unsupported]
+    return [*_counted(own, keep), *by_policy([each for each in backups if each.good], keep)]
+
+
+def _counted(complete: Sequence[Stored], keep: Mapping[str, int]) -> list[Stored]:
+    return [
+        *by_policy(complete, keep),
+        *by_policy([each for each in complete if not each.damaged], keep),
+        *by_policy([each for each in complete if not (each.damaged or each.failed_lines)], keep),
+    ]
+
+
 def to_remove(
     backups: Sequence[Stored], keep: Mapping[str, int], installation: str
 ) -> list[Stored]:
@@ -109,9 +128,7 @@ def to_remove(
     own = [each for each in backups if installation in each.tags and not each.unsupported]
     complete = [each for each in own if each.complete]
     kept = [
-        *by_policy(complete, keep),
-        *by_policy([each for each in complete if not each.damaged], keep),
-        *by_policy([each for each in complete if not (each.damaged or each.failed_lines)], keep),
+        *_counted(complete, keep),
         *_newest_first([each for each in complete if each.verified])[:1],
         *last_of_their_data(complete),
         *_uncovered([each for each in complete if not each.damaged]),  # `verify` may be wrong

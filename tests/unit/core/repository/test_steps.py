@@ -7,7 +7,7 @@ from contextlib import nullcontext
 
 import pytest
 
-from holdfast.core.repository import contents, damage
+from holdfast.core.repository import contents, damage, upkeep
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import Mode
@@ -240,6 +240,21 @@ def test_the_last_backup_of_a_replaced_volume_stays_and_prune_is_told(db):
         (False, {}),
         *[(True, db.noted)] * 2,
     ]
+
+
+@pytest.mark.parametrize("keep", [{}, {"last": 2}])
+def test_a_backup_that_failed_its_test_keeps_its_logs_while_keep_counts_it(db, keep):
+    upkeep.report(db.own, db.backups()[0], db.installation, contents.FAILED)
+    db.do(keep=keep, prune="prune")
+    assert [each["by_keep"] for each in json.loads(db.asked[-1][1]["BACKUPS_KEPT"])] == [True] * 2
+
+
+def test_another_installation_takes_no_logs_from_the_backups_of_this_one(db):
+    db.installation, own = "framework-2", db.installation
+    db.do()
+    db.installation = own
+    db.do(keep={"last": 2}, prune="prune")
+    assert [each["by_keep"] for each in json.loads(db.asked[-1][1]["BACKUPS_KEPT"])] == [True] * 3
 
 
 def test_a_backup_that_broke_off_does_not_hold_up_prune(db):
