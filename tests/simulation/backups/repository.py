@@ -147,6 +147,10 @@ class Restic:
         folder = self._opened()
         return folder.needed() <= folder.index <= folder.blocks
 
+    def size(self) -> int:
+        self._reach()
+        return sum(map(len, self._opened().blocks))
+
     def read_part(self, part: int, parts: int) -> bool:
         whole, folder = self.is_whole(), self._opened()
         corrupt = [each for each in folder.corrupt if _part_of(each, parts) == part % parts]

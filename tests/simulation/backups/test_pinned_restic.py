@@ -140,6 +140,7 @@ def test_blocks_are_stored_once_and_pruned_with_their_last_snapshot(storages):
         second, other = (repository.save("data", [], [block]) for block in (OLD, NEW))
         repository.forget([first, other])
         assert len(storage.blocks()) == 2
+        assert repository.size() >= 2 * SIZE
         repository.prune()
         assert len(storage.blocks()) == 1
         assert [each["id"][:8] for each in repository.snapshots()] == [second[:8]]

@@ -34,6 +34,9 @@ SAME_PLACE = 64 << 20
 LARGE = 32 << 30
 """With so many bytes, the index takes too much memory to be in several processes at once."""
 
+PACK = 16 << 20
+"""The usual bytes of a full file of blocks."""
+
 SET_ASIDE = "damaged"
 """The folder for files of blocks that are not what was saved."""
 
@@ -118,6 +121,9 @@ class Restic:
 
     def is_whole(self) -> bool:
         return self._passes(*_CHECK)
+
+    def size(self) -> int:
+        return len(self._packs()) * PACK
 
     def read_part(self, part: int, parts: int) -> bool:
         subset = f"--read-data-subset={part}/{parts}"
@@ -360,7 +366,7 @@ class Restic:
     def _drop_corrupt(self, complaints: str) -> None:
         """Take the files of blocks out of use that a check names, if a second look agrees."""
         named = tuple(set(re.findall(r"\b[0-9a-f]{8,64}\b", complaints)))
-        packs = self.run("list", "packs", "--no-lock").decode().split()
+        packs = self._packs()
         corrupt = [id_ for id_ in packs if id_.startswith(named) and not self._is_intact(id_)]
         if not corrupt:
             return
@@ -379,6 +385,9 @@ class Restic:
                 Trouble.DAMAGED,
             )
         self.repair()
+
+    def _packs(self) -> list[str]:
+        return self.run("list", "packs", "--no-lock").decode().split()
 
     def _is_intact(self, pack: str) -> bool:
         """A file of blocks has its digest as its name."""

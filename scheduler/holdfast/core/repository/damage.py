@@ -51,10 +51,13 @@ def mend_index(repository: Repository, backup: Stored) -> bool:
 
 
 def read_until(snapshots: Sequence[Snapshot], now: float, every: float) -> float:
-    """Return the time up to which the parts have been read; all are due if it is `every` ago."""
+    """Return the time up to which the parts have been read; all are due if it is `every` ago.
+
+    Without a note or a backup, nothing tells the age of the blocks that failed backups have left.
+    """
     backups = contents.backups_in("", snapshots)
     notes = contents.readings_in(snapshots)
-    until = notes[-1].until if notes else min((each.at for each in backups), default=now)
+    until = notes[-1].until if notes else min((each.at for each in backups), default=0.0)
     if until > now + every / PARTS:  # a clock was wrong
         return now - every
     return max(until, now - every)
@@ -82,7 +85,7 @@ def _read_due_parts(work: Work, instance: Instance, repository: Repository) -> b
     if not due:
         return True
     lengths = [each.manifest.length if each.manifest else SMALL for each in backups]
-    if len(due) == PARTS and sum(lengths) < SMALL:
+    if len(due) == PARTS and (sum(lengths) if backups else repository.size()) < SMALL:
         intact, until = repository.read_part(1, 1), now
     else:
         end = now + min(work.timeout * SHARE_OF_TIMEOUT or MOST_SECONDS, MOST_SECONDS)

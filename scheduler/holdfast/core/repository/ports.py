@@ -22,6 +22,9 @@ class Repository(Protocol):
     def is_whole(self) -> bool:
         """Return whether all blocks that its index or a snapshot names exist. It reads none."""
 
+    def size(self) -> int:
+        """Return about how many bytes all its blocks have, also those of no snapshot."""
+
     def read_part(self, part: int, parts: int) -> bool:
         """Read one of so many parts of all blocks, from 1 on. Return False if one is not as it was
         saved: it counts as gone afterwards."""

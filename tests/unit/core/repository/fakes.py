@@ -35,6 +35,9 @@ class Folder:
     def is_whole(self):
         return self.needed() <= self.index <= self.blocks
 
+    def size(self):
+        return sum(map(len, self.blocks))
+
     def read_part(self, part, parts):
         self.parts_read.append((part, parts))
         self.instance.time += self.instance.seconds_per_part

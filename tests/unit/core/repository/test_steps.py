@@ -188,6 +188,29 @@ def test_corrupt_blocks_are_dropped_before_a_backup_rests_on_them(db):
     db.do(Mode.RESTORE)
 
 
+def after_a_failed_first_backup():
+    instance = Instance()
+    instance.own.create()
+    instance.own.blocks, instance.own.index = set(instance.rows), set(instance.rows)
+    return instance
+
+
+def test_blocks_that_a_failed_backup_has_left_are_read_before_the_first_one_rests_on_them():
+    db = after_a_failed_first_backup()
+    db.own.corrupt.add(b"one")
+    db.do()
+    db.do(Mode.RESTORE)
+    assert (db.filled, db.own.parts_read) == (db.rows, [(1, 1)])
+
+
+def test_many_blocks_of_a_failed_backup_leave_the_next_one_its_time(monkeypatch):
+    monkeypatch.setattr(damage, "SMALL", 5)
+    db = after_a_failed_first_backup()
+    db.seconds_per_part = 100
+    db.do(timeout=1000)
+    assert [parts for _, parts in db.own.parts_read] == [damage.PARTS] * 3
+
+
 def test_without_the_regular_check_nothing_is_read_until_a_test_restore_finds_damage(db):
     db.time += 99 * DAY
     db.do(check_every=-1)
