@@ -8,6 +8,7 @@ python -m tests.simulation.run --start 17 --seeds 1 --faults 12.50:crash:3,40.00
 
 import argparse
 import functools
+import gc
 import multiprocessing
 import sys
 import time
@@ -196,6 +197,12 @@ def report(outcome: Outcome, lines: int = 60) -> str:
     )
 
 
+def _collect_seldom() -> None:
+    """With its defaults, the garbage collector takes a sixth of the time."""
+    gc.freeze()
+    gc.set_threshold(100_000)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else "")
     parser.add_argument("--seeds", type=int, default=100, help="how many seeds to run")
@@ -216,7 +223,7 @@ def main() -> int:
     else:
         outcomes = []
         seeds = range(arguments.start, arguments.start + arguments.seeds)
-        with multiprocessing.Pool(arguments.jobs) as pool:
+        with multiprocessing.Pool(arguments.jobs, _collect_seldom) as pool:
             one = functools.partial(run, service=arguments.service)
             for number, outcome in enumerate(pool.imap_unordered(one, seeds, chunksize=4), 1):
                 outcomes.append(outcome)

@@ -55,6 +55,11 @@ class BackupAgent(Agent):
         self._jobs[task.id] = job
         self.host.job_starts(job, task)
 
+    def kill(self, task_id: str) -> None:
+        if (job := self._jobs.get(task_id)) is not None:
+            job.told_to_end = min(job.told_to_end, self._clock.now)
+        super().kill(task_id)
+
     def _killed(self, task: Task) -> None:
         job = self._jobs.get(task.id)
         if job is not None and job.alive and job.process.frozen:

@@ -83,6 +83,8 @@ class Job:
         """Whether a call to the repository has met a fault."""
         self.skewed = False
         """Whether it has read a wrong clock."""
+        self.told_to_end = math.inf
+        """When its agent first got the order to kill it."""
         self.lines: list[str] = []
         self.left = False
         """Whether `member` has said no."""

@@ -9,7 +9,8 @@ for reading runs out.
 KEEP: retention removes neither the last backup of some data, even a damaged one, nor one of another
 installation. A backup that is still listed loses nothing by a removal.
 
-SPARED: retention removes no backup that is being restored, or whose restore waits.
+SPARED: retention removes no backup that is being restored, or whose restore waits, unless the kill
+of its task has reached the agent in time.
 """
 
 from collections.abc import Callable, Sequence
@@ -46,13 +47,13 @@ class Made:
 
 class RepositoryJudge(Watch):
     """`made` has all backups that ever were, by their short ids. `is_in_use` tells whether a
-    restore has needed one for so long that a job could be ended."""
+    restore has needed one for so long that the job's agent could be told to end it, and was not."""
 
     def __init__(
         self, storage: Storage, violate: Callable[[str, str], None], note: Callable[[str], None]
     ) -> None:
         self.made: dict[str, Made] = {}
-        self.is_in_use: Callable[[str], bool] = lambda id_: False
+        self.is_in_use: Callable[[str, Job], bool] = lambda id_, by: False
         self._storage = storage
         self._violate = violate
         self._note = note
@@ -157,7 +158,7 @@ class RepositoryJudge(Watch):
                 self._note("a deletion")
             elif by.installation != made.job.installation:
                 self._violate("KEEP", f"{made.id} is removed by another installation")
-            elif self.is_in_use(made.id) and not by.troubled:
+            elif self.is_in_use(made.id, by) and not by.troubled:
                 self._violate("SPARED", f"{made.id} is removed, and a restore needs it")
             elif made.manifest is not None:
                 self._judge_removal(made, by)

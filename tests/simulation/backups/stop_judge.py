@@ -2,10 +2,11 @@
 
 CHECKED: no server is stopped for a backup or a restore, unless a check has said yes just before.
 None is stopped to leave the backup to another.
-DOWN: none stays down for a backup past its deadline, whatever the repository does.
+DOWN: none stays down for a backup past its deadline, whatever the repository does. One whose
+volume is lost with its machine is down for that reason.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.records.causes import CauseCode, has_code
@@ -97,11 +98,12 @@ class StopJudge:
             if self._now() > down.deadline - RESTART_SECONDS - 10.0:
                 self._note("a server back at its deadline")
 
-    def look(self, calm_since: float, wanted: Sequence[str]) -> None:
-        """`calm_since` is the end of the last fault of anything but the repository and commands."""
+    def look(self, calm_since: float, wanted: Sequence[str], volumes: Container[str]) -> None:
+        """`calm_since` is the end of the last fault of anything but the repository and commands.
+        `volumes` are those that the machines have."""
         now = self._now()
         for name, down in list(self._down.items()):
-            if name not in wanted:
+            if name not in wanted or down.volume not in volumes:
                 del self._down[name]
             elif now > max(down.deadline, calm_since + RECOVERY_SECONDS + TIMEOUT):
                 del self._down[name]

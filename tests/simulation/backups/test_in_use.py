@@ -1,6 +1,8 @@
 """SPARED: the only backup is restored while the next one is being made."""
 
 from holdfast.core import core
+from holdfast.core.repository.trouble import Trouble
+from tests.simulation.backups.agent import BackupAgent
 from tests.simulation.backups.faults import DEPLOYED
 from tests.simulation.faults import Fault
 from tests.simulation.run import BACKUPS, run
@@ -18,6 +20,20 @@ def test_the_backup_stays_and_is_restored():
     outcome = run(SEED, STORY, service=BACKUPS)
     assert outcome.violations == ()
     assert {"a result cancelled", "a server on restored data"} <= outcome.seen
+
+
+def test_nothing_stops_for_a_backup_that_is_removed_before_the_kill_takes_effect(monkeypatch):
+    right = BackupAgent._killed
+    monkeypatch.setattr(
+        BackupAgent,
+        "_killed",
+        lambda agent, task: agent._clock.after(10.0, lambda: right(agent, task)),
+    )
+    outcome = run(SEED, STORY, service=BACKUPS)
+    assert outcome.violations == ()
+    assert "a removal while the kill is under way" in outcome.seen
+    assert f"check-restore ends with {Trouble.NO_SUCH_BACKUP.value}" in outcome.seen
+    assert not any("stopping server" in line for line in outcome.trace)
 
 
 def test_it_is_seen_if_the_backup_goes_on(monkeypatch):

@@ -39,8 +39,8 @@ def marks_no_damaged_backup(patch):
 
 
 def trusts_the_end_of_a_read(patch):
-    def read(repository, backup):
-        return repository.read(backup.id, restoring.file_in(backup.folder))
+    def read(repository, backup, meter):
+        yield from meter.through(repository.read(backup.id, restoring.file_in(backup.folder)))
 
     patch.setattr(restoring, "_proven", read)
 
@@ -120,14 +120,14 @@ def schedules_after_a_stop(patch):
 
 PLANTED = [
     (takes_a_failed_command_for_the_end, "COMPLETE", 18),
-    (rests_on_lost_blocks, "COMPLETE", 7),
+    (rests_on_lost_blocks, "COMPLETE", 11),
     (marks_no_damaged_backup, "COMPLETE", 117),
     (trusts_the_end_of_a_read, "RESTORED", 7),
     (restores_into_fewer_shards, "RESTORED", 6),
     (restores_by_the_method_of_today, "RESTORED", 15),
     (keeps_by_age_alone, "KEEP", 4),
     (removes_for_other_installations, "KEEP", 336),
-    (trusts_forget, "KEEP", 155),
+    (trusts_forget, "KEEP", 164),
     (leaves_the_deadline_to_the_task, "DOWN", 28),
     (stops_without_a_check, "CHECKED", 0),
     (restores_without_a_check, "CHECKED", 3),
@@ -145,6 +145,7 @@ def test_a_planted_bug_is_seen(plant, rule, first, monkeypatch):
     plant(monkeypatch)
     for seed in range(first, first + MOST_SEEDS):
         violations = run(seed, service=BACKUPS).violations
+        assert "EXCEPTION: TypeError" not in str(violations), "the bug no longer fits the code"
         if any(text.startswith(f"{rule}:") for text in violations):
             print(f"{plant.__name__} is seen at seed {seed}: {violations[0]}")
             return

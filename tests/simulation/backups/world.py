@@ -27,7 +27,7 @@ MACHINES = 3
 TICK_SECONDS = 8.0
 LOOK_SECONDS = 5.0
 KILL_SECONDS = 4.0
-"""A backup may go on so long after a restore was typed."""
+"""So long after a restore was typed, the agent has the order to kill a backup."""
 
 
 class LazyScheduler(Scheduler):
@@ -135,10 +135,14 @@ class BackupWorld(World):
             self._retired.add(path)
             self._get_other_data("", name)
 
-    def _is_in_use(self, id_: str) -> bool:
-        """Other faults may keep the command from the scheduler, or the kill from the agent."""
+    def _is_in_use(self, id_: str, by: Job) -> bool:
+        """Other faults may keep the command from the scheduler, or the kill from the agent. A kill
+        that has arrived in time takes some seconds, which no scheduler can shorten."""
         typed, answer = self.operator.restoring.get(id_, (None, None))
         if typed is None or not self.calm_since < typed < self.clock.now - KILL_SECONDS:
+            return False
+        if by.told_to_end <= typed + KILL_SECONDS:
+            self.seen.add("a removal while the kill is under way")
             return False
         sources = (pod.source.snapshot for pod in self.pods.values() if pod.source)
         return not answer.done() or id_ in sources
@@ -149,7 +153,8 @@ class BackupWorld(World):
     def _look(self) -> None:
         if not self._is_calm():
             self.calm_since = self.clock.now + LOOK_SECONDS
-        self.stops.look(self.calm_since, self.pod_names())
+        volumes = {id_ for agent in self.agents for id_ in agent.volumes}
+        self.stops.look(self.calm_since, self.pod_names(), volumes)
         self.clock.after(LOOK_SECONDS, self._look)
 
     def _is_calm(self) -> bool:
