@@ -195,3 +195,13 @@ def test_a_lock_that_the_storage_does_not_hand_out_stays(archive, saving, monkey
     folder = Restic(str(program), {**os.environ, **archive.settings}, FOLDER, Options(stall=10))
     assert failure_of(folder.prune).trouble is Trouble.LOCKED
     assert os.listdir(archive.place / "locks") == locks
+
+
+def test_a_storage_that_refuses_to_delete_is_not_called_unreachable(archive, restic, rclone):  # noqa: F811
+    id_ = archive.save_as_before(b"rows")
+    with rclone_serving("restic", archive.folder / "archive", "--append-only") as (number, _):
+        archive.use(f"rest:http://127.0.0.1:{number}")
+        folder = archive.restic(limit=4)
+        failure = failure_of(upkeep.remove, folder, upkeep.listed(folder))
+    assert re.match("the storage (refuses to|did not) delete", str(failure))
+    assert list(archive.place.glob(f"snapshots/{id_}*"))

@@ -61,6 +61,7 @@ _LOST_FILE = re.compile(r"pack ([0-9a-f]{8})[0-9a-f]*: (?:does not exist|unexpec
 _NOT_LOADED = re.compile(r"Load\(<data/([0-9a-f]{8,})>")
 _OTHER_KEY = re.compile(r"^Fatal: config or key \w+ is damaged: ciphertext verification", re.M)
 _NOT_EMPTY = re.compile(r"^Fatal: .*repository already contains (keys|snapshots)$", re.MULTILINE)
+_NO_DELETING = re.compile(r"Remove\(<.*(403|Forbidden|Access ?Denied)", re.IGNORECASE)
 _OF_HELPERS = ("rclone: ", "subprocess ")
 _NOISE = re.compile(r"\s|(github\.com/|main\.|runtime\.|golang\.org/)\S*$|Is there a repository at")
 
@@ -98,6 +99,11 @@ def lost_files(check: Ended) -> list[str]:
 def not_loaded(ended: Ended) -> list[str]:
     """Return the short ids of the files of blocks for which the storage gave an error."""
     return _NOT_LOADED.findall(ended.errors)
+
+
+def may_not_delete(ended: Ended) -> bool:
+    """Return whether the storage has refused to delete a file."""
+    return _NO_DELETING.search(ended.errors) is not None
 
 
 def has_other_key(ended: Ended) -> bool:

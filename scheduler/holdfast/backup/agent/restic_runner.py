@@ -103,6 +103,9 @@ class Runner:
             return denial
         trouble = failures.trouble_of(ended) or otherwise
         words = self.words(ended)
+        if failures.may_not_delete(ended):
+            why = "the storage refuses to delete. Is it append-only, or do the credentials lack"
+            return Failed(f"{why} that right? ({words})", trouble)
         return failures.failure(trouble, f"restic: {words}" if trouble is Trouble.OTHER else words)
 
     def words(self, ended: Ended) -> str:

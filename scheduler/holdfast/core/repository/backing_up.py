@@ -52,13 +52,15 @@ def back_up(work: Work, instance: Instance) -> str:
     details, noticed = [f"{made.length} bytes"], list(instance.noticed())
     if made.links_out:
         noticed.insert(0, Noticed(Caveat.LINKS_LEAD_OUT, f"Links: {', '.join(made.links_out)}"))
-    noticed[:0] = [*of_failed_lines(made.failed_lines), *_of_size(made, earlier)]
+    noticed[:0] = [*of_failed_lines(made.failed_lines), *_of_size(work, instance, made, earlier)]
     try:
         if not whole:
             if lost := damage.mark(repository, instance.installation):
                 words = f"The repository has lost blocks of {', '.join(lost)}"
                 noticed.append(Noticed(Caveat.OLDER_DAMAGED, words))
             damage.renew_reports(repository)
+        if any(each.mark for each in earlier):
+            damage.unmark(repository, upkeep.listed(repository))
     except Failed as error:
         noticed.append(Noticed(Caveat.OLDER_DAMAGED, f"Older backups may be damaged: {error}"))
     if not_undone is not None:  # the service may still be paused, which is more than a warning
@@ -82,7 +84,15 @@ def made_line(snapshot: str, instance: str, details: str, noticed: Sequence[Noti
     return last_line(f"backup {snapshot[:8]} of {instance}", [details], noticed)
 
 
-def _of_size(made: manifest.Manifest, earlier: Sequence[Stored]) -> list[Noticed]:
+def _of_size(
+    work: Work, instance: Instance, made: manifest.Manifest, own: Sequence[Stored]
+) -> list[Noticed]:
+    earlier = list(own)
+    for folder in work.others:
+        try:
+            earlier += upkeep.readable(instance.repository(folder))
+        except Failed as error:
+            instance.say(f"The size was not compared with the backups in {folder}: {error}")
     words = "The volumes have no file" if not made.had_files else "It is much smaller"
     return [
         Noticed(Caveat.MUCH_SMALLER, f"{words}, so backup {each.short_id} stays")

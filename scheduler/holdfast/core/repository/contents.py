@@ -20,6 +20,9 @@ Snapshot = Mapping[str, Any]
 REPORT, VERIFIED, FAILED, DAMAGED = "trial__report", "verified", "failed", "blocks__lost"
 """The tags of a report, besides the short id of its backup. No backup has a name with `__`."""
 
+BY_CHECK = "by__check"
+"""The tag of a report on lost blocks that no test restore has made."""
+
 RUN, FORMAT_TAG, REQUIRES_TAG, MANIFEST_TAG = "run=", "format=", "requires=", "manifest="
 """The beginnings of tags with a value."""
 
@@ -46,7 +49,8 @@ class Stored(NamedTuple):
 
     `verified` is the result of its last test restore, None without one; it is False, too, if it is
     `damaged`. `unsupported` says why this release must neither read nor remove it. `attached` are
-    the ids of its manifest and its reports, of which the last was made at `reported`.
+    the ids of its manifest and its reports, of which the last was made at `reported`. `mark` is
+    the id of that one if only a check has found it damaged.
     """
 
     id: str
@@ -59,6 +63,7 @@ class Stored(NamedTuple):
     unsupported: str
     attached: tuple[str, ...]
     reported: float = 0.0
+    mark: str = ""
 
     @property
     def short_id(self) -> str:
@@ -148,6 +153,7 @@ def _backup(
         unsupported="",
         attached=tuple(attached),
         reported=0.0 if report is None else seconds(report["time"]),
+        mark=report["id"] if report is not None and BY_CHECK in _tags(report) else "",
     )
     if unknown := [name for name in backup.requires if name not in FEATURES]:
         what = f"requires {', '.join(unknown)}"

@@ -127,8 +127,16 @@ def mark(repository: Repository, installation: str) -> list[str]:
     suspects = [each for each in upkeep.listed(repository) if not each.damaged]
     lost = [each for each in suspects if not repository.has_blocks(each.id)]
     for each in lost:
-        upkeep.report(repository, each, installation, contents.FAILED, contents.DAMAGED)
+        results = (contents.FAILED, contents.DAMAGED, contents.BY_CHECK)
+        upkeep.report(repository, each, installation, *results)
     return [each.short_id for each in lost]
+
+
+def unmark(repository: Repository, backups: Sequence[Stored]) -> None:
+    """Take the marks of `mark` back where all blocks are there again. What a test restore has
+    found, only another one clears."""
+    if marks := [each.mark for each in backups if each.mark and repository.has_blocks(each.id)]:
+        repository.forget(marks)
 
 
 def renew_reports(repository: Repository) -> None:

@@ -45,7 +45,12 @@ def is_dispensable(backup: Stored, backups: Sequence[Stored]) -> bool:
 def far_larger(backups: Sequence[Stored], made: Manifest) -> list[Stored]:
     """Return the good backups of the same data that have far more than a new one, the newest first.
     Only the last and the recent ones count: after that, the smaller size is the usual one."""
-    same = [b for b in backups if b.good and b.manifest and set(made.data) >= set(b.manifest.data)]
+    same = [
+        each
+        for each in backups
+        if each.good and each.manifest and made.installation in each.tags
+        if made.for_all or set(made.data) >= set(each.manifest.data)
+    ]
     return [
         each
         for number, each in enumerate(_newest_first(same))

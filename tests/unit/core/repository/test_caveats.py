@@ -128,3 +128,23 @@ def test_a_restore_that_leaves_more_than_padding_unread_says_so(db, mode, rest, 
     db.do()
     assert codes(db.do(mode, restore="head")) == told
     assert codes(db.do(mode)) == []
+
+
+def test_a_member_compares_its_size_with_that_of_the_others_also_after_its_replacement(db):
+    db.rows, other = [b"x"], {"folder": "shop/db-1/nightly", "others": (db.own.folder,)}
+    assert codes(db.do(volume="new", for_all=True, **other)) == ["much-smaller"]
+
+
+@pytest.mark.parametrize("is_tested", [False, True])
+def test_the_next_backup_clears_a_mark_when_the_blocks_are_back_unless_a_test_failed(db, is_tested):
+    db.own.blocks.remove(b"one")
+    db.rows = [b"others"]
+    assert codes(db.do()) == ["older-damaged"]
+    db.do()
+    assert db.backups()[0].damaged
+    if is_tested:
+        with pytest.raises(Failed):
+            db.do(Mode.VERIFY, backup_id=db.backups()[0].id)
+    db.own.blocks.add(b"one")
+    db.do()
+    assert (db.backups()[0].damaged, db.backups()[0].good) == (is_tested, not is_tested)
