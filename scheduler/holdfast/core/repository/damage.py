@@ -7,10 +7,8 @@ whether all exist, and reads a part of them: how far that has got is noted in th
 
 from __future__ import annotations
 
-from typing import Sequence
-
 from holdfast.core.repository import contents, upkeep
-from holdfast.core.repository.contents import Snapshot, Stored
+from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository
 from holdfast.core.repository.trouble import Failed
 from holdfast.core.repository.work import Work
@@ -50,11 +48,14 @@ def mend_index(repository: Repository, backup: Stored) -> bool:
     return repository.has_blocks(backup.id)
 
 
-def read_until(snapshots: Sequence[Snapshot], now: float, every: float) -> float:
+def read_until(repository: Repository, now: float, every: float) -> float:
     """Return the time up to which the parts have been read; all are due if it is `every` ago.
 
     Without a note or a backup, nothing tells the age of the blocks that failed backups have left.
     """
+    snapshots = repository.snapshots() or ()
+    if not snapshots and not repository.size():
+        return now
     backups = contents.backups_in("", snapshots)
     notes = contents.readings_in(snapshots)
     until = notes[-1].until if notes else min((each.at for each in backups), default=0.0)
@@ -81,7 +82,7 @@ def _read_due_parts(work: Work, instance: Instance, repository: Repository) -> b
     elif work.check_every < 0:
         return True
     else:
-        due = due_parts(read_until(snapshots, now, every), now, every)
+        due = due_parts(read_until(repository, now, every), now, every)
     if not due:
         return True
     lengths = [each.manifest.length if each.manifest else SMALL for each in backups]
@@ -102,7 +103,7 @@ def _read_due_parts(work: Work, instance: Instance, repository: Repository) -> b
 
 def note_again(work: Work, instance: Instance, repository: Repository) -> None:
     """Write a note that changes nothing, to prove that the repository takes one."""
-    until = read_until(repository.snapshots() or (), instance.now(), _every(work))
+    until = read_until(repository, instance.now(), _every(work))
     _note(instance, repository, until)
 
 

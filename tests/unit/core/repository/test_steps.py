@@ -203,6 +203,13 @@ def test_blocks_that_a_failed_backup_has_left_are_read_before_the_first_one_rest
     assert (db.filled, db.own.parts_read) == (db.rows, [(1, 1)])
 
 
+def test_an_empty_folder_is_neither_read_nor_given_a_note():
+    db = Instance()
+    db.own.create()
+    db.do()
+    assert (db.own.parts_read, contents.readings_in(db.own.snapshots())) == ([], [])
+
+
 def test_many_blocks_of_a_failed_backup_leave_the_next_one_its_time(monkeypatch):
     monkeypatch.setattr(damage, "SMALL", 5)
     db = after_a_failed_first_backup()
