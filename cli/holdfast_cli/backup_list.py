@@ -173,7 +173,11 @@ def delete_backup(api: Connection, id: str, yes_delete: str | None, yes_last: st
 
 def listed_backup(api: Connection, id: str) -> dict[str, Any]:
     """Return a backup of the list, complete or not. Raises Failure."""
-    body = api.get("backups").data
+    return backup_in(api.get("backups").data, id)
+
+
+def backup_in(body: dict[str, Any], id: str) -> dict[str, Any]:
+    """Return the same of a list that was read."""
     for found in (*body["backups"], *body.get("incomplete", ())):
         if found["id"] == id:
             return dict(found)

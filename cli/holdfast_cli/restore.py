@@ -1,14 +1,14 @@
 """`holdfast restore`: restores a backup, and follows the restore to its end."""
 
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 import click
 
 from holdfast_cli import output, watched
-from holdfast_cli.backup_list import listed_backup
+from holdfast_cli.backup_list import backup_in, listed_backup
 from holdfast_cli.connection import READ_SECONDS, Connection, Reply
 from holdfast_cli.errors import Failure, Refused
 
@@ -81,7 +81,8 @@ def restore(
 
 def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     """Ask the operator. Return the pod type if all its instances are restored."""
-    found = listed_backup(api, id)
+    listing = api.get("backups").data
+    found = backup_in(listing, id)
     if found.get("unsupported"):
         raise Refused(f"Nothing was changed: {found['unsupported']}.")
     pod, pod_type = found["instance"], found["instance"].rpartition("-")[0]
@@ -99,10 +100,24 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     if spec.get("min_serving_copies") is None:
         output.confirm(f"{pod} stops, and starts {data}", f"Restore {pod}?", "--yes")
         return None
+    if lacking := _without_backup(found, listing["backups"]):
+        data += f" That run has NO backup of {', '.join(lacking)}: an OLDER one is taken."
     text = f"ALL instances of {pod_type} stop, and start {data}"
     question = f"Type {pod_type} to restore all of them"
     output.confirm_by_name(text, question, "type", pod_type, f"--yes-all {pod_type}")
     return str(pod_type)
+
+
+def _without_backup(found: Json, backups: Sequence[Json]) -> list[str]:
+    """Return the instances that need a backup of the same run as that one, and have none."""
+    manifest = found.get("manifest")
+    if not manifest or manifest["for_all"]:
+        return []
+    keys = ("repository", "name", "run")
+    have = {each["instance"] for each in backups if all(each[key] == found[key] for key in keys)}
+    pod_type = found["instance"].rpartition("-")[0]
+    names = (f"{pod_type}-{index}" for index in range(manifest["count"]))
+    return [name for name in names if name not in have]
 
 
 def _volumes(pod: Json) -> list[Json]:

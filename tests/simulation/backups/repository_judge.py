@@ -7,7 +7,8 @@ READ: a block that has been corrupt for `check-every` is found by the next backu
 for reading runs out.
 
 KEEP: retention removes neither the last backup of some data, even a damaged one, nor one of another
-installation. A backup that is still listed loses nothing by a removal.
+installation. A backup that is still listed loses nothing by a removal. Of instances that are
+restored together, one run stays whole.
 
 SPARED: retention removes no backup that is being restored, or whose restore waits, unless the kill
 of its task has reached the agent in time.
@@ -54,6 +55,8 @@ class RepositoryJudge(Watch):
     ) -> None:
         self.made: dict[str, Made] = {}
         self.is_in_use: Callable[[str, Job], bool] = lambda id_, by: False
+        self.is_whole_run: Callable[[int], bool] = lambda number: False
+        """Whether instances are restored together, and the records have a backup of each."""
         self._storage = storage
         self._violate = violate
         self._note = note
@@ -170,6 +173,21 @@ class RepositoryJudge(Watch):
         if not any(self._stands_in(other, made, by.began) for other in self.made.values()):
             name = f"{made.id} of {made.job.work.instance}"
             self._violate("KEEP", f"{name} is removed, and no other backup has its data")
+        elif self.is_whole_run(made.job.work.run) and not self._has_whole_run(made, by):
+            self._violate("KEEP", f"{made.id} is removed from the only run that has all instances")
+
+    def _has_whole_run(self, made: Made, by: Job) -> bool:
+        """Return whether one is left without that backup, or would be but for an operator."""
+        left = [
+            each.job.work
+            for each in self.made.values()
+            if each is not made and each.manifest and each.job.installation == by.installation
+            if self.exists(each) or each.deleted is not None
+        ]
+        return any(
+            len({work.index for work in left if work.run == one.run}) >= by.work.count
+            for one in left
+        )
 
     def _stands_in(self, other: Made, made: Made, since: float) -> bool:
         """Return whether it has that data, or had it as far as one could know at that time. A

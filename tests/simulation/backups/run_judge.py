@@ -35,7 +35,7 @@ class RunJudge:
         """By plan the number of the last run that an operator has started."""
         self._runs: dict[int, float] = {}
         """When each run was decided."""
-        self._judged: set[tuple[str, int]] = set()
+        self.told_made: set[tuple[str, int]] = set()
         self._killers: dict[tuple[str, Mode], tuple[float, int]] = {}
 
     def started(self, typed: float) -> None:
@@ -65,9 +65,9 @@ class RunJudge:
 
     def _result_stored(self, name: str, result: runs.Result) -> None:
         self._note(f"a result {result.code}")
-        if result.code is not runs.ResultCode.MADE or (name, result.run) in self._judged:
+        if result.code is not runs.ResultCode.MADE or (name, result.run) in self.told_made:
             return
-        self._judged.add((name, result.run))
+        self.told_made.add((name, result.run))
         ids = [
             each.id
             for each in self._made.values()

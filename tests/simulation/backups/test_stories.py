@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.backups import tries
+from holdfast.core.launch import backup as launch
 from holdfast.core.repository import damage, restoring, retention
 from holdfast.core.repository.contents import Stored
 from tests.simulation.backups.faults import DEPLOYED
@@ -13,6 +14,8 @@ from tests.simulation.run import BACKUPS, run
 
 ALONE = 44
 """The seed of one instance with a `command`, `keep: {last: 1}`, and no schedule."""
+SHARDS = 14
+"""The same with two instances that are restored together."""
 MEMBERS = 55
 """The seed of two copies with `snapshot: stop`, of which `member` chooses the second."""
 
@@ -50,6 +53,10 @@ def does_not_count_what_restore_reads(patch):
     patch.setattr(restoring, "TRAILER", 10**9)
 
 
+def keeps_for_each_instance_alone(patch):
+    patch.setattr(launch, "last_whole_run", lambda log, own, others: 0)
+
+
 def asks_member_after_the_stop(patch):
     right = tries.set_turn
 
@@ -71,6 +78,7 @@ HALF = ((40.0, "command_loses_line", 50), (41.0, "backup_now", 0), (80.0, "repla
 MUCH = ((40.0, "write_much", 0), (41.0, "backup_now", 0))
 WIPED = (*MUCH, (70.0, "wipe_volume", 0), (71.0, "backup_now", 0))
 UNREAD = (*MUCH, (70.0, "command_stops_reading", 50), (71.0, "backup_verify", 0))
+ONE_FAILS = ((50.0, "command_fails", 9999), (51.0, "backup_now", 0), (120.0, "backup_now", 0))
 
 STORIES = [
     (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
@@ -81,6 +89,7 @@ STORIES = [
     (takes_half_a_dump_for_all, "KEEP", ALONE, HALF),
     (takes_an_emptied_volume_for_its_data, "KEEP", ALONE, WIPED),
     (does_not_count_what_restore_reads, "RESTORED", ALONE, UNREAD),
+    (keeps_for_each_instance_alone, "KEEP", SHARDS, ONE_FAILS),
     (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),
 ]
 """Each follows a first backup."""

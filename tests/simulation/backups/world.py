@@ -79,7 +79,7 @@ class BackupWorld(World):
         self._hanging: list[str] = []
         violate, note, now = self.judge.violate, self.seen.add, lambda: self.clock.now
         self.backups = RepositoryJudge(self.site.storage, violate, note)
-        self.backups.is_in_use = self._is_in_use
+        self.backups.is_in_use, self.backups.is_whole_run = self._is_in_use, self._is_whole_run
         self.restores = RestoreJudge(self.settings.kind, self.backups.made, violate, note)
         self.stops = StopJudge(self.site.jobs, self._serves, now, violate, note)
         self.runs = RunJudge(self.backups.made, now, violate, note)
@@ -134,6 +134,10 @@ class BackupWorld(World):
         if path not in self._retired:
             self._retired.add(path)
             self._get_other_data("", name)
+
+    def _is_whole_run(self, number: int) -> bool:
+        told = all((name, number) in self.runs.told_made for name in self.pod_names())
+        return told and self.settings.kind is Kind.SHARDS
 
     def _is_in_use(self, id_: str, by: Job) -> bool:
         """Other faults may keep the command from the scheduler, or the kill from the agent. A kill

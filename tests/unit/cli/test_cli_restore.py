@@ -14,6 +14,7 @@ from tests.unit.core.backups.test_restore_order import TASK, deployed, work
 from tests.unit.core.world import ENDS
 
 BEGUN = {"message": "db-0 is being restored", "pod": "db-0"}
+LISTED = {"id": "1a2b3c4d", "instance": "db-0", "at": 0.0, "repository": "a", "name": "n", "run": 2}
 WAITS = {"message": "Nothing was changed", "waits_for": "it is still being checked"}
 
 
@@ -22,10 +23,12 @@ class Scheduler:
 
     def __init__(self, *answers):
         self.world, self.answers = deployed(), list(answers)
-        self.source = Source()
+        self.source, self.listed = Source(), []
         self.client = client_of(self.source)
 
     def get(self, *path, good=()):
+        if path == ("backups",):
+            return Reply(200, "", {"backups": self.listed})
         self.source.view = self.world.core.view(self.world.now)
         answer = self.client.get("/v1/" + "/".join(path))
         return Reply(answer.status_code, answer.text, answer.json())
@@ -86,15 +89,22 @@ def test_a_restore_that_fails_ends_with_the_way_back_which_explain_and_recover_h
     assert back in scheduler.get("recover").data["restores"][0]
 
 
-def test_the_question_tells_of_room_and_of_another_installation(monkeypatch):
-    found = {"instance": "db-0", "at": 0.0, "manifest": {"installation": "before"}}
-    monkeypatch.setattr(restore, "listed_backup", lambda _api, _id: found)
+def test_the_question_tells_of_room_and_of_another_installation():
     scheduler = Scheduler(BEGUN)
+    scheduler.listed = [{**LISTED, "manifest": {"installation": "before"}}]
     told = scheduler.restore(typed="n\n").output
     assert "agents need the same room again" in told
     assert "ANOTHER framework id: before" in told
     assert "WITHOUT the volume data" in told
     assert scheduler.answers == [BEGUN]
+
+
+def test_the_question_names_instances_that_lack_a_backup_of_the_run():
+    found = {**LISTED, "manifest": {"count": 3, "for_all": False}}
+    others = [{**LISTED, "instance": "db-1", "run": 1}, {**LISTED, "instance": "db-2"}]
+    assert restore._without_backup(found, [found, *others]) == ["db-1"]
+    found["manifest"]["for_all"] = True
+    assert restore._without_backup(found, [found, *others]) == []
 
 
 def test_no_kept_volumes_are_promised_to_a_pod_without_any():

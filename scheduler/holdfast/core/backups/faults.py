@@ -21,7 +21,7 @@ def backup_faults(
         if (due := _due(service.backups[plan][1], last or record.since)) is not None and due < now
     }
     return late | {
-        BackupOf(trial_plan(backup), name): f"{name} could not restore its last backup {backup} on"
+        BackupOf(trial_plan(backup), name): f"{name} could not restore the last backup {backup} on"
         f" trial, {duration(now - trial.at)} ago: {trial.fault}"
         for plan, record in records.items()
         if plan in service.backups

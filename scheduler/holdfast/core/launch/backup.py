@@ -10,6 +10,7 @@ from itertools import chain, islice
 from typing import TYPE_CHECKING
 
 from holdfast.core.records.pods import BackupSource, Pod
+from holdfast.core.records.runs import InstanceResults, last_whole_run
 from holdfast.core.records.turns import RunId, Turn, mode_of
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.work import Commands, Mode, Work
@@ -59,6 +60,7 @@ class BackupFacts:
     timeout: float = 0.0
     source: BackupSource | None = None
     external: bool = False
+    whole_run: int = 0
 
 
 NO_FACTS = BackupFacts()
@@ -83,7 +85,22 @@ def backup_facts(
         source=turn.source if turn else None,
         external=bool(writable_volumes(ledger.service.name, spec, pod.index))
         or any(volume.mode is AccessMode.RW for volume in spec.host_volumes),
+        whole_run=0 if task.backup.member else _whole_run(ledger, spec, pod, task.name),
     )
+
+
+def _whole_run(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> int:
+    """Return the run that `keep` must spare, since the instances can only be restored together."""
+    log = ledger.runs.get(plan)
+    if spec.min_serving_copies is None or log is None:
+        return 0
+    results = {
+        each.name: ledger.results.get((plan, each.name)) or InstanceResults(plan, each.name)
+        for each in ledger.pods.values()
+        if each.type == pod.type and ledger.rank(each.name) is not None
+    }
+    own = results.pop(pod.name, InstanceResults(plan, pod.name))
+    return last_whole_run(log, own, list(results.values()))
 
 
 def _seconds_left(turn: Turn, now: float) -> float:
@@ -181,6 +198,7 @@ def as_backup(
         data=tuple(facts.data),
         requires=tuple(requires),
         keep=dict(backup.keep),
+        whole_run=facts.whole_run,
         backup_id=environment.get(TRIAL, "") if mode is Mode.VERIFY else "",
         timeout=facts.timeout,
         memory_mb=task.memory_mb,

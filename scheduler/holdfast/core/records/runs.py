@@ -4,7 +4,7 @@ results of each pod instance. Times are in seconds since the epoch.
 Release 0.3.0 ignores them, so they require no feature.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Annotated
@@ -152,6 +152,19 @@ class RunLog:
     def run(self, number: int) -> Run | None:
         return next((each for each in self.runs if each.number == number), None)
 
+
+def last_whole_run(log: RunLog, own: InstanceResults, others: Sequence[InstanceResults]) -> int:
+    """Return the number of the last run in which all instances got a backup, if `own` succeeds with
+    the one that it is making; 0 if there was none. Beyond the HISTORY, that is the last good run of
+    the instance that has been failing longest."""
+    for run in reversed(log.runs):
+        codes = {run.result(each).code for each in others if run.covers(each.instance)}
+        if codes <= {ResultCode.MADE} and run.result(own).code in _SURE:
+            return run.number
+    return min((each.good.run for each in others if each.good), default=0)
+
+
+_SURE = (ResultCode.MADE, ResultCode.RUNNING)
 
 AllResults = Mapping[tuple[str, str], InstanceResults]
 """By plan and instance."""

@@ -197,9 +197,8 @@ def _apply_keep(
     places = [own, *map(instance.repository, work.others)]
     backups = [each for place in places for each in upkeep.listed(place)]
     _must_be_last([b for b in backups if b.complete and instance.installation in b.tags], made)
-    going = {
-        each.id: each for each in retention.to_remove(backups, work.keep, instance.installation)
-    }
+    due = retention.to_remove(backups, work.keep, instance.installation, work.whole_run)
+    going = {each.id: each for each in due}
     if work.keep:
         lost = [each for place in places for each in damage.given_up(place, instance)]
         going.update({b.id: b for b in lost if retention.is_dispensable(b, backups)})

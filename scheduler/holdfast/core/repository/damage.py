@@ -7,6 +7,8 @@ whether all exist, and reads a part of them: how far that has got is noted in th
 
 from __future__ import annotations
 
+from typing import Sequence
+
 from holdfast.core.repository import contents, upkeep
 from holdfast.core.repository.contents import Stored
 from holdfast.core.repository.ports import Instance, Repository

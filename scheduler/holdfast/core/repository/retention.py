@@ -119,14 +119,14 @@ def _counted(complete: Sequence[Stored], keep: Mapping[str, int]) -> list[Stored
 
 
 def to_remove(
-    backups: Sequence[Stored], keep: Mapping[str, int], installation: str
+    backups: Sequence[Stored], keep: Mapping[str, int], installation: str, whole_run: int = 0
 ) -> list[Stored]:
     """Return those that are to go, of the backups of one instance, or of all with the same data.
 
     Never one of another installation, one that this release cannot read, the last that passed a
-    test restore, or the last of its data. Damaged ones, and those with failed lines, push out no
-    other. An incomplete one does not say whose data it is, and goes once it is older than a backup
-    that `keep` lets go.
+    test restore, that of the `whole_run`, or the last of its data. Damaged ones, and those with
+    failed lines, push out no other. An incomplete one does not say whose data it is, and goes once
+    it is older than a backup that `keep` lets go.
     """
     if not keep:
         return []
@@ -135,6 +135,7 @@ def to_remove(
     kept = [
         *_counted(complete, keep),
         *_newest_first([each for each in complete if each.verified])[:1],
+        *_newest_first([each for each in complete if whole_run and each.run == whole_run])[:1],
         *last_of_their_data(complete),
         *_uncovered([each for each in complete if not each.damaged]),  # `verify` may be wrong
         *_uncovered(complete),  # lost blocks may come back

@@ -1,0 +1,36 @@
+"""Instances that are restored together keep the last run in which all of them got a backup."""
+
+import pytest
+
+from holdfast.core.records.runs import (
+    InstanceResults,
+    Result,
+    ResultCode,
+    Run,
+    RunLog,
+    last_whole_run,
+)
+
+CODES = {"+": ResultCode.MADE, "-": ResultCode.FAILED, "?": ResultCode.RUNNING}
+FIRST = 21
+
+
+def results(name, codes, good=None):
+    each = tuple(Result(FIRST + number, CODES[code]) for number, code in enumerate(codes))
+    return InstanceResults("nightly", name, each, good=good and Result(good, ResultCode.MADE))
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "good", "whole"),
+    [
+        ("++?", "+++", 23, 23),
+        ("++?", "++", 22, 22),
+        ("++-?", "+-+-", 23, 21),
+        ("++?", "---", 7, 7),
+        ("++?", "---", None, 0),
+    ],
+)
+def test_the_last_whole_run(own, other, good, whole):
+    runs = tuple(Run(FIRST + number, "", True, 0.0, 2) for number in range(len(own)))
+    log = RunLog("nightly", 0.0, runs)
+    assert last_whole_run(log, results("db-0", own), [results("db-1", other, good)]) == whole
