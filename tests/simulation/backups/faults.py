@@ -63,6 +63,8 @@ def another_installation(world: BackupWorld, pick: int) -> None:
     own = [job.work for job in world.site.jobs if job.work.mode is Mode.BACK_UP]
     if (work := chosen(own, pick)) is not None:
         content = world.site.data.on(f"the other cluster's {work.instance}")
+        if not content.used:
+            world.site.data.start(content, ())
         commands = work.commands._replace(member="", command="dump", restore="load", prune="")
         work = work._replace(commands=commands, snapshot="command", keep={"last": 1})
         work = work._replace(data=(content.volume,), run=1 + pick % 3, timeout=60.0)
@@ -172,10 +174,14 @@ COMMANDS: dict[str, Action] = {
 IN_SEQUELS: dict[str, Action] = {
     "command_misplaces": partial(_command, Defect.MISPLACE),
     "command_loses_line": partial(_command, Defect.LOSE_LINE),
+}
+
+IN_STORIES: dict[str, Action] = {
     "command_stops_reading": partial(_command, Defect.STOP_READING),
 } | {action.__name__: action for action in (write_much, wipe_volume, lose_index)}
+"""No seed plans these: `test_stories.py` has them."""
 
-OF_BACKUPS = TROUBLES | COMMANDS | IN_SEQUELS | {"wait": lambda world, pick: None}
+OF_BACKUPS = TROUBLES | COMMANDS | IN_SEQUELS | IN_STORIES | {"wait": lambda world, pick: None}
 """The switches that only these seeds have."""
 
 STORIES = (

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.simulation.backups.faults import OF_BACKUPS, plan
+from tests.simulation.backups.faults import IN_STORIES, OF_BACKUPS, plan
 from tests.simulation.backups.services import Kind
 from tests.simulation.backups.test_planted_bugs import PLANTED
 from tests.simulation.backups.world import settings_of
@@ -33,7 +33,7 @@ RARER = {
 }
 """An invariant says nothing unless the seeds come to these."""
 
-SEEDS = sorted({seed for _, _, seed in PLANTED} | {1, 2, 20, 72})
+SEEDS = sorted({seed for _, _, seed in PLANTED} | {1, 2, 20, 22, 72})
 MORE_SEEDS = [*(seed for seed in range(100) if seed not in SEEDS), 112, 117]
 
 
@@ -53,7 +53,8 @@ def test_no_invariant_breaks_in_the_situations_that_matter(seeds, expected):
 
 def test_the_seeds_contain_every_fault_and_every_service():
     seeds = (*SEEDS, *MORE_SEEDS)
-    assert {fault.kind for seed in seeds for fault in plan(seed)} >= OF_BACKUPS.keys()
+    planned = {fault.kind for seed in seeds for fault in plan(seed)}
+    assert OF_BACKUPS.keys() - planned == IN_STORIES.keys()
     services = {(each.kind, each.snapshot) for each in map(settings_of, seeds)}
     assert services == {(kind, method) for kind in Kind for method in ("", "stop", "clone")}
 
