@@ -78,8 +78,8 @@ def _kept(backups: list[dict[str, Any]]) -> Iterator[str]:
         whose = (each["repository"], each["name"], each["instance"])
         if each.get("last_of_its_data") and whose in seen:
             yield (
-                f"backup {each['id']} is the last with the data of former volumes of"
-                f" {each['instance']}, so `keep` does not remove it"
+                f"backup {each['id']} of {each['instance']} has data that no later one is known to"
+                " have, such as that of former volumes. So `keep` does not remove it"
             )
         if each.get("last_of_its_data"):
             seen.add(whose)
@@ -143,6 +143,8 @@ def _facts(backup: dict[str, Any]) -> Iterator[tuple[str, str]]:
         yield "NOT saved", f"what is behind the link {link}" if " -> " in link else link
     for line in made.get("failed_lines", ()):
         yield "FAILED", f"{line}, so data may be missing"
+    for task in made.get("killed", ()):
+        yield "KILLED", f"{task} during its shutdown, so files may be half written"
     yield "digest", made["digest"]
     for name, value in made["notes"].items():
         yield "note", f"{name}={value}"

@@ -59,6 +59,8 @@ def restore(
     """
     watched.check(watch, timeout)
     output.may_ask(not as_json)
+    if moment == "":
+        click.echo("Warning: --time is empty, so the data is that of the backup itself.", err=True)
     if yes_all is None and not yes:
         yes_all = _confirm(api, id, moment)
     before = _instances(api) if watch else {}
@@ -73,7 +75,8 @@ def restore(
     else:
         names = [reply.data.get("pod") or listed_backup(api, id)["instance"]]
         progress = watched.instance(api, names[0])
-    watched.follow(_until_it_fails(api, progress, names), timeout, as_json, ordered=True)
+    ours = _Ours({name: before.get(name, {}) for name in names}, "" if yes_all else id)
+    watched.follow(_until_it_fails(api, progress, ours), timeout, as_json, ordered=True)
     after = _instances(api)
     for line in _addresses({name: before.get(name, {}) for name in names}, after):
         click.echo(line, err=as_json)
@@ -164,15 +167,46 @@ def _instances(api: Connection) -> dict[str, Json]:
     return {each["name"]: each for pod in pods for each in pod["instances"]}
 
 
-def _until_it_fails(
-    api: Connection, progress: watched.Watched, names: list[str]
-) -> watched.Watched:
-    """Make it an error that the restore of one of the instances fails for good."""
+class _Ours:
+    """Tells whether instances are still at the restore that was ordered. `before` is how they were
+    until then, and `id` the backup if they all get the same."""
+
+    def __init__(self, before: Mapping[str, Json], id: str) -> None:
+        self.names = list(before)
+        self._former = {name: _volume_ids(each) for name, each in before.items()}
+        self._id = id
+        self._sources: dict[str, list[str]] = {}
+        self._filled: dict[str, set[str]] = {}
+
+    def why_not(self, name: str, instance: Json) -> str:
+        """Return what has taken the place of the restore; "" if nothing has."""
+        volumes = _volume_ids(instance)
+        if source := instance.get("restoring"):
+            self._filled[name] = volumes or self._filled.get(name, set())
+            if source == self._sources.setdefault(name, source) and self._id in ("", source[0]):
+                return ""
+            return f"another command restores {name} from backup {' to '.join(source)} instead"
+        if volumes & self._former[name]:
+            return f"{name} was NOT restored: another command has returned it to its former volumes"
+        if volumes and self._filled.get(name) and not volumes & self._filled[name]:
+            return f"{name} was NOT restored: another command has given it other volumes"
+        return ""
+
+
+def _volume_ids(instance: Json) -> set[str]:
+    return {each["id"] for each in instance.get("volumes", ())}
+
+
+def _until_it_fails(api: Connection, progress: watched.Watched, ours: _Ours) -> watched.Watched:
+    """Make it an error that the restore of an instance fails for good, or is replaced."""
 
     def read() -> watched.Plan:
         plan = progress.read()
-        instances = _instances(api) if plan["status"] != watched.COMPLETE else {}
-        for each in (instances.get(name, {}) for name in names):
+        instances = _instances(api)
+        for name in ours.names:
+            each = instances.get(name, {})
+            if why := ours.why_not(name, each):
+                return {**plan, "errors": [f"{why}. See `holdfast events`"]}
             if each.get("failing_restore", {}).get("lasting"):
                 cause = f"{each['cause']['text']}; " if each["cause"] else ""
                 return {**plan, "errors": [cause + each["failing_restore"]["text"]]}

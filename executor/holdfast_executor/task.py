@@ -33,6 +33,9 @@ FIRST_SWEEP = 0.02
 """Seconds until the next check for remaining processes; doubled up to LAST_SWEEP."""
 LAST_SWEEP = 1.0
 GENTLE_SWEEP = 0.1
+BY_SIGKILL = "killed by signal SIGKILL"
+"""The scheduler knows by these words, which all releases use, that a grace period has run out."""
+
 NEVER_HEALTHY = "; it never succeeded: if the server starts slowly, give it a longer grace-period"
 HANGING_SECONDS = 10.0
 """Seconds after SIGKILL when a process counts as hanging."""
@@ -79,7 +82,7 @@ class Task:
         self._readiness = checks.ReadinessState()
         self._health = checks.HealthState(0.0)
         self._unhealthy = ""
-        self._killing = False
+        self._killing = self._cut_short = False
         self._kill_started = 0.0
         self._kill_at = 0.0
         self._kill_timer: Timer | None = None
@@ -178,6 +181,7 @@ class Task:
         return self._runner.attach(command, operator)
 
     def _kill_all(self) -> None:
+        self._cut_short = self._cut_short or bool(self._runner.left())
         self._runner.kill()
         self._kill_timer = self._reactor.call_later(HANGING_SECONDS, self._tell_hanging)
 
@@ -314,6 +318,7 @@ class Task:
         if self._killing and self._reactor.now() < self._kill_at:
             self._reactor.call_later(GENTLE_SWEEP, self._sweep)
             return
+        self._cut_short = self._killing
         self._runner.kill()
         delay = min(FIRST_SWEEP * 2.0 ** min(self._sweeps, 10), LAST_SWEEP)
         self._sweeps += 1
@@ -328,6 +333,8 @@ class Task:
         self._runner.close()
         state, complete, reason = self._outcome
         message, causes = complete()
+        if self._cut_short and self._kill_at > self._kill_started and BY_SIGKILL not in message:
+            message += f"; what it had left running was {BY_SIGKILL}"
         self._owner.ended(self.plan.task_id, state, message, reason, causes)
         for step in reversed(self._reached):
             step.release(self, Failure(message, causes) if state == "TASK_FAILED" else None)

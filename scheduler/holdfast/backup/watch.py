@@ -13,7 +13,7 @@ from holdfast.backup.agent.restic_failures import failure
 from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.listing import Lister, Reading, as_listing
 from holdfast.backup.restic import SECONDS, open_folder
-from holdfast.core.backups.repositories import recorded, why_unread, with_vanished
+from holdfast.core.backups.repositories import gone, recorded, why_unread, with_vanished
 from holdfast.core.events import RepositoriesChecked
 from holdfast.core.records.catalog import Found, Unread
 from holdfast.core.repository.trouble import Failed, Trouble
@@ -89,7 +89,7 @@ class RepositoryWatch:
             found = self._found(view, readings[name])
             if found.unread:
                 post(self._event(name, found, bad_files))
-            unread = [*found.unread]
+            unread = [*found.unread, *gone(found, view.service, view.results)]
             for reading in readings[name]:
                 if reading.repository not in found.unreadable or reading.index is not None:
                     unread += self._keep_up(reading, reading.repository not in doubted)

@@ -33,6 +33,8 @@ class Sign(StrEnum):
     """An unreachable agent is back (master.cpp, __reregisterSlave)."""
     AGENT_SILENT = "agent_silent"
     """The master does not reach the agent. Its "health check" is not that of a task."""
+    CUT_SHORT = "cut_short"
+    """It was told to end, and killed when its grace period was over."""
     BACKUP_MADE = "backup_made"
     """The backup program made a backup, and did not leave that to another instance."""
 
@@ -81,6 +83,7 @@ _OF_RELEASES = (
     (Sign.DISK_FULL, r"(volume \S+|disk of the agent) is full"),
     (Sign.PORT_IN_USE, r"port \d+ is used by"),
     (Sign.NOT_STARTED, r"could not (be started|start)\b"),
+    (Sign.CUT_SHORT, r"\Akilled on request; .*killed by signal SIGKILL"),
     (Sign.BACKUP_MADE, _BACKUP_ID),
 )
 """The executors of 0.1.0 and 0.2.0 send no labels. Servers use some of these phrases, too."""

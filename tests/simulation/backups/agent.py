@@ -7,7 +7,7 @@ from holdfast.core.launch.backup import work_of
 from holdfast.core.repository.trouble import Trouble
 from holdfast_executor.process import describe_exit
 from tests.simulation.agent import Agent
-from tests.simulation.backups.job import Container, Job, Site
+from tests.simulation.backups.job import Container, Defect, Job, Site
 from tests.simulation.machine import Executor, Task
 
 SERVER = "server"
@@ -66,6 +66,11 @@ class BackupAgent(Agent):
             job.process.kill_when_it_thaws(lambda: self._killed(task))
             return
         self._message = f"killed on request; {describe_exit(Trouble.STOPPED)}" if job else ""
+        if is_server(task):
+            self.host.site.cut_short.discard(task.pod)
+            if self.host.site.defect(task.pod) is Defect.OUTLAST_GRACE:
+                self.host.site.cut_short.add(task.pod)
+                self._message = f"killed on request; {describe_exit(-signal.SIGKILL)}"
         super()._killed(task)
         self._message = ""
 

@@ -177,6 +177,7 @@ IN_SEQUELS: dict[str, Action] = {
 }
 
 IN_STORIES: dict[str, Action] = {
+    "server_outlasts_grace": partial(_command, Defect.OUTLAST_GRACE),
     "command_stops_reading": partial(_command, Defect.STOP_READING),
 } | {action.__name__: action for action in (write_much, wipe_volume, lose_index)}
 """No seed plans these: `test_stories.py` has them."""

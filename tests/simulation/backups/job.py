@@ -25,6 +25,7 @@ class Defect(Enum):
     EXCEED_MEMORY = "take more memory than the container has"
     REJECT = "reject every backup, in `verify` and `restore-check`"
     MISPLACE = "restore beside the volumes"
+    OUTLAST_GRACE = "are killed in the middle of the server's shutdown"
     STOP_READING = "end a test restore after the first write"
     LOSE_LINE = "go on after a line that fails, in `command`"
 
@@ -39,6 +40,8 @@ class Site:
     wrong_password_until: float = -math.inf
     members: set[str] = field(default_factory=set)
     """The instances in which `member` succeeds."""
+    cut_short: set[str] = field(default_factory=set)
+    """The instances whose server was last killed before it had written its last data."""
     jobs: list["Job"] = field(default_factory=list)
 
     def defect(self, pod: str) -> Defect | None:
@@ -181,6 +184,8 @@ class Job:
         writes, torn = tuple(self.content.writes), False
         if by_command and self._site.defect(self.work.instance) is Defect.LOSE_LINE:
             writes, self.lines = writes[:1], ["line 2 of `command`"]
+        if self.work.snapshot == "stop" and self.work.instance in self._site.cut_short:
+            writes = writes[1:]
         blocks = packed(writes, by_command)
         for number, block in enumerate(blocks):
             if number == len(blocks) // 2 and self.run_command() is Defect.FAIL:

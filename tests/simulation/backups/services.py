@@ -26,7 +26,7 @@ pods:
     {copies}
     volume: {{path: data, type: ROOT, size: 100}}
     tasks:
-      server: {{goal: RUNNING, cmd: run, cpus: 0.5, memory: 128}}
+      server: {{goal: RUNNING, cmd: run, cpus: 0.5, memory: 128, kill-grace-period: 30}}
 backups:
   data:
     pod: db

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.backups import tries
-from holdfast.core.launch import backup as launch
+from holdfast.core.launch import backup_facts
 from holdfast.core.repository import damage, restoring, retention
 from holdfast.core.repository.contents import Stored
 from tests.simulation.backups.faults import DEPLOYED
@@ -14,6 +14,8 @@ from tests.simulation.run import BACKUPS, run
 
 ALONE = 44
 """The seed of one instance with a `command`, `keep: {last: 1}`, and no schedule."""
+STOPS = 28
+"""The same with `snapshot: stop`."""
 SHARDS = 14
 """The same with two instances that are restored together."""
 MEMBERS = 55
@@ -54,7 +56,11 @@ def does_not_count_what_restore_reads(patch):
 
 
 def keeps_for_each_instance_alone(patch):
-    patch.setattr(launch, "last_whole_run", lambda log, own, others: 0)
+    patch.setattr(backup_facts, "last_whole_run", lambda log, own, others: 0)
+
+
+def takes_a_killed_server_for_a_stopped_one(patch):
+    patch.setattr(backup_facts, "_killed", lambda spec, pod: [])
 
 
 def asks_member_after_the_stop(patch):
@@ -79,6 +85,7 @@ MUCH = ((40.0, "write_much", 0), (41.0, "backup_now", 0))
 WIPED = (*MUCH, (70.0, "wipe_volume", 0), (71.0, "backup_now", 0))
 UNREAD = (*MUCH, (70.0, "command_stops_reading", 50), (71.0, "backup_verify", 0))
 ONE_FAILS = ((50.0, "command_fails", 9999), (51.0, "backup_now", 0), (120.0, "backup_now", 0))
+CUT_SHORT = ((60.0, "server_outlasts_grace", 9999), (61.0, "backup_now", 0), (99.0, "wait", 0))
 
 STORIES = [
     (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
@@ -90,6 +97,7 @@ STORIES = [
     (takes_an_emptied_volume_for_its_data, "KEEP", ALONE, WIPED),
     (does_not_count_what_restore_reads, "RESTORED", ALONE, UNREAD),
     (keeps_for_each_instance_alone, "KEEP", SHARDS, ONE_FAILS),
+    (takes_a_killed_server_for_a_stopped_one, "KEEP", STOPS, CUT_SHORT),
     (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),
 ]
 """Each follows a first backup."""

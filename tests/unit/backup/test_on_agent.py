@@ -74,9 +74,23 @@ def test_a_restore_fails_with_its_command_or_without_its_backup(archive):
         assert archive.trouble is Trouble.COMMAND_FAILED
     for restore, read in (("head -c 7 >back", 7), ("head -c 4999000 >back", 4999000)):
         assert archive.restore(restore) == ""
-        assert f"[!{Caveat.INPUT_LEFT:d}] `restore` has read {read} of 5000000" in archive.told
+        assert (
+            f"[!{Caveat.INPUT_LEFT:d}] `restore` has read {read} bytes of 5000000" in archive.told
+        )
     assert "no complete backup abcdef12" in archive.restore(backup_id="abcdef12")
     assert archive.trouble is Trouble.NO_SUCH_BACKUP
+
+
+@pytest.mark.slow
+def test_a_backup_stays_complete_when_restic_gives_it_another_id(archive):
+    assert archive.run("echo rows") == archive.verify() == ""
+    (first,) = archive.backups()
+    archive.restic().run("tag", "--add", "moved")  # as `restic copy` does
+    (moved,) = archive.backups()
+    assert (moved.id != first.id, moved.manifest, moved.verified) == (True, first.manifest, True)
+    assert archive.restore() == archive.run("echo more", keep={"last": 1}) == archive.verify() == ""
+    assert archive.run("echo most", keep={"last": 1}) == ""
+    assert moved.id not in [each.id for each in archive.backups()]
 
 
 @pytest.mark.slow

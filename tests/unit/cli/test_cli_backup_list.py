@@ -49,7 +49,7 @@ def test_the_list_tells_what_is_damaged_incomplete_or_the_last_of_its_data(holdf
     assert rows["cccccccc"] == rows["aaaaaaaa"] == "not tried archive 1.0 kB files yes"
     assert rows["bbbbbbbb"] == "NO: damaged archive 1.0 kB files -"
     assert "dddddddd" not in rows
-    assert "Backup aaaaaaaa is the last with the data of former volumes of db-0" in result.stderr
+    assert "Backup aaaaaaaa of db-0 has data that no later one is known to have" in result.stderr
     assert "dddddddd of db-0 from 1970-01-01 00:00:04 UTC is INCOMPLETE" in result.stderr
 
 

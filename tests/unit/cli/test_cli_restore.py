@@ -3,12 +3,13 @@
 import pytest
 from click.testing import CliRunner
 
+from holdfast.core import events as ev
 from holdfast.core.repository.trouble import Trouble
 from holdfast_cli import restore, watch
 from holdfast_cli.connection import Reply
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import client_of
-from tests.unit.core.backups.saved import restore_backup
+from tests.unit.core.backups.saved import restore_backup, saved
 from tests.unit.core.backups.tasks import end_with
 from tests.unit.core.backups.test_restore_order import TASK, deployed, work
 from tests.unit.core.world import ENDS
@@ -87,6 +88,34 @@ def test_a_restore_that_fails_ends_with_the_way_back_which_explain_and_recover_h
     work(world)  # also during the next try
     assert back in scheduler.get("explain").data["pods"][0]["reason"]
     assert back in scheduler.get("recover").data["restores"][0]
+
+
+@pytest.mark.parametrize(
+    ("other", "told"),
+    [
+        (lambda world, _: restore_backup(world, saved("99999999")), "from backup 99999999 instead"),
+        (lambda world, former: world.step(ev.RestoreVolume(former)), "to its former volumes"),
+    ],
+)
+def test_a_restore_that_another_command_replaces_is_no_success(monkeypatch, other, told):
+    scheduler = Scheduler(BEGUN)
+    world, others = scheduler.world, [other]
+    former = world.volumes("db-0")[0].id
+
+    def meanwhile(_seconds):
+        if others:
+            work(world)
+            others.pop()(world, former)
+            world.behaviour["nightly"] = ENDS
+        world.settle(3)
+
+    monkeypatch.setattr(watch, "sleep", meanwhile)
+    result = scheduler.restore("--yes", "--watch", "--timeout", "30")
+    assert (result.exit_code, told in result.stderr) == (6, True)
+
+
+def test_an_empty_time_is_warned_of():
+    assert "--time is empty" in Scheduler(BEGUN).restore("--yes", "--time", "").stderr
 
 
 def test_the_question_tells_of_room_and_of_another_installation():

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast_executor import templates
 from holdfast_executor.contract.causes import PORT_IN_USE, Causes
 from holdfast_executor.contract.confidential import Secret
@@ -517,6 +518,13 @@ def test_a_second_kill_can_only_shorten_the_grace(
     agent.status("TASK_KILLED", timeout=10)
 
 
+def test_a_child_that_outlasts_the_grace_is_named(agent, executor):
+    executor.launch("""sh -c "trap '' TERM; echo up; while :; do sleep 0.05; done"; true""")
+    eventually(lambda: executor.read("stdout"), "the task is up")
+    agent.kill("t1", grace=0.5)
+    assert Sign.CUT_SHORT in signs_in(agent.status("TASK_KILLED")["message"])
+
+
 def test_children_keep_their_grace_when_the_shell_dies_first(
     agent: FakeAgent, executor: RunningExecutor
 ) -> None:
@@ -526,7 +534,7 @@ def test_children_keep_their_grace_when_the_shell_dies_first(
     executor.launch(f'sh -c "{server}"; true')
     eventually(lambda: executor.read("stdout"), "the task is up")
     agent.kill("t1", grace=20)
-    agent.status("TASK_KILLED")
+    assert Sign.CUT_SHORT not in signs_in(agent.status("TASK_KILLED")["message"])
     assert executor.read("saved") == "saved\n"
 
 

@@ -11,7 +11,7 @@ from holdfast.api.context import Answer, Context, Current, Unanswered
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
 from holdfast.core.backups.deletion import not_listed
-from holdfast.core.backups.repositories import emptied, recorded, why_unread, with_vanished
+from holdfast.core.backups.repositories import emptied, gone, recorded, why_unread, with_vanished
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.repository.trouble import Failed
 
@@ -29,7 +29,8 @@ class ManifestBody(TypedDict):
     instances at that time, `length` the bytes of the data. `for_all`: it has the data of all
     instances. `notes` are what the service has noted. `had_files`: the volumes were not empty.
     `links_out` names the first links whose targets are not in the backup. `failed_lines` names
-    the lines of its commands that failed without ending them: it may lack data.
+    the lines of its commands that failed without ending them: it may lack data. `killed` names the
+    tasks that did not end in time when they were stopped for it.
     """
 
     service: Annotated[str, Example("hello")]
@@ -45,6 +46,7 @@ class ManifestBody(TypedDict):
     had_files: Annotated[bool, Example(True)]
     links_out: Annotated[list[str], Example(["data/pg -> /mnt/large/pg"])]
     failed_lines: Annotated[list[str], Example(["line 2 of `command`"])]
+    killed: Annotated[list[str], Example(["server"])]
 
 
 class BackupBody(TypedDict):
@@ -172,10 +174,15 @@ async def list_backups(context: Current) -> Response:
     view = context.view
     found = await find(context)
     notes = [
-        f"{place.repository} has no backup {place.name} of {place.instance} any more, although one"
-        " was made. Unless you deleted it, check that no rule of the storage deletes old files"
+        f"repository {place.repository} has no backup {place.name} of {place.instance} any more,"
+        " although one was made. Unless you deleted it, check that no rule of the storage deletes"
+        " old files"
         for place in emptied(found, recorded(view.service, view.backups))
     ]
+    notes += (
+        f"repository {each.repository}: {each.instance}: {each.why}"
+        for each in gone(found, view.service, view.results)
+    )
     return as_json(backups_body(found, notes))
 
 

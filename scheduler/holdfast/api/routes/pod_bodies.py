@@ -153,7 +153,8 @@ class InstanceBody(TypedDict):
     last failure, null without any. `decision` is present after a failure. `steady_at` is present
     if a server without a readiness check runs: when it will have run for `min-ready-secs`, in
     seconds since the epoch. It may still crash before. `addresses` are where it is, or was before a
-    restore that is under way. `failing_restore` is present while a restore fails.
+    restore that is under way. `failing_restore` is present while a restore fails, and `restoring`
+    while one is under way: the id of the backup, and the point in time if there is one.
     """
 
     name: Annotated[str, Example("hello-0")]
@@ -171,6 +172,7 @@ class InstanceBody(TypedDict):
     decision: NotRequired[VerdictBody]
     addresses: NotRequired[Annotated[list[str], Example(["10.0.0.7:5432"])]]
     failing_restore: NotRequired[FailingRestoreBody]
+    restoring: NotRequired[Annotated[list[str], Example(["00853ee9"])]]
 
 
 class PodBody(TypedDict):
@@ -337,6 +339,8 @@ def instance_body(view: View, name: str) -> InstanceBody:
         body["steady_at"] = steady_at
     if pod is not None and (home := home_of(pod)) is not None:
         body["addresses"] = addresses(home)
+    if pod is not None and pod.source is not None:
+        body["restoring"] = [each for each in (pod.source.snapshot, pod.source.time) if each]
     if (failing := failing_restore(view, name)) is not None:
         body["failing_restore"] = {
             "text": failing.text,

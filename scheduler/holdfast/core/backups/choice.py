@@ -259,6 +259,11 @@ def _checked(
                 f"Backup {backup.id} of {backup.instance} may LACK data: {', '.join(lines)} failed"
                 " when it was made"
             )
+        if killed := backup.stored.killed:
+            told.append(
+                f"Backup {backup.id} of {backup.instance} is as after a CRASH: {', '.join(killed)}"
+                " was killed during its shutdown"
+            )
         told += _missing_volumes(pod, backup, force) + _left_out(pod, backup)
         command = _reader(spec, backup)
         if wanted is not None:

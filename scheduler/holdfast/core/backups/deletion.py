@@ -27,6 +27,9 @@ def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
         )
     if command.last != backup.instance and _is_only_copy(backup, found):
         raise Conflict(_needs_confirmation(backup, found))
+    known = ledger.results.get((backup_task(backup.name), backup.instance))
+    if known and known.good and known.good.run == backup.run:  # so that nobody misses it
+        ledger.put_results(replace(known, good=replace(known.good, backup_id="")))
     return f"Backup {backup.id} of {backup.instance} is being deleted"
 
 

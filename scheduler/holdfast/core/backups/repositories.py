@@ -8,6 +8,7 @@ from holdfast.core.errors import Conflict
 from holdfast.core.events import ChangePassword, RepositoriesChecked
 from holdfast.core.records.backups import BackupOf, BackupRecord
 from holdfast.core.records.catalog import Found, Place, Unread
+from holdfast.core.records.runs import AllResults
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import FORMER_PASSWORD
 from holdfast.service.hosted import backup_folder
@@ -61,6 +62,29 @@ def emptied(found: Found, expected: set[Place]) -> list[Place]:
     """Return the `expected` folders that are there, but have no complete backup any more."""
     filled = {each.place.folder for each in found.backups}
     return sorted(place for place in expected & found.folders if place.folder not in filled)
+
+
+def gone(found: Found, service: ServiceSpec, results: AllResults) -> Iterator[Unread]:
+    """Yield the last backups that the records have as made, and that their folder lacks though it
+    was read. The `results` must be older than the listing."""
+    there = {place.folder for place in found.folders}
+    last_run: dict[str, int] = {}
+    for each in found.backups:
+        last_run[each.place.folder] = max(each.run, last_run.get(each.place.folder, 0))
+    for plan, (_, backup) in service.backups.items():
+        made = [
+            (each.good, name) for (of, name), each in results.items() if of == plan and each.good
+        ]
+        if backup.member:  # `keep` removes those of former members
+            made = sorted(made, key=lambda each: each[0].run)[-1:]
+        for good, name in made:
+            folder = backup_folder(service.name, name, backup.name)
+            if good.backup_id and folder in there and last_run.get(folder, 0) < good.run:
+                why = (
+                    f"its last backup {good.backup_id} is GONE. Check that the storage has not lost"
+                    " or rolled back files, and type `holdfast backup now`"
+                )
+                yield Unread(backup.repository, Trouble.NO_SUCH_BACKUP, why, name)
 
 
 class RepositoryTroubles:

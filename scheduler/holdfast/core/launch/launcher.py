@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from holdfast.core.instances.requirement import Requirement
-from holdfast.core.launch.backup import backup_facts
+from holdfast.core.launch.backup_facts import backup_facts
 from holdfast.core.launch.secrets import certified
 from holdfast.core.launch.task_info import Launch, LaunchSettings, executor_info, task_infos
 from holdfast.core.placement.difference import Json, Placement

@@ -52,6 +52,9 @@ def back_up(work: Work, instance: Instance) -> str:
     details, noticed = [f"{made.length} bytes"], list(instance.noticed())
     if made.links_out:
         noticed.insert(0, Noticed(Caveat.LINKS_LEAD_OUT, f"Links: {', '.join(made.links_out)}"))
+    if made.killed:
+        words = f"Raise `kill-grace-period` of {', '.join(made.killed)}"
+        noticed.insert(0, Noticed(Caveat.SERVER_KILLED, words))
     noticed[:0] = [*of_failed_lines(made.failed_lines), *_of_size(work, instance, made, earlier)]
     try:
         if not whole:
@@ -172,6 +175,7 @@ def _save(
         had_files=had_files and instance.has_files(),
         links_out=tuple(links),
         failed_lines=tuple(instance.failed_lines()),
+        killed=tuple(work.killed),
     )
     text = json.dumps(made.to_json(), indent=2).encode()
     repository.save(manifest.FILE, contents.manifest_tags(made), [text])

@@ -26,6 +26,7 @@ class Caveat(IntEnum):
     LINE_FAILED = 256
     MUCH_SMALLER = 512
     INPUT_LEFT = 1024
+    SERVER_KILLED = 2048
 
     @property
     def code(self) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from datetime import datetime
-from typing import Any, Iterable, List, Mapping, NamedTuple, Sequence
+from typing import Any, Container, Iterable, List, Mapping, NamedTuple, Sequence
 
 from holdfast.core.repository.manifest import Manifest, Unreadable, decode
 from holdfast.core.repository.trouble import Failed
@@ -84,6 +84,15 @@ class Stored(NamedTuple):
         return self.manifest.failed_lines if self.manifest else ()
 
     @property
+    def killed(self) -> tuple[str, ...]:
+        """The tasks that were killed in the middle of their shutdown."""
+        return self.manifest.killed if self.manifest else ()
+
+    @property
+    def is_doubtful(self) -> bool:
+        return bool(self.failed_lines or self.killed)
+
+    @property
     def run(self) -> int:
         """The number of the run that made it; 0 if it has none."""
         return next((int(each) for each in _values(self.tags, RUN) if each.isdecimal()), 0)
@@ -108,6 +117,13 @@ class Reading(NamedTuple):
     until: float
 
 
+def _short_ids(snapshot: Snapshot, listed: Container[str]) -> list[str]:
+    """Return the ids by which manifests and reports name it. `restic copy` and `restic tag` give a
+    snapshot another one, and note the first."""
+    first = snapshot.get("original") or ""
+    return [snapshot["id"][:8], *([first[:8]] if first and first not in listed else [])]
+
+
 def backups_in(folder: str, snapshots: Sequence[Snapshot]) -> list[Stored]:
     """Return the backups among the snapshots of a folder, also incomplete ones, the oldest
     first."""
@@ -127,11 +143,18 @@ def backups_in(folder: str, snapshots: Sequence[Snapshot]) -> list[Stored]:
             reports.update(dict.fromkeys(about, snapshot))
         for short_id in about:
             attached.setdefault(short_id, []).append(snapshot["id"])
+    listed = {each["id"] for each in ordered}
     return [
-        _backup(folder, each, manifests.get(short), reports.get(short), attached.get(short, []))
+        _backup(
+            folder,
+            each,
+            next((manifests[id_] for id_ in ids if id_ in manifests), None),
+            next((reports[id_] for id_ in ids if id_ in reports), None),
+            [other for id_ in reversed(ids) for other in attached.get(id_, ())],
+        )
         for each in ordered
-        for short in [each["id"][:8]]
         if REPORT not in _tags(each)
+        for ids in [_short_ids(each, listed)]
     ]
 
 

@@ -20,6 +20,8 @@ FILE = "manifest.json"
 COMMAND, FILES = "command", "files"
 """The methods: what `command` wrote, or a tar archive of the volumes."""
 
+_LISTS = ("links_out", "failed_lines", "killed")
+
 
 class SavedVolume(NamedTuple):
     """A volume of the instance when it was backed up."""
@@ -39,7 +41,8 @@ class Manifest(NamedTuple):
     such as the version of its server. `ended` is in seconds since the epoch.
 
     `had_files` says that the volumes were seen to have a file. `links_out` are the first links of
-    saved volumes whose targets were not saved, as `LINK -> TARGET`. `failed_lines` name the lines
+    saved volumes whose targets were not saved, as `LINK -> TARGET`. `killed` are the tasks that did
+    not end in time when they were stopped for it. `failed_lines` name the lines
     of `before` and `command` that failed without ending it, so data may be missing. A manifest may
     lack these three.
     """
@@ -65,10 +68,11 @@ class Manifest(NamedTuple):
     had_files: bool = False
     links_out: tuple[str, ...] = ()
     failed_lines: tuple[str, ...] = ()
+    killed: tuple[str, ...] = ()
 
     def to_json(self) -> dict[str, Any]:
         volumes = [volume._asdict() for volume in self.volumes]
-        lists = {"links_out": list(self.links_out), "failed_lines": list(self.failed_lines)}
+        lists = {key: list(getattr(self, key)) for key in _LISTS}
         return {**self._asdict(), "volumes": volumes, **lists}
 
     def encode(self) -> str:
@@ -88,12 +92,12 @@ _TYPES: Mapping[str, type | tuple[type, ...]] = {
     **dict.fromkeys(("snapshot", "service", "installation", "name", "pod", "method"), str),
     **dict.fromkeys(("index", "count", "run", "length"), int),
     **dict.fromkeys(("unpacks", "for_all", "had_files"), bool),
-    **dict.fromkeys(("volumes", "data", "links_out", "failed_lines"), list),
+    **dict.fromkeys(("volumes", "data", *_LISTS), list),
     "digest": str,
     "ended": (int, float),
     "notes": dict,
 }
-_OPTIONAL: Mapping[str, Any] = {"had_files": False, "links_out": [], "failed_lines": []}
+_OPTIONAL: Mapping[str, Any] = {"had_files": False, **{key: [] for key in _LISTS}}
 
 
 def decode(text: str) -> Manifest | Unreadable:
@@ -107,7 +111,7 @@ def decode(text: str) -> Manifest | Unreadable:
         fields = {key: found[key] for key in _TYPES}
         if wrong := [key for key in _TYPES if not isinstance(fields[key], _TYPES[key])]:
             raise TypeError(wrong[0])
-        for key in ("data", "links_out", "failed_lines"):
+        for key in ("data", *_LISTS):
             fields[key] = tuple(map(str, found[key]))
         fields["volumes"] = tuple(
             SavedVolume(str(each["id"]), str(each["path"]), float(each["size_mb"]))

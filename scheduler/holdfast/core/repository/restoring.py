@@ -150,7 +150,7 @@ def _fill(work: Work, repository: Repository, backup: Stored, target: Target) ->
         )
     if meter.content - taken <= TRAILER:
         return []
-    return [Noticed(Caveat.INPUT_LEFT, f"`restore` has read {taken} of {meter.length} bytes")]
+    return [Noticed(Caveat.INPUT_LEFT, f"`restore` has read {taken} bytes of {meter.length}")]
 
 
 def _proven(repository: Repository, backup: Stored, meter: Meter) -> Generator[bytes, None, None]:

@@ -30,7 +30,7 @@ def last_of_their_data(backups: Sequence[Stored]) -> list[Stored]:
 
     A later one has it only if it was made of the same volumes, and in no earlier run. New volumes
     may have begun empty, or with an older backup. Backups without a manifest count as of volumes
-    that no other has. One with failed lines does not have the data of one without, nor a small one
+    that no other has. A doubtful one does not have the data of a sure one, nor a small one
     that of a far larger one.
     """
     return _uncovered([each for each in backups if each.good])
@@ -76,7 +76,7 @@ def _uncovered(backups: Sequence[Stored]) -> list[Stored]:
 def _covers(later: Stored, earlier: Stored) -> bool:
     if later.manifest is None or earlier.manifest is None:
         return later.manifest is earlier.manifest and later.folder == earlier.folder
-    if later.failed_lines and not earlier.failed_lines:
+    if later.is_doubtful and not earlier.is_doubtful:
         return False
     if _has_shrunk(later.manifest, earlier.manifest):
         return False
@@ -114,7 +114,7 @@ def _counted(complete: Sequence[Stored], keep: Mapping[str, int]) -> list[Stored
     return [
         *by_policy(complete, keep),
         *by_policy([each for each in complete if not each.damaged], keep),
-        *by_policy([each for each in complete if not (each.damaged or each.failed_lines)], keep),
+        *by_policy([each for each in complete if not (each.damaged or each.is_doubtful)], keep),
     ]
 
 
@@ -124,8 +124,8 @@ def to_remove(
     """Return those that are to go, of the backups of one instance, or of all with the same data.
 
     Never one of another installation, one that this release cannot read, the last that passed a
-    test restore, that of the `whole_run`, or the last of its data. Damaged ones, and those with
-    failed lines, push out no other. An incomplete one does not say whose data it is, and goes once
+    test restore, that of the `whole_run`, or the last of its data. Damaged and doubtful
+    ones push out no other. An incomplete one does not say whose data it is, and goes once
     it is older than a backup that `keep` lets go.
     """
     if not keep:

@@ -55,6 +55,7 @@ class Work(NamedTuple):
 
     `unsure` has by key of svc.yml the steps whose failure `set -e` passes over: the first and the
     last line of each, and how it begins. `keep` spares the backup of the `whole_run`.
+    `killed` are the tasks that did not end in time when they were stopped for this backup.
     """
 
     mode: Mode
@@ -83,6 +84,7 @@ class Work(NamedTuple):
     check_every: float = 0.0
     unsure: Mapping[str, Sequence[tuple[int, int, str]]] = {}
     whole_run: int = 0
+    killed: tuple[str, ...] = ()
 
     @property
     def instance(self) -> str:

@@ -5,11 +5,13 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.backups.repositories import emptied, with_vanished
+from holdfast.core.backups.repositories import emptied, gone, with_vanished
 from holdfast.core.records.catalog import Found, Place, Unread
 from holdfast.core.records.pods import BackupSource, Predecessor
 from holdfast.core.repository.contents import NEEDS_MANIFEST
 from holdfast.core.repository.trouble import Trouble
+from tests.unit.core.backups import tasks
+from tests.unit.core.backups.saved import saved
 from tests.unit.core.world import RUNS, World
 from tests.unit.made_up_backups import backup_of, manifest_of
 from tests.unit.service.definitions import model
@@ -123,3 +125,22 @@ def test_backups_that_the_records_know_and_no_repository_has_are_missed():
 
     assert (vanished.instance, vanished.trouble) == ("db-3", Trouble.NO_SUCH_BACKUP)
     assert emptied(found, set(places)) == [places[2]]
+
+
+def test_a_last_backup_that_is_gone_is_named_unless_an_operator_deleted_it():
+    world = tasks.deployed(tasks.service(count=1))
+    for id_ in ("11111111", ID):
+        world.order(ev.Verb.PLAN_START, tasks.PLAN)
+        tasks.succeed(world, 0, id_)
+        world.settle(2)
+    older, last = saved("11111111", run=1), saved(ID, run=2, at=2e9)
+
+    def missed(*backups):
+        view = world.core.view(world.now)
+        found = Found(backups, folders=frozenset({older.place}))
+        return [each.why.partition(".")[0] for each in gone(found, view.service, view.results)]
+
+    assert missed(last, older) == []
+    assert missed(older) == missed() == [f"its last backup {ID} is GONE"]
+    assert delete(world, Found((last, older)), last="db-0") == 200
+    assert missed(older) == []

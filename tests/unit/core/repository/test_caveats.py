@@ -148,3 +148,12 @@ def test_the_next_backup_clears_a_mark_when_the_blocks_are_back_unless_a_test_fa
     db.own.blocks.add(b"one")
     db.do()
     assert (db.backups()[0].damaged, db.backups()[0].good) == (is_tested, not is_tested)
+
+
+def test_backups_of_a_killed_server_are_named_and_thinned_beside_the_last_clean_one(db):
+    (clean,) = db.backups()
+    assert [codes(db.do(keep=KEEP, killed=("server",))) for _ in "12"] == [["server-killed"]] * 2
+    assert [(b.id == clean.id, b.killed) for b in db.backups()] == [
+        (True, ()),
+        (False, ("server",)),
+    ]

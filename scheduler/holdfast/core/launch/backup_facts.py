@@ -1,0 +1,121 @@
+"""Finds what the launch of a backup's task needs of other records than the instance's own."""
+
+import hashlib
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
+
+from holdfast.core.launch.backup import NO_FACTS, BackupFacts
+from holdfast.core.records.causes import CauseCode, has_code
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.runs import InstanceResults, last_whole_run
+from holdfast.core.records.turns import Turn
+from holdfast.mesos.status_signs import Sign, signs_in
+from holdfast.service.external_volumes import writable_volumes
+from holdfast.service.hosted import backup_folder, index_folder
+from holdfast.service.model import (
+    AccessMode,
+    PodSpec,
+    SnapshotMode,
+)
+
+MOST_VOLUMES = 50
+"""A longer list of volumes is replaced by its digest."""
+
+WITNESSES = 4
+
+REPORT_SECONDS = 3.0
+"""The task is told to end so long before its deadline: it knows better what has hindered it."""
+
+
+def backup_facts(
+    ledger: Ledger, spec: PodSpec, pod: Pod, tasks: Iterable[str], now: float
+) -> BackupFacts:
+    """Return the facts for a launch of these tasks, of which at most one is that of a backup."""
+    task = next((task for task in map(spec.task, tasks) if task.backup is not None), None)
+    if task is None or task.backup is None:
+        return NO_FACTS
+    launched, turn = pod.task(task.name), ledger.turn_of(pod.name, task.name)
+    if turn is not None and (launched is None or launched.run != turn.run):
+        turn = None
+    own = backup_folder(ledger.service.name, pod.name, task.backup.name)
+    return BackupFacts(
+        count=next((s.count for s in ledger.service.pods if s.type == pod.type), spec.count),
+        data=_data(ledger, spec, pod, for_all=bool(task.backup.member)),
+        witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
+        timeout=_seconds_left(turn, now) if turn else 0.0,
+        source=turn.source if turn else None,
+        external=bool(writable_volumes(ledger.service.name, spec, pod.index))
+        or any(volume.mode is AccessMode.RW for volume in spec.host_volumes),
+        whole_run=0 if task.backup.member else _whole_run(ledger, spec, pod, task.name),
+        killed=_killed(spec, pod) if task.backup.snapshot is SnapshotMode.STOP else (),
+    )
+
+
+def _killed(spec: PodSpec, pod: Pod) -> list[str]:
+    """Return the tasks that were stopped for a backup, and did not end in the time that they have.
+    One without a grace period is meant to be killed."""
+    patient = {each.name for each in spec.tasks if each.kill_grace_period}
+    return [
+        each.name
+        for each in pod.tasks
+        if each.name in patient and has_code(each.stopping, CauseCode.FOR_BACKUP)
+        if each.dead and Sign.CUT_SHORT in signs_in(each.message.text)
+    ]
+
+
+def _whole_run(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> int:
+    """Return the run that `keep` must spare, since the instances can only be restored together."""
+    log = ledger.runs.get(plan)
+    if spec.min_serving_copies is None or log is None:
+        return 0
+    results = {
+        each.name: ledger.results.get((plan, each.name)) or InstanceResults(plan, each.name)
+        for each in ledger.pods.values()
+        if each.type == pod.type and ledger.rank(each.name) is not None
+    }
+    own = results.pop(pod.name, InstanceResults(plan, pod.name))
+    return last_whole_run(log, own, list(results.values()))
+
+
+def _seconds_left(turn: Turn, now: float) -> float:
+    left = turn.deadline - now if turn.deadline else turn.seconds
+    return max(1.0, left - REPORT_SECONDS)
+
+
+def _data(ledger: Ledger, spec: PodSpec, pod: Pod, for_all: bool) -> list[str]:
+    """Return the volumes whose data a backup of the instance has."""
+    ids = set(_volumes(ledger, spec, pod))
+    if for_all or not ids:  # a pod without a volume is a client of the others
+        specs = {
+            each.type: each for each in ledger.service.pods if not ids or each.type == pod.type
+        }
+        for other in ledger.pods.values():
+            if ledger.rank(other.name) is not None and other.type in specs:
+                ids.update(_volumes(ledger, specs[other.type], other))
+    if len(ids) <= MOST_VOLUMES:
+        return sorted(ids)
+    return [f"sha256:{hashlib.sha256(' '.join(sorted(ids)).encode()).hexdigest()}"]
+
+
+def _volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> Iterator[str]:
+    yield from (volume.id for volume in (pod.reservation.volumes if pod.reservation else ()))
+    yield from writable_volumes(ledger.service.name, spec, pod.index)
+
+
+def _folders(ledger: Ledger) -> Iterator[str]:
+    """Yield folders of the service that should exist, the surest first."""
+    service = ledger.service
+    made = (
+        (name, backup.name)
+        for plan, (_, backup) in service.backups.items()
+        if plan in ledger.backups
+        for name in ledger.backups[plan].made
+    )
+    first = ((f"{pod.type}-0", backup.name) for pod, backup in service.backups.values())
+    yield index_folder(service.name)
+    yield from (backup_folder(service.name, name, backup) for name, backup in chain(made, first))
+
+
+def _first(names: Iterable[str], most: int) -> list[str]:
+    return list(dict.fromkeys(islice(names, 2 * most)))[:most]
