@@ -29,6 +29,7 @@ import wal_rules
 from instance import say
 from member import (
     DATABASE,
+    RESTORED,
     WAITING,
     become_user,
     connection_string,
@@ -202,6 +203,8 @@ def restore(until: str) -> None:
     require_archive(until)
     as_owner()
     read_backup(until)
+    wal.date_restore(DATABASE)
+    RESTORED.touch()
     if not ON_TRIAL:
         forget_members(os.environ["FRAMEWORK_NAME"])
 

@@ -48,6 +48,12 @@ DATABASE = Path("data/postgres")
 NEW = Path("data/new")
 """There is no data yet that an empty database could take the place of. Made by the hook, removed by
 the readiness check."""
+RESTORED = Path("data/restored")
+"""This member alone has the data. Made by a restore, removed by the readiness check."""
+HELD = SETTINGS / "undo.yml"
+"""Keeps Patroni from making this member the leader, until undo.py lets it. That removes the file
+when the choice of a leader is over."""
+UNDO = (sys.executable, "undo.py")
 
 PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER = 4, 36
 MOST_BEHIND = 16 << 20  # bytes
@@ -125,8 +131,12 @@ def run() -> NoReturn:
     if os.geteuid() == 0:
         become_user()
     write_settings()
+    HELD.unlink(missing_ok=True)
     if (DATABASE / "PG_VERSION").exists():
         set_max_connections()
+        wal.drop_reservations(DATABASE)
+        if not NEW.exists() and not RESTORED.exists() and subprocess.call((*UNDO, "check")):
+            HELD.write_text(json.dumps({"tags": {"nofailover": True}}))
     elif NEW.exists():
         shutil.copy(BOOTSTRAP, SETTINGS)
     else:
@@ -138,12 +148,15 @@ def run() -> NoReturn:
     patroni = start("patroni", str(SETTINGS))
     signal.signal(signal.SIGINT, lambda *_: stop(patroni))
     watching = start(sys.executable, __file__, "watch")
+    electing = start(*UNDO, "elect", str(patroni)) if HELD.exists() else None
     while True:
         ended, status = os.wait()
         if ended == patroni:
             sys.exit(1 if status else 0)
         if ended == watching:
             watching = start(sys.executable, __file__, "watch")
+        if ended == electing:
+            electing = start(*UNDO, "elect", str(patroni)) if status else None
 
 
 def start(*command: str) -> int:
@@ -183,7 +196,9 @@ def write_settings() -> None:
         parameters["archive_command"] = wal.archive_command(os.environ["FRAMEWORK_NAME"])
         parameters["archive_timeout"] = "60s"
         if was_away():  # the leader may not have all that it misses; otherwise asking costs time
-            recovery["restore_command"] = wal.restore_command(os.environ["FRAMEWORK_NAME"])
+            recovery["restore_command"] = wal.standby_restore_command(
+                os.environ["FRAMEWORK_NAME"], wal.system_of(DATABASE)
+            )
     settings = {
         "parameters": parameters,
         "recovery_conf": recovery,
@@ -265,6 +280,8 @@ def streamed_to(cluster: Mapping[str, Any]) -> Set[str]:
 
 def require_ready() -> bool:
     """End the program unless this member is ready. Return whether it is a standby."""
+    if HELD.exists():
+        instance.fail("the members still choose a leader. `holdfast logs` says what they wait for")
     try:
         is_standby = bool(ask_patroni(f"read-only?lag={MOST_BEHIND}")["role"] == "replica")
         if is_standby and instance.NAME not in streamed_to(ask_patroni("cluster")):
@@ -279,6 +296,7 @@ def require_ready() -> bool:
 def ready() -> None:
     require_ready()
     NEW.unlink(missing_ok=True)
+    RESTORED.unlink(missing_ok=True)
 
 
 def replica() -> None:

@@ -121,6 +121,10 @@ pods:
             template: backups.py
             dest: backups.py
             render: false
+          undo:
+            template: undo.py
+            dest: undo.py
+            render: false
           patroni:
             template: patroni.yml
             dest: patroni/member.yml

@@ -3,6 +3,7 @@
 Usage, for a folder: python3 wal.py archive FOLDER FILE
                      python3 wal.py restore FOLDER NAME FILE    exit code 1: it has no such file
        for a store:  python3 wal.py upload SERVICE SYSTEM FILE
+       for both:     python3 wal.py history SERVICE SYSTEM NAME FILE
 
 It needs Python 3.8 or later and nothing else.
 """
@@ -20,9 +21,9 @@ import zlib
 from datetime import datetime, timezone
 from pathlib import Path
 from shlex import quote
-from typing import Callable, Dict, List, NamedTuple, Optional, Sequence, Set
+from typing import Callable, Dict, List, NamedTuple, Optional, Sequence, Set, Tuple
 
-from wal_rules import Refused, Segment, adds_to, number_at, offset
+from wal_rules import Refused, Segment, adds_to, continues, number_at, timeline_at
 
 ARCHIVE = os.environ.get("WAL_ARCHIVE", "")
 OPTIONS = os.environ.get("WAL_ARCHIVE_OPTIONS", "")
@@ -38,8 +39,10 @@ USED = Path("holdfast_archive")
 """In the folder of the database, and so in its copies: the folder to which it has archived."""
 
 NO_LINKS = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS)
-PROMOTED = "no recovery target specified"
-"""The reason in the history of a timeline that continues all of the former one."""
+RESERVED = b"# The archive has this timeline. It is no part of the history of this database.\n"
+"""Stands in for a history file in pg_wal, and is never archived. PostgreSQL looks for newer
+timelines, and for a free number, up to the first file that is missing. It cannot follow this one.
+The true file would lead a standby into the data of a restore that was undone."""
 
 MARK = """SET synchronous_commit = local;
 SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_xact_id() END;
@@ -73,6 +76,72 @@ def strict_restore_command(service: str) -> str:
     return f"{restore_command(service)}; code=$?; [ $code -lt 2 ] || code=255; exit $code"
 
 
+def standby_restore_command(service: str, system: str) -> str:
+    """Return one for a standby, which Patroni tells to follow the newest timeline."""
+    history = f"{PROGRAM} history {service} {system} %f %p"
+    return f"case %f in *.history) {history};; *) {restore_command(service, system)};; esac"
+
+
+def history(service: str, system: str, name: str, file: str) -> None:
+    """Fetch a history file, unless it leads away from the database in the current folder."""
+    own, wanted = own_history(Path())[0], int(name[:8], 16)
+    with tempfile.TemporaryDirectory(prefix="wal-", dir=Path(__file__).parent) as place:
+        source = Archive(service, system, Path(place))
+        text = source.history(wanted)
+        if text and (wanted <= own or continues(text, own)):
+            Path(file).write_text(text)
+        elif text and any(continues(each, own) for each in source.histories(wanted).values()):
+            Path(file).write_bytes(RESERVED)
+        else:
+            sys.exit(1)
+
+
+def _history_file(database: Path, timeline: int) -> Path:
+    return database / f"pg_wal/{timeline:08X}.history"
+
+
+def _is_reservation(file: Path) -> bool:
+    return file.suffix == ".history" and file.read_bytes() == RESERVED
+
+
+def own_history(database: Path) -> Tuple[int, str]:
+    """Return the newest timeline of the database in that folder, and its history."""
+    files = [each for each in database.glob("pg_wal/*.history") if not _is_reservation(each)]
+    return (int(max(files).stem, 16), max(files).read_text()) if files else (1, "")
+
+
+def reserve_timelines(database: Path, source: "Archive") -> None:
+    """Have the next promotion skip the timelines of the archive. Raises Unreachable."""
+    for timeline in source.histories(own_history(database)[0]):
+        if not _history_file(database, timeline).exists():
+            _replace(_history_file(database, timeline), RESERVED)
+
+
+def drop_reservations(database: Path) -> None:
+    """Remove those that no promotion has followed: PostgreSQL would not start."""
+    newest = _history_file(database, own_history(database)[0])
+    for file in database.glob("pg_wal/*.history"):
+        if file > newest:
+            file.unlink()
+
+
+def date_restore(database: Path) -> None:
+    """Add the time to the reason in the history: two restores of one backup must differ."""
+    timeline, text = own_history(database)
+    dated = f"{text.rstrip()}, restored at {datetime.now(timezone.utc).isoformat()}\n"
+    _replace(_history_file(database, timeline), dated.encode())
+
+
+def _replace(file: Path, content: bytes) -> None:
+    partial = file.with_name("holdfast.tmp")
+    with partial.open("wb") as copy:
+        copy.write(content)
+        copy.flush()
+        os.fsync(copy.fileno())
+    partial.replace(file)
+    _sync(file.parent)
+
+
 def system_of(database: Path) -> str:
     """Return the system identifier of the database in that folder."""
     with (database / "global/pg_control").open("rb") as control:
@@ -81,6 +150,8 @@ def system_of(database: Path) -> str:
 
 def archive(folder: str, file: str) -> None:
     """Copy a file to the folder, whole or not at all. Other members do the same. Raises Refused."""
+    if _is_reservation(Path(file)):
+        return
     name, offered = Path(file).name, Path(file).read_bytes()
     target = Path(folder, f"{name}.gz")
     is_known = USED.exists() and USED.read_text() == folder
@@ -175,6 +246,8 @@ def _sync(folder: Path) -> None:
 
 def upload(service: str, system: str, file: str) -> None:
     """Copy a file to the object store. Raises Refused and Unreachable."""
+    if _is_reservation(Path(file)):
+        return
     with tempfile.TemporaryDirectory(prefix="wal-", dir=Path(__file__).parent) as place:
         Archive(service, system, Path(place)).upload(Path(file))
 
@@ -237,16 +310,15 @@ class Archive(NamedTuple):
             raise Unreachable(str(error)) from error
 
     def timeline_at(self, timeline: int, wanted: datetime) -> int:
-        """Return the timeline that the database was on at that time: this one, or a later one.
+        """Return the timeline that the database was on at that time: this one, or a later one."""
+        return timeline_at(wanted, timeline, self.histories(timeline), self._began)
 
-        A restore begins a new one, and what it took back remains on the former one. PostgreSQL by
-        itself follows the newest.
-        """
-        while True:
-            history = self.history(timeline + 1)
-            if not history or self._begins_later(timeline + 1, history, wanted):
-                return timeline
-            timeline += 1
+    def histories(self, after: int) -> Dict[int, str]:
+        """Return the history files of the timelines after that one."""
+        found: Dict[int, str] = {}
+        while text := self.history(after + len(found) + 1):
+            found[after + len(found) + 1] = text
+        return found
 
     def history(self, timeline: int) -> str:
         """Return the history file of a timeline; "" without one."""
@@ -261,14 +333,10 @@ class Archive(NamedTuple):
     def _folder(self) -> str:
         return f"{self.service}-{self.system}"
 
-    def _begins_later(self, timeline: int, history: str, wanted: datetime) -> bool:
-        """Return whether a restore after that time began the timeline."""
-        _, position, reason = history.strip().splitlines()[-1].split("\t")
-        if reason == PROMOTED:
-            return False
-        first = Segment(timeline, number_at(offset(position)))
-        times = self._times(first, TIME, f"--start={position}")
-        return not times or times[0] > wanted
+    def _began(self, timeline: int, position: int) -> Optional[datetime]:
+        """Return the first time on a timeline that begins at that position."""
+        start = "--start={:X}/{:X}".format(*divmod(position, 1 << 32))
+        return next(iter(self._times(Segment(timeline, number_at(position)), TIME, start)), None)
 
     def _times(self, segment: Segment, kind: "re.Pattern[str]", option: str) -> List[datetime]:
         """Return the times in one kind of records; none if the archive lacks the segment."""
@@ -321,6 +389,7 @@ def _run(
 if __name__ == "__main__":
     commands: Dict[str, Callable[..., None]] = {
         "archive": archive,
+        "history": history,
         "restore": restore,
         "upload": upload,
     }

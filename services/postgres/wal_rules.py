@@ -25,6 +25,9 @@ PAGE_BEGINS = struct.Struct("=HHIQI")
 RECORD_BEGINS = struct.Struct("=I4xQ")
 """The length of a record, and the position of the one before it."""
 
+PROMOTED = "no recovery target specified"
+"""The reason in the history of a timeline that continues all of the former one."""
+
 IN_USE = timedelta(hours=1)
 """A database that runs archives a commit every few minutes."""
 
@@ -42,6 +45,14 @@ class Segment(NamedTuple):
 
 Commits = Callable[[Segment], Sequence[datetime]]
 """Returns the times of the transactions that end in a segment of the archive."""
+
+
+class Switch(NamedTuple):
+    """A line of a history file: where a timeline was left, and why."""
+
+    parent: int
+    position: int
+    reason: str
 
 
 class Refused(Exception):
@@ -74,9 +85,9 @@ def adds_to(name: str, archived: bytes, offered: bytes) -> bool:
     if there and here and (there.startswith(here) or here.startswith(there)):
         return len(here) > len(there)
     raise Refused(
-        f"the archive has another {name}, which is kept. Either a restore was undone, or another"
-        " database writes there: give that one an archive of its own. Then move the files of"
-        f" timeline {name[:8]} and later ones out of the archive, and make a backup"
+        f"the archive has another {name}, which is kept. If another database writes there, give"
+        f" that one an archive of its own. Then move the files of timeline {name[:8]} and later"
+        " ones out of the archive, and make a backup"
     )
 
 
@@ -183,13 +194,57 @@ def _in_history(begins: Mapping[int, int], number: int) -> Segment:
     return Segment(max(t for t in begins if number_at(begins[t]) <= number), number)
 
 
+def switches(history: str) -> List[Switch]:
+    """Return the lines of a history file."""
+    lines = (line for line in history.splitlines() if line.strip() and not line.startswith("#"))
+    rows = ([*line.split(None, 2), ""] for line in lines)
+    return [Switch(int(row[0]), offset(row[1]), row[2].strip()) for row in rows]
+
+
+def restores(history: Sequence[Switch]) -> List[Switch]:
+    return [each for each in history if each.reason != PROMOTED]
+
+
+def continues(history: str, timeline: int) -> bool:
+    """Return whether only failovers lead from that timeline to the one with this history."""
+    later = [each for each in switches(history) if each.parent >= timeline]
+    return bool(later) and later[0].parent == timeline and not restores(later)
+
+
+def skips(timeline: int, history: str) -> bool:
+    """Return whether other timelines are between this one and its parent, as after an undo."""
+    return switches(history)[-1].parent != timeline - 1
+
+
+def timeline_at(
+    wanted: datetime,
+    first: int,
+    histories: Mapping[int, str],
+    began: Callable[[int, int], Optional[datetime]],
+) -> int:
+    """Return the timeline that the database was on at that time: the `first`, or a later one.
+
+    A restore and its undoing each begin a timeline, and what they took back remains on the former
+    one. `histories` are those of all later timelines. `began` returns the time of a timeline that
+    begins at a position, if the archive has it. Otherwise an earlier one is chosen, whose WAL ends
+    before that time.
+    """
+    found = last = max(histories, default=first)
+    for timeline in range(last, first, -1):
+        switch = switches(histories[timeline])[-1]
+        if switch.reason != PROMOTED or skips(timeline, histories[timeline]):
+            time = began(timeline, switch.position)
+            if time is not None and time <= wanted:
+                break
+            found = timeline - 1
+    return found
+
+
 def beginnings(timeline: int, history: str) -> Dict[int, int]:
     """Return where a timeline and each of its ancestors begin, by its history file."""
     found, position = {}, 0
-    for line in history.splitlines():
-        if line.strip() and not line.startswith("#"):
-            parent, end = line.split()[:2]
-            found[int(parent)], position = position, offset(end)
+    for switch in switches(history):
+        found[switch.parent], position = position, switch.position
     return {**found, timeline: position}
 
 
@@ -206,8 +261,9 @@ def require_reached(
     """
     if timeline not in begins or any(begins[t] <= position for t in begins if t > timeline):
         raise Refused(
-            "before that time the database was restored to a state older than this backup. Use a"
-            " backup from after that restore, or the one that it used: see `holdfast backup list`"
+            "before that time the database was restored to a state older than this backup, or a"
+            " restore was undone. Use a backup from after that, or the one that the restore used:"
+            " see `holdfast backup list`"
         )
 
     read_by_recovery = partial(_in_history, begins)

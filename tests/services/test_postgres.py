@@ -320,6 +320,61 @@ def refusal(service: Scheduler, backup: str) -> str:
 
 @pytest.mark.long
 @pytest.mark.timeout(900)
+def test_an_undone_restore_leaves_a_whole_service(service: Scheduler) -> None:
+    def write(word: str) -> str:
+        """Return the time after the write."""
+        with psycopg.connect(connection(service), autocommit=True) as client:
+            client.execute("CREATE TABLE IF NOT EXISTS words (word text)")
+            client.execute("INSERT INTO words VALUES (%s)", (word,))
+            return str(client.execute("SELECT clock_timestamp()").fetchall()[0][0].isoformat())
+
+    def words() -> list[str]:
+        with psycopg.connect(connection(service)) as client:
+            return [word for (word,) in client.execute("SELECT word FROM words")]
+
+    def change_volumes(*command: str) -> str:
+        left = harness.change_volumes(service, *command)
+        wait_until("all replicate", lambda: replicating(service) == set(service.instances()))
+        return left
+
+    def is_archived() -> bool:
+        with psycopg.connect(connection(service), autocommit=True) as client:
+            query = "SELECT name FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'"
+            return not client.execute(query).fetchall()
+
+    write("saved")
+    restore = ("restore", back_up(service)["id"], "--yes-all", "postgres")
+    write("former")
+    former = change_volumes(*restore)
+    write("undone")
+    wait_until("the restore is archived", is_archived, DEPLOY_SECONDS)
+    before = archived()
+
+    change_volumes("volumes", "restore", former, "--yes")
+    assert words() == ["saved", "former"]
+    members = cluster(service)["members"]
+    assert max(each["timeline"] for each in members) > int(max(before)[:8], 16)
+    write("after")
+
+    leading = leader(service)
+    wait_until("the others follow", lambda: may_stop(service, leading), DEPLOY_SECONDS)
+    tasks = processes(service)
+    holdfast(service.url, "pod", "restart", leading)
+    wait_until(
+        "it is back", lambda: processes(service) != tasks and service.is_well(), DEPLOY_SECONDS
+    )
+    assert leader(service) != leading
+    moment = write("failover")
+    write("too late")
+    back_up(service)  # it is complete only when all is archived
+    assert {name for name in before if "history" in name} <= archived()
+
+    change_volumes(*restore, "--time", moment)
+    assert words() == ["saved", "former", "after", "failover"]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
 def test_wal_is_pruned_and_a_time_without_it_is_refused(service: Scheduler, tmp_path: Path) -> None:
     def update_members(**changed: str) -> None:
         before = processes(service)

@@ -136,9 +136,31 @@ class Database:
             self.stop()
         self.run("rm", "-rf", self.data)
         with self.backup.open("rb") as copy:
-            self.python(f"import backups; backups.read_backup({until!r})", stdin=copy)
+            text = f"import backups as b; b.forget_members = print; b.restore({until!r})"
+            self.python(text, stdin=copy)
         self.start()
+        return self.words()
+
+    def words(self) -> str:
         return self.sql("SELECT string_agg(word, ' ') FROM words")
+
+    def return_to(self, former: Path) -> None:
+        """Start a copy of former data as Patroni starts a member that was away."""
+        self.stop()
+        self.run("rm", "-rf", self.data)
+        self.run("cp", "-a", former, self.data)
+        self.run("touch", self.data / "standby.signal")
+        command = self.wal("standby_restore_command('ledger', system)").replace("'", "''")
+        with (self.data / "postgresql.auto.conf").open("a") as file:
+            file.write(f"restore_command = '{command}'\n")
+        self.start()
+
+    def wal(self, call: str) -> str:
+        """Return the result of a function of wal.py."""
+        return self.python(
+            "from wal import *; data = Path('data/postgres'); system = system_of(data);"
+            f" source = Archive('ledger', system, Path()); print({call})"
+        ).strip()
 
 
 @pytest.fixture(scope="module")
@@ -258,6 +280,58 @@ def test_copies_of_a_real_segment_are_compared_by_their_records(database: Databa
         assert (adds_to(name, part, whole), adds_to(name, whole, part)) == (True, False)
         with pytest.raises(Refused):
             adds_to(name, whole[: end - 12] + b"other" + part[end - 7 :], whole)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_behind", [False, True])
+def test_former_data_continues_beside_an_undone_restore(
+    database: Database, is_behind: bool
+) -> None:
+    """A member that is behind the point of the restore could follow that timeline."""
+
+    def archived() -> dict[str, bytes]:
+        return {file.name: file.read_bytes() for file in database.archive.glob("*/*.gz")}
+
+    def keep_copy() -> None:
+        database.stop()
+        database.run("cp", "-a", database.data, former)
+        database.start()
+
+    former = database.sandbox / f"former-{is_behind}"
+    database.restore()
+    if is_behind:
+        keep_copy()
+    early = database.write("early")
+    late = database.write("late")
+    if not is_behind:
+        keep_copy()
+    assert database.restore(early) == "early"
+    undone = database.write("undone")
+
+    database.return_to(former)
+    before = archived()
+    wait_until("it has its former data", lambda: database.words() == "early late")
+    database.wal("reserve_timelines(data, source)")
+    database.run(BIN / "pg_ctl", "stop", "-w", "-D", database.data)
+    database.wal("drop_reservations(data)")
+    database.start()
+    database.wal("reserve_timelines(data, source)")
+    database.run(BIN / "pg_ctl", "promote", "-w", "-D", database.data)
+    after = database.write("after")
+    timeline = database.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")[:8]
+    assert timeline > max(before)[:8]
+    assert database.refusal(after) == database.refusal(undone) == ""
+    assert database.sql("SELECT failed_count FROM pg_stat_archiver") == "0"
+    assert before.items() <= archived().items()
+
+    database.return_to(former)  # another member, which finds the way in the archive
+    wait_until("it follows", lambda: database.words() == "early late after")
+    waiting = database.data / "pg_wal/archive_status"
+    wait_until("it has archived all", lambda: not list(waiting.glob("*.ready")))
+
+    assert database.restore(after) == "early late after"
+    assert database.restore(undone) == "early undone"
+    assert database.restore(late) == "early late"
 
 
 @pytest.mark.slow
