@@ -56,7 +56,7 @@ def does_not_count_what_restore_reads(patch):
 
 
 def keeps_for_each_instance_alone(patch):
-    patch.setattr(backup_facts, "last_whole_run", lambda log, own, others: 0)
+    patch.setattr(backup_facts, "whole_runs", lambda log, own, others: [])
 
 
 def takes_a_killed_server_for_a_stopped_one(patch):

@@ -264,6 +264,9 @@ class BackupWorld(World):
             self._replace_the_lost()
             self.operator.leave_failing_restores()
 
+    def _restore_since(self, time: float) -> bool:
+        return any(job.work.mode is Mode.RESTORE and job.began > time for job in self.site.jobs)
+
     def _back_up_all(self, again: bool = True) -> None:
         """RUN: the schedule, or else an operator, gets a backup of each healthy instance."""
         since, names = self.clock.now, set(self.pod_names()) - set(self._hanging)
@@ -284,9 +287,12 @@ class BackupWorld(World):
             seconds += 2 * RECOVERY_SECONDS
         if not self.operator.relies_on_schedule():
             self.operator.back_up_until_answered()
+        earlier = [job for job in self.site.jobs if job.alive]
         done = self._wait(seconds, lambda: not lacking())
         self.site.defects.clear()
-        if not done and again and self.calm_since > since:  # a host was still in maintenance
+        # A host was still in maintenance, a call that began in a fault hung, or a restore began.
+        was_late = self.calm_since > since or any(job.troubled for job in earlier)
+        if not done and again and (was_late or self._restore_since(since)):
             self._let_all_serve()
             self._back_up_all(again=False)
         elif not done:

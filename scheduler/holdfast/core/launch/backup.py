@@ -42,7 +42,7 @@ class BackupFacts:
     timeout: float = 0.0
     source: BackupSource | None = None
     external: bool = False
-    whole_run: int = 0
+    whole_runs: Sequence[int] = ()
     killed: Sequence[str] = ()
 
 
@@ -101,7 +101,7 @@ def as_backup(
         data=tuple(facts.data),
         requires=tuple(requires),
         keep=dict(backup.keep),
-        whole_run=facts.whole_run,
+        whole_runs=tuple(facts.whole_runs),
         killed=tuple(facts.killed),
         backup_id=environment.get(TRIAL, "") if mode is Mode.VERIFY else "",
         timeout=facts.timeout,

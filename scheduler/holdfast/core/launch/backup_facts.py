@@ -8,7 +8,7 @@ from holdfast.core.launch.backup import NO_FACTS, BackupFacts
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.runs import InstanceResults, last_whole_run
+from holdfast.core.records.runs import InstanceResults, whole_runs
 from holdfast.core.records.turns import Turn
 from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast.service.external_volumes import writable_volumes
@@ -47,7 +47,7 @@ def backup_facts(
         source=turn.source if turn else None,
         external=bool(writable_volumes(ledger.service.name, spec, pod.index))
         or any(volume.mode is AccessMode.RW for volume in spec.host_volumes),
-        whole_run=0 if task.backup.member else _whole_run(ledger, spec, pod, task.name),
+        whole_runs=() if task.backup.member else _whole_runs(ledger, spec, pod, task.name),
         killed=_killed(spec, pod) if task.backup.snapshot is SnapshotMode.STOP else (),
     )
 
@@ -64,18 +64,18 @@ def _killed(spec: PodSpec, pod: Pod) -> list[str]:
     ]
 
 
-def _whole_run(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> int:
-    """Return the run that `keep` must spare, since the instances can only be restored together."""
+def _whole_runs(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> list[int]:
+    """Return the runs that `keep` must spare, since the instances can only be restored together."""
     log = ledger.runs.get(plan)
     if spec.min_serving_copies is None or log is None:
-        return 0
+        return []
     results = {
         each.name: ledger.results.get((plan, each.name)) or InstanceResults(plan, each.name)
         for each in ledger.pods.values()
         if each.type == pod.type and ledger.rank(each.name) is not None
     }
     own = results.pop(pod.name, InstanceResults(plan, pod.name))
-    return last_whole_run(log, own, list(results.values()))
+    return whole_runs(log, own, list(results.values()))
 
 
 def _seconds_left(turn: Turn, now: float) -> float:

@@ -153,18 +153,24 @@ class RunLog:
         return next((each for each in self.runs if each.number == number), None)
 
 
-def last_whole_run(log: RunLog, own: InstanceResults, others: Sequence[InstanceResults]) -> int:
-    """Return the number of the last run in which all instances got a backup, if `own` succeeds with
-    the one that it is making; 0 if there was none. Beyond the HISTORY, that is the last good run of
-    the instance that has been failing longest."""
+def whole_runs(log: RunLog, own: InstanceResults, others: Sequence[InstanceResults]) -> list[int]:
+    """Return the number of the last run in which all instances got a backup, and those of later
+    ones in which they still can, if `own` succeeds with the one that it is making.
+
+    Beyond the HISTORY, the former is the last good run of the instance that has been failing
+    longest.
+    """
+    found = []
     for run in reversed(log.runs):
         codes = {run.result(each).code for each in others if run.covers(each.instance)}
-        if codes <= {ResultCode.MADE} and run.result(own).code in _SURE:
-            return run.number
-    return min((each.good.run for each in others if each.good), default=0)
+        codes.discard(ResultCode.MADE)
+        is_own = run.result(own).code in (ResultCode.MADE, ResultCode.RUNNING)
+        if is_own and all(code.is_open for code in codes):
+            found.append(run.number)
+            if not codes:
+                return found
+    return found + sorted(each.good.run for each in others if each.good)[:1]
 
-
-_SURE = (ResultCode.MADE, ResultCode.RUNNING)
 
 AllResults = Mapping[tuple[str, str], InstanceResults]
 """By plan and instance."""

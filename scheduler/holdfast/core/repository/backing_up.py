@@ -201,7 +201,7 @@ def _apply_keep(
     places = [own, *map(instance.repository, work.others)]
     backups = [each for place in places for each in upkeep.listed(place)]
     _must_be_last([b for b in backups if b.complete and instance.installation in b.tags], made)
-    due = retention.to_remove(backups, work.keep, instance.installation, work.whole_run)
+    due = retention.to_remove(backups, work.keep, instance.installation, work.whole_runs)
     going = {each.id: each for each in due}
     if work.keep:
         lost = [each for place in places for each in damage.given_up(place, instance)]

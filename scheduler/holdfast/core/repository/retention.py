@@ -119,12 +119,15 @@ def _counted(complete: Sequence[Stored], keep: Mapping[str, int]) -> list[Stored
 
 
 def to_remove(
-    backups: Sequence[Stored], keep: Mapping[str, int], installation: str, whole_run: int = 0
+    backups: Sequence[Stored],
+    keep: Mapping[str, int],
+    installation: str,
+    whole_runs: Sequence[int] = (),
 ) -> list[Stored]:
     """Return those that are to go, of the backups of one instance, or of all with the same data.
 
     Never one of another installation, one that this release cannot read, the last that passed a
-    test restore, that of the `whole_run`, or the last of its data. Damaged and doubtful
+    test restore, one of the `whole_runs`, or the last of its data. Damaged and doubtful
     ones push out no other. An incomplete one does not say whose data it is, and goes once
     it is older than a backup that `keep` lets go.
     """
@@ -135,7 +138,7 @@ def to_remove(
     kept = [
         *_counted(complete, keep),
         *_newest_first([each for each in complete if each.verified])[:1],
-        *_newest_first([each for each in complete if whole_run and each.run == whole_run])[:1],
+        *(each for each in complete if each.run in whole_runs),
         *last_of_their_data(complete),
         *_uncovered([each for each in complete if not each.damaged]),  # `verify` may be wrong
         *_uncovered(complete),  # lost blocks may come back

@@ -54,7 +54,7 @@ class Work(NamedTuple):
     0 means the default, and less than that never.
 
     `unsure` has by key of svc.yml the steps whose failure `set -e` passes over: the first and the
-    last line of each, and how it begins. `keep` spares the backup of the `whole_run`.
+    last line of each, and how it begins. `keep` spares the backups of the `whole_runs`.
     `killed` are the tasks that did not end in time when they were stopped for this backup.
     """
 
@@ -83,7 +83,7 @@ class Work(NamedTuple):
     memory_mb: float = 0.0
     check_every: float = 0.0
     unsure: Mapping[str, Sequence[tuple[int, int, str]]] = {}
-    whole_run: int = 0
+    whole_runs: tuple[int, ...] = ()
     killed: tuple[str, ...] = ()
 
     @property

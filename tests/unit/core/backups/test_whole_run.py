@@ -8,7 +8,7 @@ from holdfast.core.records.runs import (
     ResultCode,
     Run,
     RunLog,
-    last_whole_run,
+    whole_runs,
 )
 
 CODES = {"+": ResultCode.MADE, "-": ResultCode.FAILED, "?": ResultCode.RUNNING}
@@ -23,14 +23,15 @@ def results(name, codes, good=None):
 @pytest.mark.parametrize(
     ("own", "other", "good", "whole"),
     [
-        ("++?", "+++", 23, 23),
-        ("++?", "++", 22, 22),
-        ("++-?", "+-+-", 23, 21),
-        ("++?", "---", 7, 7),
-        ("++?", "---", None, 0),
+        ("++?", "+++", 23, [23]),
+        ("++?", "++", 22, [23, 22]),
+        ("++?", "+?", 21, [23, 22, 21]),
+        ("++-?", "+-+-", 23, [21]),
+        ("++?", "---", 7, [7]),
+        ("++?", "---", None, []),
     ],
 )
 def test_the_last_whole_run(own, other, good, whole):
     runs = tuple(Run(FIRST + number, "", True, 0.0, 2) for number in range(len(own)))
     log = RunLog("nightly", 0.0, runs)
-    assert last_whole_run(log, results("db-0", own), [results("db-1", other, good)]) == whole
+    assert whole_runs(log, results("db-0", own), [results("db-1", other, good)]) == whole
