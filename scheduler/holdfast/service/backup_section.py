@@ -42,6 +42,7 @@ def read_backups(
     types = {pod.type: pod for pod in pods}
     taken = {plan.name for plan in plans}
     made: list[PlanSpec] = []
+    read: list[tuple[Section, str, BackupSpec]] = []
     for entry in section.named("backups", what="backup"):
         backup = open_section(entry, vocabulary.BACKUP, section.report)
         if backup is None:
@@ -72,7 +73,21 @@ def read_backups(
             backup.error("", f"there is a plan or a task {task.name!r} or {trial!r}; rename one")
         types[type_] = replace(pod, tasks=(*pod.tasks, task))
         made += backup_plans(type_, entry.name)
+        read += [(backup, type_, task.backup)] if task.backup is not None else []
+    _check_prune(read)
     return tuple(types.values()), (*plans, *made)
+
+
+def _check_prune(read: Sequence[tuple[Section, str, BackupSpec]]) -> None:
+    """`prune` must know of all backups of its pod, and its task can read only one repository."""
+    for backup, type_, spec in read:
+        for _, of, other in read if spec.prune else ():
+            if of == type_ and other.repository != spec.repository:
+                backup.error(
+                    "prune",
+                    f"it would not know of the backups of {other.name!r} in {other.repository!r},"
+                    " and delete logs that they need. Give both the same `to`, or remove `prune`",
+                )
 
 
 def writable_mounts(pod: PodSpec) -> list[str]:

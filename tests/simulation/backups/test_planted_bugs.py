@@ -60,9 +60,9 @@ def keeps_by_age_alone(patch):
 def removes_for_other_installations(patch):
     right = retention.to_remove
 
-    def to_remove(backups, keep, installation):
+    def to_remove(backups, keep, installation, *more):
         own = [each._replace(tags=(*each.tags, installation)) for each in backups]
-        return right(own, keep, installation)
+        return right(own, keep, installation, *more)
 
     patch.setattr(retention, "to_remove", to_remove)
 

@@ -3,7 +3,8 @@
 import pytest
 
 from holdfast.service.load import read_definition
-from tests.unit.service.definitions import read_template
+from holdfast.service.problems import ServiceError
+from tests.unit.service.definitions import model, read_template
 
 SVC_YML = """\
 name: db
@@ -51,3 +52,11 @@ def test_a_usual_schedule_has_none(schedule):
 
 def test_a_snapshot_leaves_out_a_host_volume_that_the_pod_may_write_to():
     assert warnings(mode="RW") == [(13, "does not save the host volume wal. A `command` can")]
+
+
+def test_prune_is_refused_beside_a_section_in_another_repository():
+    text = SVC_YML.format(schedule="0 2 * * *", mode="RO") + "    prune: drop-logs\n"
+    text += "  monthly: {pod: db, to: archive, snapshot: stop}\n"
+    assert len(model(text).backups) == 2
+    with pytest.raises(ServiceError, match=r"15: .*would not know of the backups of 'monthly'"):
+        model(text.replace("to: archive, snapshot", "to: far, snapshot"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.turns import RunId, mode_of
@@ -44,6 +44,7 @@ class BackupFacts:
     external: bool = False
     whole_runs: Sequence[int] = ()
     killed: Sequence[str] = ()
+    sections: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
 
 
 NO_FACTS = BackupFacts()
@@ -103,6 +104,7 @@ def as_backup(
         keep=dict(backup.keep),
         whole_runs=tuple(facts.whole_runs),
         killed=tuple(facts.killed),
+        sections=facts.sections,
         backup_id=environment.get(TRIAL, "") if mode is Mode.VERIFY else "",
         timeout=facts.timeout,
         memory_mb=task.memory_mb,

@@ -49,6 +49,11 @@ def backup_facts(
         or any(volume.mode is AccessMode.RW for volume in spec.host_volumes),
         whole_runs=() if task.backup.member else _whole_runs(ledger, spec, pod, task.name),
         killed=_killed(spec, pod) if task.backup.snapshot is SnapshotMode.STOP else (),
+        sections={
+            other.name: dict(other.keep)
+            for of, other in ledger.service.backups.values()
+            if of.type == pod.type and other.name != task.backup.name
+        },
     )
 
 

@@ -143,6 +143,7 @@ def listing(
         Backup(place.repository, stored)
         for place, snapshots in read.items()
         for stored in backups_in(place.folder, snapshots)
+        if not stored.is_foreign
     ]
     found.sort(key=lambda each: (-each.at, each.id))
     return Found(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import Iterable, Iterator, Sequence
+from typing import Any, Iterable, Iterator, Mapping, Sequence
 
 from holdfast.core.repository import contents, damage, manifest, retention, upkeep
 from holdfast.core.repository.caveats import Caveat, Noticed, last_line, of_failed_lines
@@ -222,9 +222,19 @@ def _apply_keep(
 
 def _let_prune(work: Work, instance: Instance, left: Sequence[Stored]) -> list[str]:
     """Run `prune`, and return what went wrong. With a part of the list it would remove too much."""
-    kept = _described([each for each in left if each.complete], work, instance.installation)
+    rows = _described(left, work.name, work.keep, instance.installation)
+    for name, keep in work.sections.items():
+        folders = [f"{each.rpartition('/')[0]}/{name}" for each in (work.folder, *work.others)]
+        try:
+            its = [
+                each for folder in folders for each in upkeep.listed(instance.repository(folder))
+            ]
+        except Failed as error:
+            return [f"`prune` did not run: the backups of {name} cannot be listed: {error}"]
+        rows += _described(its, name, keep, instance.installation)
+    kept = json.dumps(sorted(rows, key=lambda each: each["began"]), separators=(",", ":"))
     if len(kept) > MOST_KEPT_BYTES:
-        return [f"`prune` did not run: {len(left)} backups do not fit into ${KEPT}. Keep fewer"]
+        return [f"`prune` did not run: {len(rows)} backups do not fit into ${KEPT}. Keep fewer"]
     code, words = instance.ask(work.commands.prune, {KEPT: kept})
     return [f"`prune` ended with exit code {code}: {words}"] if code != 0 else []
 
@@ -242,19 +252,20 @@ def _must_be_last(backups: Sequence[Stored], made: str) -> None:
         )
 
 
-def _described(backups: Sequence[Stored], work: Work, installation: str) -> str:
-    """Return them for `prune`, the oldest first. `by_keep` is false for those that `keep` does not
-    ask for, such as the last backup of a replaced volume."""
-    asked = {each.id for each in retention.asked_for(backups, work.keep, installation)}
-    return json.dumps(
-        [
-            {
-                "id": each.short_id,
-                "began": each.at,
-                "by_keep": each.id in asked,
-                "notes": each.manifest.notes if each.manifest else None,
-            }
-            for each in sorted(backups, key=lambda each: each.at)
-        ],
-        separators=(",", ":"),
-    )
+def _described(
+    backups: Sequence[Stored], name: str, keep: Mapping[str, int], installation: str
+) -> list[dict[str, Any]]:
+    """Return the complete backups of a section for `prune`. `by_keep` is false for those that its
+    `keep` does not ask for, such as the last backup of a replaced volume."""
+    complete = [each for each in backups if each.complete and not each.is_foreign]
+    asked = {each.id for each in retention.asked_for(complete, keep, installation)}
+    return [
+        {
+            "id": each.short_id,
+            "backup": name,
+            "began": each.at,
+            "by_keep": each.id in asked,
+            "notes": each.manifest.notes if each.manifest else None,
+        }
+        for each in complete
+    ]

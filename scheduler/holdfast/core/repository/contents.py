@@ -74,6 +74,11 @@ class Stored(NamedTuple):
         return self.manifest is not None or NEEDS_MANIFEST not in self.tags
 
     @property
+    def is_foreign(self) -> bool:
+        """Whether somebody has made it by hand: all releases tag theirs with section and run."""
+        return self.folder.rpartition("/")[2] not in self.tags and not _values(self.tags, RUN)
+
+    @property
     def good(self) -> bool:
         """Whether nothing speaks against a restore of it."""
         return self.complete and not self.unsupported and self.verified is not False

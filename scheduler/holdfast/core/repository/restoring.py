@@ -207,6 +207,7 @@ def _found(repository: Repository, id_: str) -> Stored:
 def _last(work: Work, instance: Instance) -> Stored:
     places = map(instance.repository, (work.folder, *work.others))
     complete = [each for place in places for each in upkeep.listed(place) if each.complete]
+    complete = [each for each in complete if not each.is_foreign]
     if not complete:
         raise Failed("there is no backup yet that could be verified", Trouble.NO_SUCH_BACKUP)
     last = max(complete, key=lambda each: each.at)

@@ -5,6 +5,7 @@ import json
 
 import pytest
 
+from holdfast.core.records.catalog import Place, listing
 from holdfast.core.repository import caveats, manifest
 from holdfast.core.repository.caveats import Caveat, Noticed
 from holdfast.core.repository.trouble import Failed
@@ -157,3 +158,22 @@ def test_backups_of_a_killed_server_are_named_and_thinned_beside_the_last_clean_
         (True, ()),
         (False, ("server",)),
     ]
+
+
+def test_prune_knows_of_the_backups_of_the_other_sections_of_the_pod(db):
+    db.do(name="monthly", folder="shop/db-0/monthly")
+    db.do(keep=KEEP, prune="drop-logs", sections={"monthly": {"monthly": 12}})
+    kept = json.loads(db.asked[-1][1]["BACKUPS_KEPT"])
+    assert [(each["backup"], each["by_keep"]) for each in kept] == [
+        ("monthly", True),
+        ("nightly", True),
+    ]
+
+
+def test_a_snapshot_that_somebody_made_by_hand_is_neither_listed_nor_tested_nor_removed(db):
+    (backup,), id_ = db.backups(), db.own.save("mine", ["mine"], [b"a file"])
+    assert backup.short_id in db.do(Mode.VERIFY)
+    found = listing([(Place("archive", db.own.folder), db.own.snapshots())])
+    assert [each.id for each in (*found.backups, *found.incomplete)] == [backup.short_id]
+    db.do(keep=KEEP)
+    assert id_ in [each.short_id for each in db.backups()]
