@@ -300,16 +300,17 @@ class BackupWorld(World):
 
     def _restore_all(self) -> None:
         """COMPLETE: each backup that is listed, and has all its blocks, gives its data back."""
-        jobs = {}
+        jobs, made = {}, self.backups.made
+        readable = {id_ for id_, each in made.items() if self.backups.can_read(each)}
         for listed in self.operator.listing().backups:
-            work = self.backups.made[listed.id].job.work
+            work = made[listed.id].job.work
             work = work._replace(mode=Mode.RESTORE, backup_id=listed.id, timeout=0.0)
             jobs[listed.id] = Job(self.site, work, Content("spare"), Container())
         self._wait(TIMEOUT, lambda: all(job.code is not None for job in jobs.values()))
         for id_, job in jobs.items():
-            made = self.backups.made[id_]
-            restored = job.code == 0 and tuple(job.content.writes) == made.writes
-            if not restored and self.backups.exists(made) and self.backups.can_read(made):
+            restored = job.code == 0 and tuple(job.content.writes) == made[id_].writes
+            is_there = self.backups.exists(made[id_]) and self.backups.can_read(made[id_])
+            if not restored and is_there and id_ in readable:
                 self.judge.violate("COMPLETE", f"{id_} is listed, and cannot be restored")
 
     def close(self) -> None:

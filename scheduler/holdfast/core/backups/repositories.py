@@ -66,11 +66,12 @@ def emptied(found: Found, expected: set[Place]) -> list[Place]:
 
 def gone(found: Found, service: ServiceSpec, results: AllResults) -> Iterator[Unread]:
     """Yield the last backups that the records have as made, and that their folder lacks though it
-    was read. The `results` must be older than the listing."""
+    was read, or that only a former `to` has. The `results` must be older than the listing."""
     there = {place.folder for place in found.folders}
-    last_run: dict[str, int] = {}
+    last_run: dict[str, dict[str, int]] = {}
     for each in found.backups:
-        last_run[each.place.folder] = max(each.run, last_run.get(each.place.folder, 0))
+        runs = last_run.setdefault(each.place.folder, {})
+        runs[each.repository] = max(each.run, runs.get(each.repository, 0))
     for plan, (_, backup) in service.backups.items():
         made = [
             (each.good, name) for (of, name), each in results.items() if of == plan and each.good
@@ -79,12 +80,19 @@ def gone(found: Found, service: ServiceSpec, results: AllResults) -> Iterator[Un
             made = sorted(made, key=lambda each: each[0].run)[-1:]
         for good, name in made:
             folder = backup_folder(service.name, name, backup.name)
-            if good.backup_id and folder in there and last_run.get(folder, 0) < good.run:
+            having = [each for each, run in last_run.get(folder, {}).items() if run >= good.run]
+            if not good.backup_id or folder not in there or backup.repository in having:
+                continue
+            why = (
+                f"its last backup {good.backup_id} is GONE. Check that the storage has not lost"
+                " or rolled back files, and type `holdfast backup now`"
+            )
+            if having:
                 why = (
-                    f"its last backup {good.backup_id} is GONE. Check that the storage has not lost"
-                    " or rolled back files, and type `holdfast backup now`"
+                    f"its last backup is only in {having[0]}, and a restore of it needs"
+                    f" `to: {having[0]}`. Type `holdfast backup now`"
                 )
-                yield Unread(backup.repository, Trouble.NO_SUCH_BACKUP, why, name)
+            yield Unread(backup.repository, Trouble.NO_SUCH_BACKUP, why, name)
 
 
 class RepositoryTroubles:

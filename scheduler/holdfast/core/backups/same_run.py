@@ -7,6 +7,9 @@ from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.service.instance_names import type_and_index, type_of
 
+CLOCK_ERROR = 14 * 3600.0
+"""The clock of an agent may be wrong by so much: the largest offset of a time zone."""
+
 
 def began(backup: Backup) -> str:
     """Return when it began, in ISO 8601."""
@@ -78,6 +81,12 @@ def _of_run(instance: str, first: Backup, found: Found) -> Backup:
                 f" as {first.id}: {unread.why}"
             )
     earlier = next((each for each in reversed(before) if each.stored.good), None)
+    if earlier is not None and earlier.run > first.run > 0 and first.at - earlier.at < CLOCK_ERROR:
+        raise CannotRestore(
+            f"backup {earlier.id} of {instance} seems to be older than {first.id}, but is of a"
+            " later run: the clock of an agent may have been wrong. Choose the run by the id of"
+            f" a backup of {instance} in `holdfast backup list`"
+        )
     if earlier is not None and not _counts_differ(earlier, first):
         return earlier
     if first.manifest is not None and first.manifest.for_all:

@@ -126,6 +126,8 @@ def _time_out(book: RunBook, name: str, result: Result, now: float) -> None:
     words = f"it was not complete after {duration(result.deadline - result.began)} (`timeout`)"
     if _launched(book, name, result) is not None:
         end_task(book.ledger, name, book.task, words, now)
+        if book.backup.after and not book.verifies:  # or the task would have ended by itself
+            words += f". `after` has NOT ended, so {name} may still be locked or paused"
     _fail(book, name, result, Trouble.TIMED_OUT, words, now)
 
 

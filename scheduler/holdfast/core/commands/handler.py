@@ -287,6 +287,11 @@ class CommandHandler:
             self._gate.checks.done(name)
             text += self._waits_for_writers(name)
         self._sweep(now)
+        notes += (
+            f"{name} is paused, and does not serve until `holdfast pod resume {name}`"
+            for name in restore.names
+            if name in ledger.paused
+        )
         return ". ".join((text, *restore.choice.notes, *notes))
 
     def _may_restore(self, command: ev.RestorePod, restore: Restore, now: float) -> list[str]:

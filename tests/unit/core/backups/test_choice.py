@@ -72,6 +72,12 @@ def test_one_that_missed_the_run_gets_its_last_good_backup_before_and_is_named()
         ids("10", day(1)[0], *day(2, count=3))
 
 
+def test_a_backup_of_a_later_run_is_not_taken_for_an_earlier_one_by_a_wrong_clock():
+    ahead = saved("a0", "db-0", AT + 600, run=1, count=2)
+    with pytest.raises(CannotRestore, match=r"b1 of db-1 .* later run: the clock"):
+        ids("a0", ahead, saved("b1", "db-1", AT, run=2, count=2))
+
+
 @pytest.mark.parametrize("old", [False, True])
 def test_the_same_number_under_other_records_or_in_another_installation_is_another_run(old):
     first = day(2, old=old)[0]

@@ -142,5 +142,7 @@ def test_a_last_backup_that_is_gone_is_named_unless_an_operator_deleted_it():
 
     assert missed(last, older) == []
     assert missed(older) == missed() == [f"its last backup {ID} is GONE"]
+    (moved,) = missed(replace(last, repository="former"))
+    assert "a restore of it needs `to: former`" in moved
     assert delete(world, Found((last, older)), last="db-0") == 200
     assert missed(older) == []

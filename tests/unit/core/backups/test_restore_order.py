@@ -333,3 +333,11 @@ def test_a_failed_restore_names_its_log_and_one_that_lost_attributes_says_so():
     world.step(after=70.0)
     (note,) = world.core.view(world.now).notes
     assert note.startswith("db-0 was restored. WARNING attributes-lost")
+
+
+def test_the_answer_names_an_instance_that_is_paused():
+    world = deployed()
+    world.order(ev.Verb.POD_PAUSE, "db-0", force=True)
+    world.settle(5)
+    give(world, force=True)
+    assert "until `holdfast pod resume db-0`" in str(answer(world))

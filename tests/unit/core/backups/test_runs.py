@@ -78,6 +78,14 @@ def test_without_a_schedule_the_turn_passes_by_the_earlier_duration():
     assert task(1) in world.settle(3, after=10.0).running()
 
 
+def test_a_try_that_outlasts_its_deadline_says_that_after_has_not_ended():
+    world = deployed(service("timeout: 1m, after: unlock", count=1))
+    world.order(ev.Verb.PLAN_START, PLAN)
+    started(world, 0)
+    world.settle(8, after=10.0)
+    assert "`after` has NOT ended, so db-0 may still be locked" in result(world, 0).words
+
+
 def test_a_try_ends_at_its_deadline_also_under_another_scheduler():
     world = deployed(service("timeout: 5m", count=1))
     world.order(ev.Verb.PLAN_START, PLAN)
