@@ -55,8 +55,8 @@ class RepositoryJudge(Watch):
     ) -> None:
         self.made: dict[str, Made] = {}
         self.is_in_use: Callable[[str, Job], bool] = lambda id_, by: False
-        self.is_whole_run: Callable[[int], bool] = lambda number: False
-        """Whether instances are restored together, and the records have a backup of each."""
+        self.is_whole_run: Callable[[Job], bool] = lambda job: False
+        """Whether instances are restored together, and the records have all of its run."""
         self._storage = storage
         self._violate = violate
         self._note = note
@@ -173,7 +173,7 @@ class RepositoryJudge(Watch):
         if not any(self._stands_in(other, made, by.began) for other in self.made.values()):
             name = f"{made.id} of {made.job.work.instance}"
             self._violate("KEEP", f"{name} is removed, and no other backup has its data")
-        elif self.is_whole_run(made.job.work.run) and not self._has_whole_run(made, by):
+        elif self.is_whole_run(made.job) and not self._has_whole_run(made, by):
             self._violate("KEEP", f"{made.id} is removed from the only run that has all instances")
 
     def _has_whole_run(self, made: Made, by: Job) -> bool:

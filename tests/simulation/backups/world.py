@@ -135,9 +135,9 @@ class BackupWorld(World):
             self._retired.add(path)
             self._get_other_data("", name)
 
-    def _is_whole_run(self, number: int) -> bool:
-        told = all((name, number) in self.runs.told_made for name in self.pod_names())
-        return told and self.settings.kind is Kind.SHARDS
+    def _is_whole_run(self, job: Job) -> bool:
+        told = all((name, job.work.run) in self.runs.told_made for name in self.pod_names())
+        return told and job.installation == self.installation and self.settings.kind is Kind.SHARDS
 
     def _is_in_use(self, id_: str, by: Job) -> bool:
         """Other faults may keep the command from the scheduler, or the kill from the agent. A kill

@@ -80,10 +80,13 @@ class _Trial:
         self.places: dict[str, Reservation] = {}
         self.refusals: dict[str, dict[str, Refusal]] = {name: {} for name in names}
         on_agent = {pool.agent_id: pool for pool in self._pools}
-        for held in filter(None, map(self._held.get, names)):
-            if (pool := on_agent.get(held.agent_id)) is not None:
+        for name in names:
+            held = self._held.get(name)
+            if held is not None and (pool := on_agent.get(held.agent_id)) is not None:
+                # No offer has shown yet what was reserved with a launch, but its tasks use it.
+                runs = any(task.running for task in ledger.pods[name].tasks)
                 free = pool.free(held.pre_reserved_role)
-                free.give_back(held.certain)
+                free.give_back(held.settled().certain if runs else held.certain)
                 pool.leave(free)
 
     def _grown(self, spec: PodSpec, name: str) -> PodSpec:

@@ -341,3 +341,15 @@ def test_the_answer_names_an_instance_that_is_paused():
     world.settle(5)
     give(world, force=True)
     assert "until `holdfast pod resume db-0`" in str(answer(world))
+
+
+def test_an_instance_that_has_returned_to_its_volumes_has_the_room_that_it_leaves():
+    world = deployed(ONE.replace("port: 0", "port: 2000"), agents=1)
+    (former,), world.behaviour["nightly"] = world.volumes("db-0"), ENDS
+    restore_backup(world)
+    world.until(lambda: is_restored(world))
+    world.step(ev.RestoreVolume(former.id))
+    world.until(lambda: world.volumes("db-0") == (former,) and is_restored(world))
+    world.behaviour["nightly"] = RUNS
+    give(world, room=Room((offer(1, cpus=0, ports=(2001, 3000)),)))
+    assert work(world).mode is Mode.CHECK_RESTORE
