@@ -246,6 +246,8 @@ class Connection:
 
         from holdfast.http_session import CONNECT_SECONDS
 
+        if "" in path:
+            raise NotFound("A name or id in the command is empty. Is a variable not set?")
         url = "/".join([self.url, "v1", *(quote(part, safe="") for part in path)])
         with open_session(url, self._access) as session:
             try:

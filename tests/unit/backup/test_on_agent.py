@@ -282,6 +282,17 @@ def test_a_trial_that_fails_without_fault_of_the_backup_condemns_none(archive):
     assert [each.verified for each in archive.backups()] == [True], "it was restored"
 
 
+@pytest.mark.slow
+def test_a_trial_changes_nothing_behind_the_links_of_the_service(archive, tmp_path_factory):
+    disk = tmp_path_factory.mktemp("disk")
+    (disk / "log").write_text("live")
+    (archive.folder / "data/wal").symlink_to(disk)
+    assert archive.run(snapshot="stop") == ""
+    told = archive.run(mode=Mode.VERIFY, snapshot="stop", verify="echo trial >>data/wal/log")
+    assert "Read-only file system" in told
+    assert (disk / "log").read_text() == "live"
+
+
 def test_a_trial_reaches_no_file_of_the_service_through_proc(archive):
     (archive.folder / "data/live").touch()
     assert archive.run("echo one") == ""

@@ -7,6 +7,7 @@ from holdfast.core import events as ev
 from holdfast.core.repository.trouble import Trouble
 from holdfast_cli import restore, watch
 from holdfast_cli.connection import Reply
+from holdfast_cli.main import main
 from tests.unit.api.pictures import Source
 from tests.unit.api.serving import client_of
 from tests.unit.core.backups.saved import restore_backup, saved
@@ -112,6 +113,11 @@ def test_a_restore_that_another_command_replaces_is_no_success(monkeypatch, othe
     monkeypatch.setattr(watch, "sleep", meanwhile)
     result = scheduler.restore("--yes", "--watch", "--timeout", "30")
     assert (result.exit_code, told in result.stderr) == (6, True)
+
+
+def test_an_empty_id_is_named_and_nothing_is_sent():
+    result = CliRunner().invoke(main, ["--url", "http://127.0.0.1:1", "restore", "", "--yes"])
+    assert (result.exit_code, "is empty" in result.stderr) == (4, True)
 
 
 def test_an_empty_time_is_warned_of():

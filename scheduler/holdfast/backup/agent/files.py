@@ -10,7 +10,7 @@ import os
 import re
 import shlex
 from contextlib import suppress
-from typing import Iterator, Sequence
+from typing import Iterable, Iterator, Sequence
 
 from holdfast.backup.agent import clone, half_restored
 from holdfast.backup.agent.container import SANDBOX
@@ -84,8 +84,24 @@ def has_files(volumes: Sequence[str]) -> bool:
 def links_out(volumes: Sequence[str]) -> Iterator[str]:
     """Yield `LINK -> TARGET` for the links whose targets are in none of the volumes, except those
     to devices."""
+    for link, target, _ in _leading_out(volumes, _links_in(volumes)):
+        yield "".join(c if c.isprintable() else "?" for c in f"{link} -> {target}")
+
+
+def reached_by_links(volumes: Sequence[str]) -> list[str]:
+    """Return the real paths outside the volumes to which links there or in the sandbox lead."""
+    links = [*_links_in(volumes), *(each.path for each in os.scandir() if each.is_symlink())]
+    return sorted({real for _, _, real in _leading_out(volumes, links)})
+
+
+def _links_in(volumes: Sequence[str]) -> Iterator[str]:
+    return (each.path for volume in volumes for each in _entries(volume) if each.is_symlink())
+
+
+def _leading_out(volumes: Sequence[str], links: Iterable[str]) -> Iterator[tuple[str, str, str]]:
+    """Yield each such link with its target, as it is written and as a real path."""
     saved = tuple(os.path.join(os.path.realpath(volume), "") for volume in volumes)
-    for link in (each.path for volume in volumes for each in _entries(volume) if each.is_symlink()):
+    for link in links:
         with suppress(FileNotFoundError):
             target = os.readlink(link)
             if target.startswith(("/dev/", "/proc/")) and not target.startswith("/dev/shm/"):
@@ -93,4 +109,4 @@ def links_out(volumes: Sequence[str]) -> Iterator[str]:
             in_image = target.startswith(f"{SANDBOX}/")
             real = os.path.realpath(os.path.relpath(target, SANDBOX) if in_image else link)
             if not os.path.join(real, "").startswith(saved):
-                yield "".join(c if c.isprintable() else "?" for c in f"{link} -> {target}")
+                yield link, target, real

@@ -158,7 +158,7 @@ class OnAgent:
                 _must_fit(length)
             stand_in(place, self._volumes)
             environment = {**self._environment, ON_TRIAL: "true"}
-            isolate = isolated(place, self._volumes)
+            isolate = isolated(place, self._volumes, files.reached_by_links(self._volumes))
             yield Volumes(self._volumes, environment, self._told, self._lines, isolate, place)
 
 

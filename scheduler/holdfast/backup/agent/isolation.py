@@ -82,16 +82,17 @@ def _is_plain(found: os.stat_result) -> bool:
     return any(kind(found.st_mode) for kind in (stat.S_ISREG, stat.S_ISDIR, stat.S_ISLNK))
 
 
-def isolated(place: str, volumes: Sequence[str]) -> Callable[[], None]:
+def isolated(place: str, volumes: Sequence[str], linked: Sequence[str]) -> Callable[[], None]:
     """Return what to call in a new process before it becomes the command.
 
-    It has the folder `place`, made by `stand_in`, instead of this one. All that it starts ends with
-    it. If the machine does not allow that, the process ends with the exit code NOT_ISOLATED.
+    It has the folder `place`, made by `stand_in`, instead of this one, and cannot change the
+    `linked` paths, where the service has files, too. All that it starts ends with it. If the
+    machine does not allow that, the process ends with the exit code NOT_ISOLATED.
     """
 
     def isolate() -> None:
         try:
-            is_root = _isolate(place, volumes)
+            is_root = _isolate(place, volumes, linked)
             _become_first()
             _own_proc(is_root)
         except OSError as error:
@@ -110,7 +111,7 @@ def _own_proc(is_root: bool) -> None:
             raise
 
 
-def _isolate(place: str, volumes: Sequence[str]) -> bool:
+def _isolate(place: str, volumes: Sequence[str], linked: Sequence[str]) -> bool:
     """Return whether this was possible without another user namespace, as it is only for root."""
     uid, gid = os.getuid(), os.getgid()
     is_root: bool = libc.unshare(NAMESPACES) == 0
@@ -121,6 +122,10 @@ def _isolate(place: str, volumes: Sequence[str]) -> bool:
         _write("/proc/self/gid_map", f"{gid} {gid} 1")
     mount("none", "/", MS_REC | MS_PRIVATE)  # from now on nobody else sees what is mounted
     sandbox, place = os.getcwd(), os.path.abspath(place)
+    for path in linked:
+        overlaps = os.path.commonpath((path, sandbox)) in (path, sandbox)  # the stand-in is there
+        if os.path.exists(path) and not overlaps and path not in PLACES_OF_SOCKETS:
+            _show(path, path)
     for entry in os.scandir(sandbox):
         copy = os.path.join(place, entry.name)
         if entry.name in _own(volumes) or entry.is_symlink() or _is_copied(entry):

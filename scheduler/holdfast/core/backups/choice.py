@@ -330,6 +330,9 @@ def _left_out(pod: PodSpec, backup: Backup) -> list[str]:
     if added := [each.path for each in pod.volumes if each.path not in saved]:
         result = "It starts EMPTY" if made.unpacks else "It has only what `restore` writes there"
         told.append(f"Backup {backup.id} was made without the volume {', '.join(added)}. {result}")
+    if made.links_out:
+        links = ", ".join(made.links_out)
+        told.append(f"Backup {backup.id} does not have what is behind the links {links}")
     if made.method == FILES and (others := writable_mounts(pod)):
         told.append(f"Backup {backup.id} does not have {', '.join(others)}, which is NOT restored")
     return told
