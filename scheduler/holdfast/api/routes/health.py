@@ -20,6 +20,7 @@ from holdfast.core.records.step_status import keeps_failing
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.tasks.cause import how_failed
 from holdfast.core.view import View
+from holdfast.service.model import trial_plan
 
 router = new_router("monitoring")
 
@@ -147,6 +148,8 @@ def _failed_backup(view: View, left: list[Plan]) -> str:
     active = {plan.name for plan in view.plans if not plan.interrupted}
     told = [text for what, text in view.backup_failures.items() if what.plan in active]
     told += [f"{plan.name} has failed: {plan.errors[0]}" for plan in left if plan.errors]
+    tests = {trial_plan(backup.name) for _, backup in view.service.backups.values()} & active
+    told += [text for what, text in view.backup_faults.items() if what.plan in tests]
     return next(iter(told), "")
 
 

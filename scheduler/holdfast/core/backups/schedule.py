@@ -17,7 +17,7 @@ from holdfast.core.records.backups import BackupOf, BackupRecord, Trial
 from holdfast.core.records.backups_in_use import suspended
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.runs import ResultCode, RunLog
+from holdfast.core.records.runs import Result, ResultCode, RunLog
 from holdfast.service.schedule import next_time
 
 LOOK_SECONDS = 60.0
@@ -148,8 +148,26 @@ def _with_results(record: BackupRecord, book: RunBook) -> BackupRecord:
             if known.good is not None and known.good.began > made.get(name, 0.0):
                 made[name] = known.good.began
         elif last is not None and (name not in trials or last.began >= trials[name].at):
-            if last.code is ResultCode.VERIFIED:
+            alike = list(trials) if book.backup.member else [name]
+            before = max((trials[n] for n in alike if n in trials), key=_at, default=Trial(0.0))
+            if last.trouble in OF_THE_BACKUP and last.code is not ResultCode.VERIFIED:
+                which = before.fault.subject if before.fault else last.backup_id
+                trials[name] = Trial(last.began, Cause(CauseCode.TRIAL_FAILED, last.words, which))
+            elif last.code is ResultCode.VERIFIED and _clears(book, name, last, before.fault):
                 trials[name] = Trial(last.began)
-            elif last.trouble in OF_THE_BACKUP:
-                trials[name] = Trial(last.began, Cause(CauseCode.TRIAL_FAILED, last.words))
     return replace(record, made=made, trials=trials)
+
+
+def _at(trial: Trial) -> float:
+    return trial.at
+
+
+def _clears(book: RunBook, name: str, passed: Result, fault: Cause | None) -> bool:
+    """Return whether a test speaks for what has failed before: that of an older backup does not.
+    The subject of the fault is the backup that an operator had chosen."""
+    if fault is None or passed.backup_id in ("", fault.subject):
+        return True
+    makers = book.names() if book.backup.member else [name]
+    known = filter(None, (book.ledger.results.get((book.task, each)) for each in makers))
+    last = max(filter(None, (each.good for each in known)), key=lambda r: r.run, default=None)
+    return last is None or last.backup_id in ("", passed.backup_id)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from holdfast.api.routes.health import health
+from holdfast.api.routes.health import _failed_backup, health
 from holdfast.core import events as ev
 from holdfast.core.plans.backup_runs import result_since
 from holdfast.core.records.plan import Status
@@ -264,6 +264,19 @@ def test_the_test_of_one_named_backup_stands_for_no_other():
     assert since(world, 2, 1, VERIFY).code is ResultCode.VERIFIED
     assert since(world, 2, 0, VERIFY) is None
     assert since(world, 1, 1, VERIFY).code is ResultCode.CANCELLED
+
+
+def test_a_passed_test_of_an_older_backup_does_not_clear_the_failure_of_the_last():
+    world = deployed(service(count=1))
+    world.order(ev.Verb.PLAN_START, PLAN)
+    succeed(world, 0, "bbbbbbbb")
+    world.settle(2).order(ev.Verb.PLAN_START, VERIFY)
+    fail(world, 0, Trouble.DAMAGED)
+    for id_, is_failed in (("aaaaaaaa", True), ("bbbbbbbb", False)):
+        world.settle(2).order(ev.Verb.BACKUP_VERIFY, "db-0", backup="nightly", snapshot=id_)
+        succeed(world, 0)
+        view = world.settle(3).core.view(world.now)
+        assert (bool(view.backup_faults), bool(_failed_backup(view, []))) == (is_failed, is_failed)
 
 
 def test_a_new_backup_does_not_hide_that_an_instance_began_empty():
