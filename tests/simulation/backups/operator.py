@@ -34,8 +34,8 @@ class Operator:
 
     def __init__(self, world: "BackupWorld") -> None:
         self.processes: list[Process] = []
-        self.restoring: dict[str, tuple[float, Future[Reply]]] = {}
-        """By backup, when its restore was last typed, and the answer."""
+        self.restoring: dict[str, tuple[float, Future[Reply], object]] = {}
+        """By backup, when its restore was last typed, the answer, and the scheduler that got it."""
         self._world = world
         self._stopped = False
         self._starts = 0
@@ -139,7 +139,7 @@ class Operator:
             all=POD if world.is_together else "",
             until=world.newest.view.at + ANSWER_SECONDS,
         )
-        self.restoring[backup.id] = world.clock.now, answer
+        self.restoring[backup.id] = world.clock.now, answer, world.newest
 
     def _room(self) -> Room:
         """Return what the master says that the agents have left."""

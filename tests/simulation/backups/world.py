@@ -142,14 +142,14 @@ class BackupWorld(World):
     def _is_in_use(self, id_: str, by: Job) -> bool:
         """Other faults may keep the command from the scheduler, or the kill from the agent. A kill
         that has arrived in time takes some seconds, which no scheduler can shorten."""
-        typed, answer = self.operator.restoring.get(id_, (None, None))
+        typed, answer, scheduler = self.operator.restoring.get(id_, (None, None, None))
         if typed is None or not self.calm_since < typed < self.clock.now - KILL_SECONDS:
             return False
         if by.told_to_end <= typed + KILL_SECONDS:
             self.seen.add("a removal while the kill is under way")
             return False
         sources = (pod.source.snapshot for pod in self.pods.values() if pod.source)
-        return not answer.done() or id_ in sources
+        return (not answer.done() and scheduler is self.newest) or id_ in sources
 
     def _serves(self, id_: str) -> bool:
         return any(a.reachable and id_ in a.tasks and a.tasks[id_].alive for a in self.agents)
