@@ -26,6 +26,9 @@ from holdfast_executor.contract.launch import TaskLaunch
 MOST_STEPS = 100
 """So many steps of a command are watched for a failure that the shell passes over."""
 
+CLEAN_UP_SECONDS = 8
+"""The time in which a test restore that is stopped deletes its copy of the data."""
+
 _PYTHON = ("exec", "python3", "-IS", "-c")
 
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.core.launch import secrets as confidential
-from holdfast.core.launch.backup import NO_FACTS, BackupFacts, as_backup
+from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts, as_backup
 from holdfast.core.launch.containers import executor_container, task_container
 from holdfast.core.launch.executor_release import (
     RELEASE_0_2_0,
@@ -17,6 +17,8 @@ from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.records.half_restored import RESTORE_LABEL, made_for, source_to_text
 from holdfast.core.records.pods import Pod, Reservation, Task
+from holdfast.core.records.turns import mode_of
+from holdfast.core.repository.work import Mode
 from holdfast.mesos.operations import as_labels
 from holdfast.service.encode import backup_features
 from holdfast.service.model import (
@@ -198,7 +200,9 @@ def executor_info(
 def _task(
     launch: Launch, spec: TaskSpec, task: Task, ports: Mapping[str, int], executor: Json
 ) -> Json:
-    wanted = launch.spec.resources(spec)
+    wanted, grace = launch.spec.resources(spec), spec.kill_grace_period
+    if spec.backup is not None and mode_of(launch.pod, task, spec.backup) is Mode.VERIFY:
+        grace = max(grace, CLEAN_UP_SECONDS)
     info: Json = {
         "name": f"{launch.spec.type}-{launch.pod.index}-{spec.name}",
         "task_id": {"value": task.id},
@@ -210,7 +214,7 @@ def _task(
             launch.reservation.host_ports & set(ports.values()),
         ),
         "executor": executor,
-        "kill_policy": {"grace_period": {"nanoseconds": spec.kill_grace_period * NANOSECONDS}},
+        "kill_policy": {"grace_period": {"nanoseconds": grace * NANOSECONDS}},
         "labels": as_labels({**spec.labels, **_labels(launch, task)}),
     }
     limits = _limits(wanted.limits)

@@ -279,6 +279,14 @@ def test_a_passed_test_of_an_older_backup_does_not_clear_the_failure_of_the_last
         assert (bool(view.backup_faults), bool(_failed_backup(view, []))) == (is_failed, is_failed)
 
 
+def test_a_test_restore_has_time_to_delete_its_copy_when_it_is_killed():
+    world = deployed(service(count=1))
+    world.order(ev.Verb.PLAN_START, VERIFY)
+    started(world, 0)
+    _, running = world._find(task(0))
+    assert running.info["kill_policy"]["grace_period"]["nanoseconds"] == 8 * 10**9
+
+
 def test_a_new_backup_does_not_hide_that_an_instance_began_empty():
     world = deployed(service(count=1))
     world.behaviour["nightly"] = ENDS
