@@ -1,5 +1,6 @@
 """Routes that list, show and delete backups."""
 
+from functools import partial
 from typing import Annotated, Any, cast
 
 from fastapi import HTTPException, Query, Response
@@ -14,6 +15,7 @@ from holdfast.core.backups.deletion import not_listed
 from holdfast.core.backups.repositories import emptied, gone, recorded, why_unread, with_vanished
 from holdfast.core.records.catalog import Backup, Found
 from holdfast.core.repository.trouble import Failed
+from holdfast.service.model import ServiceSpec
 
 router = new_router("backups")
 
@@ -165,7 +167,14 @@ async def find(context: Context) -> Found:
     """Read the repositories of the service, which can take some seconds."""
     view = context.view
     found = await run_in_threadpool(context.find_backups, view.service, "")
+    found = found.preferring(partial(_is_in_use, view.service))
     return with_vanished(found, recorded(view.service, view.backups))
+
+
+def _is_in_use(service: ServiceSpec, backup: Backup) -> bool:
+    """Return whether its section of svc.yml writes to its repository."""
+    sections = ((each.name, each.repository) for _, each in service.backups.values())
+    return (backup.name, backup.repository) in sections
 
 
 @router.get("/backups", responses={200: ok(BackupsBody)})
@@ -209,7 +218,8 @@ async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Re
     undone. Refused while an instance is restored from it."""
     store = context.backup_store
     async with store.deleting[context.view.service.name]:
-        found = await find(context)
+        service = context.view.service
+        found = (await find(context)).preferring(lambda each: not _is_in_use(service, each))
         backup = _pick(found, id)
         stored = await _journal(
             context,
@@ -226,7 +236,9 @@ async def delete_backup(context: Current, id: BackupId, last: Last = None) -> Re
             await _journal(context, ev.DeleteBackup(id, failure=why), why)
             raise HTTPException(409, why) from None
     room = f" Its room becomes free with the next deletion in its folder: {left}." if left else ""
-    return as_json({"message": f"Backup {id} of {backup.instance} was deleted.{room}"})
+    copies = [each.repository for each in found.backups if each.id == id and each is not backup]
+    where = f" from {backup.repository}. Its copy in {', '.join(copies)} stays" if copies else ""
+    return as_json({"message": f"Backup {id} of {backup.instance} was deleted{where}.{room}"})
 
 
 async def _journal(context: Context, command: ev.DeleteBackup, unanswered: str) -> Answer:

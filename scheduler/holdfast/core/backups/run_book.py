@@ -111,7 +111,9 @@ class RunBook:
         if (running := known.running) is not None:
             return Obstacle(ResultCode.BUSY, f"it is still busy with run {running.run}", True)
         for turn in ledger.turns.get(name, {}).values():
-            if turn.task == self.task or self.stops or self.pod.stops_for(turn.plan):
+            # The commands of two sections would share files in the sandbox, and locks.
+            both_save = turn.plan == turn.task and not self.verifies
+            if both_save or turn.task == self.task or self.stops or self.pod.stops_for(turn.plan):
                 return Obstacle(ResultCode.BUSY, f"it is busy with {turn.plan}", True)
         if ledger.restores.is_to_stop(name) and removes(self.backup) and not self.verifies:
             return Obstacle(ResultCode.BUSY, "it is about to be restored", True)

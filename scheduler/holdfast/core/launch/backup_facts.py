@@ -38,10 +38,11 @@ def backup_facts(
     launched, turn = pod.task(task.name), ledger.turn_of(pod.name, task.name)
     if turn is not None and (launched is None or launched.run != turn.run):
         turn = None
+    of_all = bool(task.backup.member) or spec.min_serving_copies is not None
     own = backup_folder(ledger.service.name, pod.name, task.backup.name)
     return BackupFacts(
         count=next((s.count for s in ledger.service.pods if s.type == pod.type), spec.count),
-        data=_data(ledger, spec, pod, for_all=bool(task.backup.member)),
+        data=_data(ledger, spec, pod, of_all),
         witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
         timeout=_seconds_left(turn, now) if turn else 0.0,
         source=turn.source if turn else None,
@@ -88,10 +89,11 @@ def _seconds_left(turn: Turn, now: float) -> float:
     return max(1.0, left - REPORT_SECONDS)
 
 
-def _data(ledger: Ledger, spec: PodSpec, pod: Pod, for_all: bool) -> list[str]:
-    """Return the volumes whose data a backup of the instance has."""
+def _data(ledger: Ledger, spec: PodSpec, pod: Pod, of_all: bool) -> list[str]:
+    """Return the volumes whose data a backup of the instance has. They are those `of_all`
+    instances also if it is a part of a run that is restored as a whole."""
     ids = set(_volumes(ledger, spec, pod))
-    if for_all or not ids:  # a pod without a volume is a client of the others
+    if of_all or not ids:  # a pod without a volume is a client of the others
         specs = {
             each.type: each for each in ledger.service.pods if not ids or each.type == pod.type
         }

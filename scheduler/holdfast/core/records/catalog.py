@@ -1,7 +1,7 @@
 """The listing of a service's backups, as its repositories have them. It is never stored."""
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
 
 from holdfast.core.repository import retention
 from holdfast.core.repository.contents import Snapshot, Stored, backups_in
@@ -115,6 +115,12 @@ class Found:
     def with_id(self, id_: str) -> Backup | None:
         """Return the backup with that short id, complete or not."""
         return next((each for each in (*self.backups, *self.incomplete) if each.id == id_), None)
+
+    def preferring(self, is_first: Callable[[Backup], bool]) -> "Found":
+        """Return it with these copies before others of the same id: a repository may be a copy of
+        another one."""
+        ordered = sorted(self.backups, key=lambda each: (-each.at, each.id, not is_first(each)))
+        return replace(self, backups=tuple(ordered))
 
     def last_of_their_data(self) -> frozenset[str]:
         """Return the ids of the good backups whose data no later good one has.

@@ -36,9 +36,9 @@ class Manifest(NamedTuple):
     framework, `name` that of the section in `backups`, and `count` the number of instances of the
     `pod` type.
 
-    `data` names the volumes whose data this is: those of all instances if it is `for_all`.
-    `unpacks` says that no `restore` of svc.yml was needed. `notes` are what the service has noted,
-    such as the version of its server. `ended` is in seconds since the epoch.
+    `data` names the volumes whose data this is: those of all instances if it is `for_all`, or they
+    are restored together. `unpacks` says that no `restore` of svc.yml was needed. `notes` are what
+    the service has noted, such as the version of its server. `ended` is in seconds since the epoch.
 
     `had_files` says that the volumes were seen to have a file. `links_out` are the first links of
     saved volumes whose targets were not saved, as `LINK -> TARGET`. `killed` are the tasks that did

@@ -146,3 +146,13 @@ def test_a_last_backup_that_is_gone_is_named_unless_an_operator_deleted_it():
     assert "a restore of it needs `to: former`" in moved
     assert delete(world, Found((last, older)), last="db-0") == 200
     assert missed(older) == []
+
+
+def test_of_two_copies_of_a_backup_the_preferred_one_is_meant():
+    first = saved(ID)
+    found = Found((first, replace(first, repository="second")))
+    for name in ("archive", "second"):
+        assert (
+            found.preferring(lambda each, name=name: each.repository == name).with_id(ID).repository
+            == name
+        )

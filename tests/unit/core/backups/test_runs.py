@@ -287,6 +287,22 @@ def test_a_test_restore_has_time_to_delete_its_copy_when_it_is_killed():
     assert running.info["kill_policy"]["grace_period"]["nanoseconds"] == 8 * 10**9
 
 
+def test_two_sections_take_turns_in_one_instance():
+    world = deployed(service(count=1) + "  offsite: {pod: db, to: archive, command: a, restore: b}")
+    world.order(ev.Verb.PLAN_START, PLAN)
+    world.order(ev.Verb.PLAN_START, "backup-offsite")
+    assert "db-0-backup-offsite" not in world.settle(20).running()
+    succeed(world, 0)
+    world.until(lambda: "db-0-backup-offsite" in world.running(), 40)
+
+
+def test_a_backup_of_instances_that_go_back_together_is_of_all_their_volumes():
+    """So all of a run stays when one of them is replaced or removed."""
+    world = deployed(service().replace("count: 2", "count: 2\n    min-serving-copies: 1"))
+    world.order(ev.Verb.PLAN_START, PLAN)
+    assert set(started(world, 0).data) == {world.volumes(f"db-{n}")[0].id for n in (0, 1)}
+
+
 def test_a_new_backup_does_not_hide_that_an_instance_began_empty():
     world = deployed(service(count=1))
     world.behaviour["nightly"] = ENDS
