@@ -61,7 +61,7 @@ class StopJudge:
                 del self._down[name]
             if old is None or old.dead or old.stopping is not None:
                 continue
-            if new is not None and has_code(new.stopping, CauseCode.FOR_BACKUP):
+            if new and new.id == old.id and has_code(new.stopping, CauseCode.FOR_BACKUP):
                 self._stopped_for_backup(pod, new.id)
             elif pod.source and _volume(former) != _volume(pod) and old.running:
                 forced = any(p.source and p.source.snapshot in self.forced for p in pods.values())

@@ -1,13 +1,13 @@
 """Decides the next action for one pod instance. Pure: a record and some work in, one action out."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from holdfast.core.launch.executor_release import lacks_in_words
 from holdfast.core.plans.older_executor import Lack, executor_lack
 from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_under_way
+from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_spared, is_under_way
 from holdfast.core.tasks.cause import how_failed
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed
@@ -81,6 +81,10 @@ def next_move(work: Work, pod: Pod | None, former: PodSpec | None, now: float) -
 
     `former` is the pod as its live tasks were launched.
     """
+    if pod is not None and pod.spared and not work.recovers:
+        # They have no record, but their work is in the data, as after a restore.
+        spared = [n for n in work.known if is_spared(work.spec.task(n), pod, work.aim)]
+        work = replace(work, tasks=tuple(n for n in work.tasks if pod.task(n) or n not in spared))
     if pod is None or not pod.tasks:
         return _start(work, pod, work.known, now) if work.known else None
     if any(task.uncertain for task in pod.tasks):

@@ -353,3 +353,18 @@ def test_an_instance_that_has_returned_to_its_volumes_has_the_room_that_it_leave
     world.behaviour["nightly"] = RUNS
     give(world, room=Room((offer(1, cpus=0, ports=(2001, 3000)),)))
     assert work(world).mode is Mode.CHECK_RESTORE
+
+
+@pytest.mark.parametrize("goal", ["ONCE", "FINISH"])
+def test_what_prepares_empty_volumes_does_not_run_on_restored_ones_at_the_next_update(goal):
+    init = f"    tasks:\n      init: {{goal: {goal}, cmd: format, cpus: 0.1, memory: 32}}"
+    svc_yml = ONE.replace("    tasks:", init)
+    world = World(model(svc_yml), 2)
+    world.behaviour.update(init=ENDS, nightly=ENDS)
+    world.until(lambda: world.status() is Status.COMPLETE)
+    restore_backup(world)
+    world.until(lambda: is_restored(world))
+    world.forget()
+    world.start(model(svc_yml.replace("cmd: serve", "cmd: serve more")))
+    world.settle(20)
+    assert (world.status(), world.names_launched()) == (Status.COMPLETE, ["db-0-server"])
