@@ -124,3 +124,7 @@ def test_a_backup_is_restored_though_its_index_is_lost(monkeypatch):
     assert is_restored()
     monkeypatch.setattr(damage, "mend_index", lambda repository, backup: False)
     assert not is_restored()
+
+
+def test_a_member_that_said_no_has_made_no_backup_also_if_the_method_changes_meanwhile():
+    assert run(207715, [Fault(41.97, "change_method", 9656)], service=BACKUPS).violations == ()

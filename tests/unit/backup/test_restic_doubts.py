@@ -205,3 +205,12 @@ def test_a_storage_that_refuses_to_delete_is_not_called_unreachable(archive, res
         failure = failure_of(upkeep.remove, folder, upkeep.listed(folder))
     assert re.match("the storage (refuses to|did not) delete", str(failure))
     assert list(archive.place.glob(f"snapshots/{id_}*"))
+
+
+def test_files_that_failed_writes_have_left_among_the_keys_are_named(tmp_path):
+    archive = Archive(tmp_path)
+    (key,) = (archive.place / "keys").iterdir()
+    for number in range(22):
+        shutil.copy(key, key.with_name(f"{number:064}-tmp-{number}"))
+    archive.use(f"{tmp_path}/archive", RESTIC_PASSWORD="the-new-one")
+    assert "Delete those with `-tmp-`" in str(failure_of(archive.restic().snapshots))

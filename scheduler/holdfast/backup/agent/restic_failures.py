@@ -106,6 +106,11 @@ def may_not_delete(ended: Ended) -> bool:
     return _NO_DELETING.search(ended.errors) is not None
 
 
+def has_many_keys(ended: Ended) -> bool:
+    """Return whether restic has given up before it had tried all files in `keys`."""
+    return "maximum number of keys reached" in ended.errors
+
+
 def has_other_key(ended: Ended) -> bool:
     """Return whether the password has opened a key, and that key does not open `config`."""
     return ended.code == FAILURE and _OTHER_KEY.search(_plain(ended.errors)) is not None

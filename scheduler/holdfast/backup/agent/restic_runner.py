@@ -103,6 +103,9 @@ class Runner:
             return denial
         trouble = failures.trouble_of(ended) or otherwise
         words = self.words(ended)
+        if failures.has_many_keys(ended):
+            why = "restic tries only 20 files in `keys`. Delete those with `-tmp-` in their name"
+            return Failed(f"{why}, which failed writes have left", trouble)
         if failures.may_not_delete(ended):
             why = "the storage refuses to delete. Is it append-only, or do the credentials lack"
             return Failed(f"{why} that right? ({words})", trouble)

@@ -72,7 +72,8 @@ def follow(book: RunBook, checks: BackupChecks, name: str, at_work: float, now: 
     if not result.began and (task is not None or stopped):
         began = task.launched if task is not None else now
         result = replace(result, began=began, deadline=began + book.timeout)
-        if book.stops and book.backup.member:  # the check has asked it, and it may need the server
+        # The check has asked `member`, which may need the server. A task from before asks itself.
+        if book.stops and book.backup.member and task is None:
             result = replace(result, anyone=True)
         book.put(book.known(name), result)
         set_turn(book, name, result)

@@ -169,7 +169,7 @@ def whole_runs(log: RunLog, own: InstanceResults, others: Sequence[InstanceResul
             found.append(run.number)
             if not codes:
                 return found
-    return found + sorted(each.good.run for each in others if each.good)[:1]
+    return found + sorted(each.good.run for each in (own, *others) if each.good)[:1]
 
 
 AllResults = Mapping[tuple[str, str], InstanceResults]

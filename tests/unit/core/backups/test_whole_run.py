@@ -35,3 +35,8 @@ def test_the_last_whole_run(own, other, good, whole):
     runs = tuple(Run(FIRST + number, "", True, 0.0, 2) for number in range(len(own)))
     log = RunLog("nightly", 0.0, runs)
     assert whole_runs(log, results("db-0", own), [results("db-1", other, good)]) == whole
+
+
+def test_an_instance_that_has_long_been_failing_keeps_the_run_that_the_others_have_kept_for_it():
+    log = RunLog("nightly", 0.0, (Run(FIRST, "", True, 0.0, 2),))
+    assert whole_runs(log, results("db-0", "?", 7), [results("db-1", "-", 8)]) == [7]
