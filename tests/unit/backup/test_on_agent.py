@@ -82,6 +82,25 @@ def test_a_restore_fails_with_its_command_or_without_its_backup(archive):
 
 
 @pytest.mark.slow
+def test_a_daemon_of_restore_gets_the_time_to_write_its_data(archive):
+    server = "trap 'sleep 0.3; mv fed data/rows; exit' TERM; touch up; while :; do sleep 1; done"
+    restore = f"""cat >fed\n(setsid sh -c "{server}" &)\nuntil [ -e up ]; do sleep 0.1; done"""
+    assert archive.run("echo rows") == archive.restore(restore) == ""
+    assert (archive.folder / "data/rows").read_text() == "rows\n"
+
+
+@pytest.mark.slow
+@needs_root
+def test_read_only_folders_of_a_failed_restore_or_a_test_are_removed(archive):
+    as_a_user = {"wrapper": ("setpriv", "--bounding-set=-dac_override")}
+    restore = "mkdir data/fixed; cat >data/fixed/rows; chmod 555 data/fixed"
+    assert archive.run("echo rows") == archive.verify(restore, **as_a_user) == ""
+    assert not list((archive.folder / ".holdfast-backup").glob("trial*"))
+    assert "exit code 3" in archive.restore(f"{restore}; exit 3", **as_a_user)
+    assert archive.restore(restore, **as_a_user) == ""
+
+
+@pytest.mark.slow
 def test_a_backup_stays_complete_when_restic_gives_it_another_id(archive):
     assert archive.run("echo rows") == archive.verify() == ""
     (first,) = archive.backups()

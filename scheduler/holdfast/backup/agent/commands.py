@@ -59,7 +59,11 @@ def remove(path: str) -> None:
     """Remove a folder with its content, or a file or link, if there is one."""
     with suppress(FileNotFoundError):
         if stat.S_ISDIR(os.lstat(path).st_mode):
-            shutil.rmtree(path)
+            try:
+                shutil.rmtree(path)
+            except PermissionError:  # only root can empty a folder that is read-only
+                subprocess.run(("chmod", "-R", "u+rwX", "--", path), check=False)
+                shutil.rmtree(path)
         else:
             os.unlink(path)
 

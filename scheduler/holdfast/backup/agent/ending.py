@@ -77,17 +77,23 @@ def finish() -> None:
     _State.raised = True
 
 
-def kill_below(ancestor: int) -> None:
-    """Kill the descendants of a process."""
+def descendants(ancestor: int) -> list[int]:
+    """Return those of a process that have not ended, each after its parent."""
     children: dict[int, list[int]] = {}
     for name in filter(str.isdigit, os.listdir("/proc")):
-        with suppress(OSError, IndexError), open(f"/proc/{name}/stat", "rb") as file:
-            children.setdefault(int(file.read().rpartition(b")")[2].split()[1]), []).append(
-                int(name)
-            )
+        with suppress(OSError, ValueError), open(f"/proc/{name}/stat", "rb") as file:
+            state, parent, *more = file.read().rpartition(b")")[2].split()
+            if state != b"Z" or more[15] != b"1":  # other threads may outlive the first
+                children.setdefault(int(parent), []).append(int(name))
     found = children.pop(ancestor, [])
     for pid in found:
         found += children.pop(pid, [])
+    return found
+
+
+def kill_below(ancestor: int) -> None:
+    """Kill the descendants of a process."""
+    for pid in descendants(ancestor):
         with suppress(ProcessLookupError, PermissionError):
             os.kill(pid, signal.SIGKILL)
 

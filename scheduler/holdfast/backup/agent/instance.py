@@ -7,14 +7,13 @@ from __future__ import annotations
 
 import os
 import shlex
-import shutil
 import subprocess
 import sys
 import time
 from contextlib import ExitStack, contextmanager
 from typing import Callable, Iterator, Mapping, Sequence
 
-from holdfast.backup.agent import files, half_restored, notes
+from holdfast.backup.agent import files, half_restored, leftovers, notes
 from holdfast.backup.agent.clone import cloned
 from holdfast.backup.agent.commands import (
     FOLDER,
@@ -45,6 +44,9 @@ FILLED_AT_MOST = 0.8
 """The part of the free disk that a test restore may take."""
 
 LONGEST_LINK = 300
+
+REMOVE = "rm -rf {0} 2>/dev/null || {{ chmod -R u+rwX {0}; rm -rf {0}; }}"
+"""Only root can empty a folder that is read-only."""
 
 
 class OnAgent:
@@ -144,7 +146,11 @@ class OnAgent:
     def restoring(self) -> Iterator[Target]:
         backup = self._environment.get(ENV_RESTORES, "")
         half_restored.begin(self._volumes, backup)
-        yield Volumes(self._volumes, self._environment, self._told, self._lines)
+        with leftovers.ended_after() as killed:
+            yield Volumes(self._volumes, self._environment, self._told, self._lines)
+        if killed:
+            words = f"{len(killed)} did not end within {leftovers.GRACE_SECONDS:g} s of SIGTERM"
+            self._noticed.append(Noticed(Caveat.LEFT_RUNNING, words))
         half_restored.complete(self._volumes, backup)
 
     @contextmanager
@@ -152,8 +158,8 @@ class OnAgent:
         place = os.path.join(FOLDER, f"trial-{self._work.name}")
         with ExitStack() as later:
             lock = later.enter_context(alone(self._work.name))
-            later.enter_context(undone(f"rm -rf {shlex.quote(place)}", NO_IMAGE, lock))
-            shutil.rmtree(place, ignore_errors=True)
+            later.enter_context(undone(REMOVE.format(shlex.quote(place)), NO_IMAGE, lock))
+            remove(place)
             if self._volumes:
                 _must_fit(length)
             stand_in(place, self._volumes)

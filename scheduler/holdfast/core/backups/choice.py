@@ -253,7 +253,7 @@ def _checked(
     wanted = _parse_time(time) if time else None
     for backup in chosen.values():
         _refuse_unusable(backup)
-        told += _failed_test(backup, force)
+        told += _misplaced(backup, force) + _failed_test(backup, force)
         if lines := backup.stored.failed_lines:
             told.append(
                 f"Backup {backup.id} of {backup.instance} may LACK data: {', '.join(lines)} failed"
@@ -262,7 +262,7 @@ def _checked(
         if killed := backup.stored.killed:
             told.append(
                 f"Backup {backup.id} of {backup.instance} is as after a CRASH: {', '.join(killed)}"
-                " was killed during its shutdown"
+                " was killed before it had ended"
             )
         told += _missing_volumes(pod, backup, force) + _left_out(pod, backup)
         command = _reader(spec, backup)
@@ -294,6 +294,17 @@ def _refuse_unusable(backup: Backup) -> None:
             f"{what} is damaged: the repository has lost parts of it. {another}, or bring its files"
             f" back and type `holdfast backup verify {backup.id}`"
         )
+
+
+def _misplaced(backup: Backup, force: bool | None) -> list[str]:
+    made = backup.manifest
+    if made is None or (maker := f"{made.pod}-{made.index}") == backup.instance:
+        return []
+    text = f"{backup.id} is in the folder of {backup.instance}, but has the data of {maker}"
+    if force:
+        return [f"Backup {text}"]
+    otherwise = "" if force is None else ", or add --force"
+    raise CannotRestore(f"backup {text}. Put each folder in its place{otherwise}")
 
 
 def _failed_test(backup: Backup, force: bool | None) -> list[str]:

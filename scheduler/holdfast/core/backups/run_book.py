@@ -124,6 +124,9 @@ class RunBook:
             return Obstacle(ResultCode.DOWN, why)
         if (task := ledger.pods[name].task(self.task)) is not None and not task.dead:
             return Obstacle(ResultCode.BUSY, f"its last {self.task} was killed, and has not ended")
+        for job in ledger.pods[name].tasks if self.stops else ():
+            if job.live and not job.paused and self.pod.ends(job.name):
+                return Obstacle(ResultCode.BUSY, f"a stop would break off its task {job.name}")
         if now < known.rests_until and not self.is_asked_for(name, run):
             left = duration(known.rests_until - now)
             return Obstacle(ResultCode.BUSY, f"the schedule does not stop it again for {left}")

@@ -10,6 +10,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.runs import InstanceResults, whole_runs
 from holdfast.core.records.turns import Turn
+from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.hosted import backup_folder, index_folder
@@ -59,14 +60,17 @@ def backup_facts(
 
 
 def _killed(spec: PodSpec, pod: Pod) -> list[str]:
-    """Return the tasks that were stopped for a backup, and did not end in the time that they have.
-    One without a grace period is meant to be killed."""
+    """Return the tasks that were stopped for this backup before they had ended: jobs, and servers
+    that outlasted their grace period. A server without one is meant to be killed."""
     patient = {each.name for each in spec.tasks if each.kill_grace_period}
+    # A job that is not launched again keeps the reason of an earlier stop.
+    since = max((each.launched for each in pod.tasks if not spec.ends(each.name)), default=0.0)
     return [
         each.name
         for each in pod.tasks
-        if each.name in patient and has_code(each.stopping, CauseCode.FOR_BACKUP)
-        if each.dead and Sign.CUT_SHORT in signs_in(each.message.text)
+        if has_code(each.stopping, CauseCode.FOR_BACKUP) and each.state is TaskState.KILLED
+        if (spec.ends(each.name) and each.since >= since)
+        or (each.name in patient and Sign.CUT_SHORT in signs_in(each.message.text))
     ]
 
 

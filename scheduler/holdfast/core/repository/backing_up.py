@@ -53,7 +53,7 @@ def back_up(work: Work, instance: Instance) -> str:
     if made.links_out:
         noticed.insert(0, Noticed(Caveat.LINKS_LEAD_OUT, f"Links: {', '.join(made.links_out)}"))
     if made.killed:
-        words = f"Raise `kill-grace-period` of {', '.join(made.killed)}"
+        words = f"Killed: {', '.join(made.killed)}. A server needs a longer `kill-grace-period`"
         noticed.insert(0, Noticed(Caveat.SERVER_KILLED, words))
     noticed[:0] = [*of_failed_lines(made.failed_lines), *_of_size(work, instance, made, earlier)]
     try:

@@ -27,6 +27,7 @@ class Caveat(IntEnum):
     MUCH_SMALLER = 512
     INPUT_LEFT = 1024
     SERVER_KILLED = 2048
+    LEFT_RUNNING = 4096
 
     @property
     def code(self) -> str:

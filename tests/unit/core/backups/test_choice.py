@@ -1,5 +1,7 @@
 """Which backups may be restored, in place and for a new service, and which instance gets which."""
 
+from dataclasses import replace
+
 import pytest
 
 from holdfast.core.backups.choice import first_sources, in_place
@@ -70,6 +72,14 @@ def test_one_that_missed_the_run_gets_its_last_good_backup_before_and_is_named()
         ids("10", *day(0), day(1)[0])
     with pytest.raises(CannotRestore, match="no earlier one that fits"):
         ids("10", day(1)[0], *day(2, count=3))
+
+
+def test_a_backup_in_the_folder_of_another_instance_is_refused():
+    own, other = day(0)
+    misplaced = replace(other, stored=other.stored._replace(manifest=own.manifest))
+    with pytest.raises(CannotRestore, match="folder of db-1, but has the data of db-0"):
+        restore("00", COPIES, own, misplaced)
+    assert restore("00", COPIES, own, misplaced, force=True)
 
 
 def test_a_backup_of_a_later_run_is_not_taken_for_an_earlier_one_by_a_wrong_clock():

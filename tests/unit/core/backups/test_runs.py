@@ -25,7 +25,7 @@ from tests.unit.core.backups.tasks import (
     succeed,
     task,
 )
-from tests.unit.core.world import CRASHES, ENDS
+from tests.unit.core.world import CRASHES, ENDS, RUNS
 from tests.unit.service.definitions import model
 
 EACH_MINUTE = 'schedule: "* * * * *"'
@@ -285,6 +285,26 @@ def test_a_test_restore_has_time_to_delete_its_copy_when_it_is_killed():
     started(world, 0)
     _, running = world._find(task(0))
     assert running.info["kill_policy"]["grace_period"]["nanoseconds"] == 8 * 10**9
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+def test_a_stop_waits_for_a_job_and_names_one_that_has_begun_since_its_turn(is_first):
+    job = "job: {goal: FINISH, cmd: compact, cpus: 0.1, memory: 32, essential: false}"
+    plans = """plans:
+  deploy: {phases: {db: {pod: db, steps: [{default: [[server]]}]}}}
+  compact: {phases: {db: {pod: db, steps: [{default: [[job]]}]}}}
+"""
+    text = service(count=1, method="snapshot: stop").replace("tasks: {", f"tasks: {{{job}, ")
+    world = deployed(text + plans)
+    world.behaviour["job"] = RUNS
+    for plan in ("compact", PLAN) if is_first else (PLAN, "compact"):
+        world.order(ev.Verb.PLAN_START, plan)
+        world.settle(5)
+    if is_first:
+        assert world.running() == {"db-0-server", "db-0-job"}
+        end_as(world, "db-0-job", TaskState.FINISHED, "exit code 0")
+    assert succeed(world, 0).mode is Mode.CHECK_BACKUP
+    assert started(world, 0).killed == (() if is_first else ("job",))
 
 
 def test_two_sections_take_turns_in_one_instance():
