@@ -41,7 +41,9 @@ def backup_facts(
         turn = None
     of_all = bool(task.backup.member) or spec.min_serving_copies is not None
     own = backup_folder(ledger.service.name, pod.name, task.backup.name)
+    known = ledger.results.get((task.name, pod.name))
     return BackupFacts(
+        last_run=known.good.run if known and known.good and known.good.backup_id else 0,
         count=next((s.count for s in ledger.service.pods if s.type == pod.type), spec.count),
         data=_data(ledger, spec, pod, of_all),
         witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),

@@ -30,7 +30,7 @@ CAVEAT_WORDS = {
     Caveat.KEEP_FAILED: "`keep` cannot remove old backups, so the repository grows",
     Caveat.PRUNE_FAILED: "`prune` failed or did not run, so archived logs grow",
     Caveat.NO_ROOM_FREED: "removed backups still take their room in the repository",
-    Caveat.OLDER_DAMAGED: "older backups are or may be damaged, see `holdfast backup list`",
+    Caveat.OLDER_DAMAGED: "older backups are or may be damaged or gone, see `holdfast backup list`",
     Caveat.NOTES_DROPPED: "some of its notes are not in the manifest",
     Caveat.ATTRIBUTES_LOST: "files lack extended attributes or ACLs that they had",
     Caveat.LINE_FAILED: "a line of a command failed and the shell went on, so data may be MISSING",

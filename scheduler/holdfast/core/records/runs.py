@@ -155,7 +155,7 @@ class RunLog:
 
 def whole_runs(log: RunLog, own: InstanceResults, others: Sequence[InstanceResults]) -> list[int]:
     """Return the number of the last run in which all instances got a backup, and those of later
-    ones in which they still can, if `own` succeeds with the one that it is making.
+    ones in which they still can. A try that is stopped counts as none, whatever it has stored.
 
     Beyond the HISTORY, the former is the last good run of the instance that has been failing
     longest.
@@ -163,9 +163,8 @@ def whole_runs(log: RunLog, own: InstanceResults, others: Sequence[InstanceResul
     found = []
     for run in reversed(log.runs):
         codes = {run.result(each).code for each in others if run.covers(each.instance)}
-        codes.discard(ResultCode.MADE)
-        is_own = run.result(own).code in (ResultCode.MADE, ResultCode.RUNNING)
-        if is_own and all(code.is_open for code in codes):
+        codes = {*codes, run.result(own).code} - {ResultCode.MADE}
+        if all(code.is_open for code in codes):
             found.append(run.number)
             if not codes:
                 return found

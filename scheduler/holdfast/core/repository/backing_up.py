@@ -52,6 +52,10 @@ def back_up(work: Work, instance: Instance) -> str:
     details, noticed = [f"{made.length} bytes"], list(instance.noticed())
     if made.links_out:
         noticed.insert(0, Noticed(Caveat.LINKS_LEAD_OUT, f"Links: {', '.join(made.links_out)}"))
+    is_kept = any(each.run >= work.last_run for each in earlier) or (work.for_all and not is_new)
+    if work.last_run and not is_kept:
+        words = f"The backup of run {work.last_run} is GONE from this repository"
+        noticed.insert(0, Noticed(Caveat.OLDER_DAMAGED, words))
     if made.killed:
         words = f"Killed: {', '.join(made.killed)}. A server needs a longer `kill-grace-period`"
         noticed.insert(0, Noticed(Caveat.SERVER_KILLED, words))

@@ -36,7 +36,7 @@ def test_failures_of_keep_and_prune_have_codes_also_in_a_line_that_is_cut(db):
 
 def test_a_masked_or_unknown_code_is_still_a_warning():
     assert codes("backup 0123abcd of db-0: [!(not shown)] why") == ["other"]
-    assert codes("backup 0123abcd of db-0: [!4100] why") == ["other", "keep-failed"]
+    assert codes("backup 0123abcd of db-0: [!1048580] why") == ["other", "keep-failed"]
     assert codes("backup 0123abcd of db-0: 5 bytes: [!4] of a command") == []
 
 
@@ -177,3 +177,11 @@ def test_a_snapshot_that_somebody_made_by_hand_is_neither_listed_nor_tested_nor_
     assert [each.id for each in (*found.backups, *found.incomplete)] == [backup.short_id]
     db.do(keep=KEEP)
     assert id_ in [each.short_id for each in db.backups()]
+
+
+@pytest.mark.parametrize("for_all", [False, True])
+def test_a_new_backup_does_not_hide_that_the_earlier_ones_are_gone(db, for_all):
+    db.do(run=2, for_all=for_all)
+    assert codes(db.do(run=3, last_run=2, for_all=for_all)) == []
+    db.folders.clear()
+    assert codes(db.do(run=4, last_run=3, for_all=for_all)) == ["older-damaged"]
