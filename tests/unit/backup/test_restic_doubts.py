@@ -77,6 +77,7 @@ def test_files_that_the_storage_refuses_are_neither_absent_nor_lost(tmp_path):
         assert failure_of(folder().snapshots).trouble is Trouble.UNREACHABLE
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("status", [403, 503])  # at the second one all versions try again
 def test_a_refused_file_of_blocks_is_named_and_can_be_moved_away(archive, restic, status):  # noqa: F811
     (archive.folder / "rows").write_bytes(os.urandom(100_000))
