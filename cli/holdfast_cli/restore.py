@@ -173,7 +173,10 @@ class _Ours:
 
     def __init__(self, before: Mapping[str, Json], id: str) -> None:
         self.names = list(before)
-        self._former = {name: _volume_ids(each) for name, each in before.items()}
+        self._former = {  # those of a restore that has failed may be filled again
+            name: set() if each.get("restoring") else _volume_ids(each)
+            for name, each in before.items()
+        }
         self._id = id
         self._sources: dict[str, list[str]] = {}
         self._filled: dict[str, set[str]] = {}

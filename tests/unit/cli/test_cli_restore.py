@@ -115,6 +115,14 @@ def test_a_restore_that_another_command_replaces_is_no_success(monkeypatch, othe
     assert (result.exit_code, told in result.stderr) == (6, True)
 
 
+def test_a_restore_into_the_volumes_of_a_failed_one_is_a_success():
+    filled = {"volumes": [{"id": "new"}]}
+    ours = restore._Ours({"db-0": {**filled, "restoring": ["99999999"]}}, "1a2b3c4d")
+    assert ours.why_not("db-0", {**filled, "restoring": ["1a2b3c4d"]}) == ""
+    assert ours.why_not("db-0", filled) == ""
+    assert "NOT restored" in ours.why_not("db-0", {"volumes": [{"id": "former"}]})
+
+
 def test_an_empty_id_is_named_and_nothing_is_sent():
     result = CliRunner().invoke(main, ["--url", "http://127.0.0.1:1", "restore", "", "--yes"])
     assert (result.exit_code, "is empty" in result.stderr) == (4, True)
