@@ -119,7 +119,8 @@ class Found:
     def preferring(self, is_first: Callable[[Backup], bool]) -> "Found":
         """Return it with these copies before others of the same id: a repository may be a copy of
         another one."""
-        ordered = sorted(self.backups, key=lambda each: (-each.at, each.id, not is_first(each)))
+        place = {each.id: number for number, each in enumerate(self.backups)}
+        ordered = sorted(self.backups, key=lambda each: (place[each.id], not is_first(each)))
         return replace(self, backups=tuple(ordered))
 
     def last_of_their_data(self) -> frozenset[str]:
