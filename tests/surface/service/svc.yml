@@ -35,7 +35,7 @@ pods:
           main: {template: text.mustache, dest: etc/main.conf}
         transport-encryption:
           - {name: server, type: TLS}
-        readiness-check: {cmd: env >seen-by-check, interval: 1, timeout: 30}
+        readiness-check: {cmd: env >seen-by-next && mv seen-by-next seen-by-check, interval: 1, timeout: 30}
   node:
     count: 3
     {{#HAS_MIN_READY}}
