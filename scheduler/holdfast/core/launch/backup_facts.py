@@ -12,13 +12,10 @@ from holdfast.core.records.runs import InstanceResults, whole_runs
 from holdfast.core.records.turns import Turn
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import Sign, signs_in
+from holdfast.service.backup_section import writable_mounts
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.hosted import backup_folder, index_folder
-from holdfast.service.model import (
-    AccessMode,
-    PodSpec,
-    SnapshotMode,
-)
+from holdfast.service.model import PodSpec, SnapshotMode
 
 MOST_VOLUMES = 50
 """A longer list of volumes is replaced by its digest."""
@@ -49,8 +46,7 @@ def backup_facts(
         witnesses=_first((each for each in _folders(ledger) if each != own), WITNESSES),
         timeout=_seconds_left(turn, now) if turn else 0.0,
         source=turn.source if turn else None,
-        external=bool(writable_volumes(ledger.service.name, spec, pod.index))
-        or any(volume.mode is AccessMode.RW for volume in spec.host_volumes),
+        external=bool(writable_mounts(spec)),
         whole_runs=() if task.backup.member else _whole_runs(ledger, spec, pod, task.name),
         killed=_killed(spec, pod) if task.backup.snapshot is SnapshotMode.STOP else (),
         sections={
