@@ -45,7 +45,8 @@ CASES = [
     ("cat no || cat /dev/null && :\n:", []),
     ("cat no || :; ls && :\n:", []),
     ("[[ -d . && -f no && -d . ]] && :\n:", []),
-    ("set -aCux\ncat no && :\nenv | grep -ci _holdfast= || ls /proc/self/fd", [2]),
+    # No pipe here: its commands would write their traces in any order.
+    ("set -aCux\ncat no && :\nenv >a\ngrep -ci _holdfast= a || ls /proc/self/fd", [2]),
     ('cat no && :\n: a b\necho $_ $LINENO $# $0\n! false | true\necho "${PIPESTATUS[@]}"', [1]),
     ("cd /\ncat no && :\nnothing\necho never", [2]),
     ("set -v\ncat no && :\n:", []),
