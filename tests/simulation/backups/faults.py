@@ -61,7 +61,8 @@ def wrong_password(world: BackupWorld, pick: int) -> None:
 def another_installation(world: BackupWorld, pick: int) -> None:
     """A service of the same name in another cluster backs up, and applies its `keep`."""
     own = [job.work for job in world.site.jobs if job.work.mode is Mode.BACK_UP]
-    if (work := chosen(own, pick)) is not None:
+    busy = any(job.alive and job.installation == Container.installation for job in world.site.jobs)
+    if (work := chosen(own, pick)) is not None and not busy:  # it makes one backup at a time, too
         content = world.site.data.on(f"the other cluster's {work.instance}")
         if not content.used:
             world.site.data.start(content, ())
@@ -132,6 +133,14 @@ def change_keep(world: BackupWorld, pick: int) -> None:
     world.change(keep=1 + world.settings.keep % 3)
 
 
+def add_preparation(world: BackupWorld, pick: int) -> None:
+    world.change(prepares=True)
+
+
+def change_server(world: BackupWorld, pick: int) -> None:
+    world.change(server=f"run {pick}")
+
+
 def change_method(world: BackupWorld, pick: int) -> None:
     world.change(snapshot="" if world.settings.snapshot else chosen(("stop", "clone"), pick))
 
@@ -179,7 +188,10 @@ IN_SEQUELS: dict[str, Action] = {
 IN_STORIES: dict[str, Action] = {
     "server_outlasts_grace": partial(_command, Defect.OUTLAST_GRACE),
     "command_stops_reading": partial(_command, Defect.STOP_READING),
-} | {action.__name__: action for action in (write_much, wipe_volume, lose_index)}
+} | {
+    action.__name__: action
+    for action in (write_much, wipe_volume, lose_index, add_preparation, change_server)
+}
 """No seed plans these: `test_stories.py` has them."""
 
 OF_BACKUPS = TROUBLES | COMMANDS | IN_SEQUELS | IN_STORIES | {"wait": lambda world, pick: None}

@@ -2,7 +2,8 @@
 
 RESTORED: a server starts only on exactly the data of the backup that an operator chose. A restore
 of all instances leaves out no part of the data. No restore or test restore succeeds that leaves all
-volumes empty, unless the saved ones were. One that reads only a part says so.
+volumes empty, unless the saved ones were. One that reads only a part says so. No task that prepares
+empty volumes runs on restored ones.
 """
 
 from collections.abc import Callable, Mapping
@@ -85,6 +86,10 @@ class RestoreJudge:
             self._violate("RESTORED", f"{made.id} counts as restored, and has other data")
         elif bool(made.job.work.commands.command) != bool(job.work.commands.command):
             self._note("a restore after a change of the method")
+
+    def preparation_starts(self, pod: str, volume: str) -> None:
+        if volume in self._chosen:
+            self._violate("RESTORED", f"{pod} prepares a volume that has restored data")
 
     def server_starts(self, pod: str, content: Content) -> None:
         made = self._chosen.get(content.volume)

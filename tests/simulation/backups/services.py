@@ -15,6 +15,8 @@ BACK_UP, VERIFY = backup_task(NAME), trial_plan(NAME)
 TIMEOUT = 60
 """The seconds that the backup of one instance may take."""
 
+PREPARATION = "init: {goal: ONCE, cmd: finish, cpus: 0.1, memory: 32}"
+
 DEFINITION = """
 name: sim
 scheduler: {{principal: sim-principal, user: nobody, zookeeper: "zk:2181"}}
@@ -26,7 +28,8 @@ pods:
     {copies}
     volume: {{path: data, type: ROOT, size: 100}}
     tasks:
-      server: {{goal: RUNNING, cmd: run, cpus: 0.5, memory: 128, kill-grace-period: 30}}
+      server: {{goal: RUNNING, cmd: {server}, cpus: 0.5, memory: 128, kill-grace-period: 30}}
+      {preparation}
 backups:
   data:
     pod: db
@@ -62,6 +65,9 @@ class Settings:
     keep: int
     snapshot: str
     schedule: str
+    server: str = "run"
+    prepares: bool = False
+    """Whether a task prepares empty volumes."""
 
 
 @cache
@@ -76,6 +82,8 @@ def definition(settings: Settings) -> ServiceSpec:
     text = DEFINITION.format(
         count=settings.count,
         copies="min-serving-copies: 1" if settings.kind in (Kind.SHARDS, Kind.COPIES) else "",
+        server=settings.server,
+        preparation=PREPARATION if settings.prepares else "",
         timeout=TIMEOUT,
         keep=settings.keep,
         more="\n    ".join(more),

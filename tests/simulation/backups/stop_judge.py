@@ -51,19 +51,22 @@ class StopJudge:
         self._down: dict[str, _Down] = {}
         self._used: set[Job] = set()
 
-    def stored(self, before: Mapping[str, Pod], pods: Mapping[str, Pod]) -> None:
-        """The records of the instances have changed."""
+    def stored(
+        self, before: Mapping[str, Pod], pods: Mapping[str, Pod], for_restore: Container[str]
+    ) -> None:
+        """The records of the instances have changed. The volumes `for_restore` are retired for one:
+        another command in the same step may have stopped the server first."""
         for name, pod in pods.items():
             former = before.get(name)
             old, new = former.task(SERVER) if former else None, pod.task(SERVER)
             down = self._down.get(name)
-            if down is not None and down.volume != _volume(pod):
+            if down is not None and down.volume != volume_of(pod):
                 del self._down[name]
             if old is None or old.dead or old.stopping is not None:
                 continue
             if new and new.id == old.id and has_code(new.stopping, CauseCode.FOR_BACKUP):
                 self._stopped_for_backup(pod, new.id)
-            elif pod.source and _volume(former) != _volume(pod) and old.running:
+            elif pod.source and volume_of(former) in for_restore and old.running:
                 forced = any(p.source and p.source.snapshot in self.forced for p in pods.values())
                 if not forced and self._serves(old.id):
                     self._stopped_for_restore(name, pod.source.snapshot)
@@ -71,7 +74,7 @@ class StopJudge:
     def _stopped_for_backup(self, pod: Pod, task: str) -> None:
         self._note("a stop for a backup")
         deadline = self._now() + TIMEOUT + RESTART_SECONDS
-        self._down[pod.name] = _Down(task, _volume(pod), deadline)
+        self._down[pod.name] = _Down(task, volume_of(pod), deadline)
         checks = [job for job in self._checks(Mode.CHECK_BACKUP) if job.work.instance == pod.name]
         if not checks or checks[-1].code != 0 or checks[-1] in self._used:
             self._violate("CHECKED", f"{pod.name} is stopped for a backup without a check")
@@ -110,5 +113,5 @@ class StopJudge:
                 self._violate("DOWN", f"{name} is still down for a backup, past its deadline")
 
 
-def _volume(pod: Pod) -> str:
+def volume_of(pod: Pod) -> str:
     return pod.reservation.volumes[0].id if pod.reservation else ""

@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core.backups import tries
 from holdfast.core.launch import backup_facts
+from holdfast.core.plans import actions
 from holdfast.core.repository import damage, restoring, retention
 from holdfast.core.repository.contents import Stored
 from tests.simulation.backups.faults import DEPLOYED
@@ -72,6 +73,10 @@ def asks_member_after_the_stop(patch):
     patch.setattr(tries, "set_turn", set_turn)
 
 
+def prepares_restored_volumes(patch):
+    patch.setattr(actions, "is_spared", lambda *_: False)
+
+
 CORRUPT = ((40.0, "corrupt_block", 0), (200.0, "backup_now", 0), (360.0, "backup_now", 0))
 MISPLACED = (40.0, "command_misplaces", 500)
 LOST = (
@@ -86,6 +91,12 @@ WIPED = (*MUCH, (70.0, "wipe_volume", 0), (71.0, "backup_now", 0))
 UNREAD = (*MUCH, (70.0, "command_stops_reading", 50), (71.0, "backup_verify", 0))
 ONE_FAILS = ((50.0, "command_fails", 9999), (51.0, "backup_now", 0), (120.0, "backup_now", 0))
 CUT_SHORT = ((60.0, "server_outlasts_grace", 9999), (61.0, "backup_now", 0), (99.0, "wait", 0))
+UPDATED = (
+    (40.0, "add_preparation", 0),
+    (90.0, "backup_restore", 4),
+    (150.0, "change_server", 1),
+    (200.0, "wait", 0),
+)
 
 STORIES = [
     (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
@@ -99,6 +110,7 @@ STORIES = [
     (keeps_for_each_instance_alone, "KEEP", SHARDS, ONE_FAILS),
     (takes_a_killed_server_for_a_stopped_one, "KEEP", STOPS, CUT_SHORT),
     (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),
+    (prepares_restored_volumes, "RESTORED", ALONE, UPDATED),
 ]
 """Each follows a first backup."""
 

@@ -18,7 +18,7 @@ from tests.simulation.backups.repository_judge import RepositoryJudge
 from tests.simulation.backups.restore_judge import RestoreJudge
 from tests.simulation.backups.run_judge import RunJudge
 from tests.simulation.backups.services import POD, TIMEOUT, Kind, Settings, definition
-from tests.simulation.backups.stop_judge import RECOVERY_SECONDS, StopJudge
+from tests.simulation.backups.stop_judge import RECOVERY_SECONDS, StopJudge, volume_of
 from tests.simulation.machine import Executor, Task
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.world import CONVERGE_SECONDS, World
@@ -121,13 +121,15 @@ class BackupWorld(World):
     # -- what the judges are told ---------------------------------------------------------------
 
     def _stored(self, writes: Writes) -> None:
-        before = dict(self.pods)
+        before, for_restore = dict(self.pods), set()
         for path, data in writes:  # a restore takes effect long after its command
             if path.startswith("retired/") and data and data["reason"]["code"] == "from_backup":
-                self._given_up_for_restore(path, retired_from_json(data).pod)
+                retired = retired_from_json(data)
+                self._given_up_for_restore(path, retired.pod)
+                for_restore.add(volume_of(retired.former))
         super()._stored(writes)
         self.restores.stored(before, self.pods)
-        self.stops.stored(before, self.pods)
+        self.stops.stored(before, self.pods, for_restore)
         self.runs.stored(writes, self.newest.decided_at)
 
     def _given_up_for_restore(self, path: str, name: str) -> None:
@@ -183,6 +185,9 @@ class BackupWorld(World):
         self.stops.server_starts(task.pod, task.id)
         peers = self.pods if self.settings.kind is Kind.COPIES else ()
         self.site.data.start(content, filter(None, map(self.content_of, peers)))
+
+    def preparation_starts(self, task: Task, executor: Executor) -> None:
+        self.restores.preparation_starts(task.pod, executor.volumes[0])
 
     def job_starts(self, job: Job, task: Task) -> None:
         self.log(f"{job.work.instance} begins to {job.work.mode.value} {job.work.backup_id}")
