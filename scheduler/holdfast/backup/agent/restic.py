@@ -17,6 +17,7 @@ import tempfile
 import time
 from contextlib import suppress
 from itertools import chain
+from pathlib import Path
 from typing import Any, Iterable, Iterator, Mapping, Sequence
 
 from holdfast.backup.agent import restic_failures as failures
@@ -123,7 +124,10 @@ class Restic:
         return self._passes(*_CHECK)
 
     def size(self) -> int:
-        return len(self._packs()) * PACK
+        path = path_of(self._url())
+        if path is None:
+            return len(self._packs()) * PACK
+        return sum(pack.stat().st_size for pack in Path(path, "data").glob("*/*"))
 
     def read_part(self, part: int, parts: int) -> bool:
         subset = f"--read-data-subset={part}/{parts}"
