@@ -144,7 +144,7 @@ def _facts(backup: dict[str, Any]) -> Iterator[tuple[str, str]]:
     for line in made.get("failed_lines", ()):
         yield "FAILED", f"{line}, so data may be missing"
     for task in made.get("killed", ()):
-        yield "KILLED", f"{task} before it had ended, so files may be half written"
+        yield "KILLED", f"{task} was killed or has ended, so files may be half written"
     yield "digest", made["digest"]
     for name, value in made["notes"].items():
         yield "note", f"{name}={value}"

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import os
 from typing import Callable, Mapping
 
 from holdfast_executor import secret_files, templates
+from holdfast_executor.contract.task_state import state_file
 from holdfast_executor.fetched_files import FetchedFiles
 from holdfast_executor.hook_gate import HookGate
 from holdfast_executor.output import Sink
-from holdfast_executor.preparation import StartingTask, Step
+from holdfast_executor.preparation import Failure, StartingTask, Step, TaskPlan
 from holdfast_executor.reactor import Reactor
+from holdfast_executor.safe_files import open_own
 from holdfast_executor.volumes.half_restored import HalfRestored
 from holdfast_executor.volumes.locks import VolumeLocks
 
@@ -24,6 +27,7 @@ def preparation_steps(
         FetchedFiles(reactor, environment, stderr.write),
         TaskFiles(log),
         HookGate(),
+        TaskState(log),
     ]
 
 
@@ -49,3 +53,29 @@ class TaskFiles(Step):
         for name, missing in lacking:
             self._log(f"config {name}: these variables have no value: {', '.join(missing)}")
         task.proceed()
+
+
+class TaskState(Step):
+    """Notes in the sandbox that the command of a task starts, and that it has ended."""
+
+    def __init__(self, log: Callable[[str], None]) -> None:
+        super().__init__()
+        self._log = log
+
+    def prepare(self, task: StartingTask) -> None:
+        self._note(task.plan, "started")
+        task.proceed()
+
+    def release(self, task: StartingTask, failure: Failure | None) -> None:
+        self._note(task.plan, "ended")
+
+    def _note(self, plan: TaskPlan, state: str) -> None:
+        name = plan.launch.environment.get("TASK_NAME")
+        if not name:
+            return
+        try:
+            path = os.path.join(plan.sandbox, state_file(name))
+            with open(open_own(path, os.O_WRONLY | os.O_TRUNC, 0o644), "w") as file:
+                file.write(f"{plan.task_id} {state}\n")
+        except OSError as error:
+            self._log(f"a backup may not see that {name} has {state}: {error}")

@@ -26,7 +26,9 @@ pods:
     tasks:
       server:
         goal: RUNNING
-        cmd: while sleep 0.1; do date +%s >>data/log; done
+        cmd: |
+          echo start >>data/starts
+          until rm data/crash 2>/dev/null; do date +%s >>data/log; sleep 0.1; done
         cpus: 0.1
         memory: 32
 backups:
@@ -119,6 +121,14 @@ def test_one_member_backs_up_for_all_and_what_it_did_for_that_is_undone(
         wait_until("it is undone", lambda: chosen.lines("hooks")[3:4] == ["after"])
         wait_until("the other one makes it", lambda: backups(service) == ["node-0", "node-1"])
         assert other.lines("hooks") == ["before", "after"]
+        assert "WARNING" not in holdfast(service.url, "backup", "runs")
+
+        holdfast(service.url, "backup", "now", "nightly")
+        wait_until("a third one is under way", lambda: len(chosen.lines("hooks")) == 5)
+        (chosen.folder / "crash").touch()
+        wait_until("its server has started again", lambda: len(chosen.lines("starts")) == 2)
+        (chosen.folder / "hold").unlink()
+        wait_until("it is named", lambda: "ended during" in holdfast(service.url, "explain"))
 
 
 VAULT = """

@@ -187,6 +187,7 @@ IN_SEQUELS: dict[str, Action] = {
 
 IN_STORIES: dict[str, Action] = {
     "server_outlasts_grace": partial(_command, Defect.OUTLAST_GRACE),
+    "command_ends_server": partial(_command, Defect.END_SERVER),
     "command_stops_reading": partial(_command, Defect.STOP_READING),
 } | {
     action.__name__: action

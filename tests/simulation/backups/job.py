@@ -27,6 +27,7 @@ class Defect(Enum):
     MISPLACE = "restore beside the volumes"
     OUTLAST_GRACE = "are killed in the middle of the server's shutdown"
     STOP_READING = "end a test restore after the first write"
+    END_SERVER = "have the server restart in the middle of `command`"
     LOSE_LINE = "go on after a line that fails, in `command`"
 
 
@@ -89,6 +90,7 @@ class Job:
         self.told_to_end = math.inf
         """When its agent first got the order to kill it."""
         self.lines: list[str] = []
+        self.restarts: list[str] = []
         self.left = False
         """Whether `member` has said no."""
         self.stand_in = Content("stand-in")
@@ -165,6 +167,9 @@ class Job:
     def failed_lines(self) -> Sequence[str]:
         return self.lines
 
+    def restarted(self) -> Sequence[str]:
+        return self.restarts
+
     def noticed(self) -> Sequence[Noticed]:
         return ()
 
@@ -184,6 +189,8 @@ class Job:
         writes, torn = tuple(self.content.writes), False
         if by_command and self._site.defect(self.work.instance) is Defect.LOSE_LINE:
             writes, self.lines = writes[:1], ["line 2 of `command`"]
+        if by_command and self._site.defect(self.work.instance) is Defect.END_SERVER:
+            writes, self.restarts = writes[1:], list(self.work.servers)
         if self.work.snapshot == "stop" and self.work.instance in self._site.cut_short:
             writes = writes[1:]
         blocks = packed(writes, by_command)

@@ -64,6 +64,10 @@ def takes_a_killed_server_for_a_stopped_one(patch):
     patch.setattr(backup_facts, "_killed", lambda spec, pod: [])
 
 
+def overlooks_a_restart_of_the_server(patch):
+    patch.setattr(backup_facts, "vital_tasks", lambda spec: ())
+
+
 def asks_member_after_the_stop(patch):
     right = tries.set_turn
 
@@ -91,6 +95,7 @@ WIPED = (*MUCH, (70.0, "wipe_volume", 0), (71.0, "backup_now", 0))
 UNREAD = (*MUCH, (70.0, "command_stops_reading", 50), (71.0, "backup_verify", 0))
 ONE_FAILS = ((50.0, "command_fails", 9999), (51.0, "backup_now", 0), (120.0, "backup_now", 0))
 CUT_SHORT = ((60.0, "server_outlasts_grace", 9999), (61.0, "backup_now", 0), (99.0, "wait", 0))
+TORN = ((40.0, "command_ends_server", 50), (41.0, "backup_now", 0), (80.0, "wait", 0))
 UPDATED = (
     (40.0, "add_preparation", 0),
     (90.0, "backup_restore", 4),
@@ -109,6 +114,7 @@ STORIES = [
     (does_not_count_what_restore_reads, "RESTORED", ALONE, UNREAD),
     (keeps_for_each_instance_alone, "KEEP", SHARDS, ONE_FAILS),
     (takes_a_killed_server_for_a_stopped_one, "KEEP", STOPS, CUT_SHORT),
+    (overlooks_a_restart_of_the_server, "KEEP", ALONE, TORN),
     (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),
     (prepares_restored_volumes, "RESTORED", ALONE, UPDATED),
 ]

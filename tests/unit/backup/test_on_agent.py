@@ -19,6 +19,7 @@ from holdfast.core.repository.caveats import Caveat
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Commands, Mode, Work
+from holdfast_executor.contract.task_state import state_file
 from tests.restics import quick_init, restic  # noqa: F401
 from tests.unit.backup.archive import (
     PASSWORD,
@@ -163,7 +164,7 @@ ORDER = {
     [
         ({}, "before command after", ""),
         ({"command": "echo half; exit 3"}, "before after", "`command` ended with exit code 3"),
-        ({"before": "echo tried >> order; exit 4"}, "tried after", "`before` ended"),
+        ({"before": "echo tried | tee -a order; exit 4"}, "tried after", "exit code 4: tried"),
         ({"after": "false; echo after >> order"}, "before command after", ""),
         (
             {"after": "echo tried >> order; [ $(wc -l < order) = 4 ]"},
@@ -430,3 +431,14 @@ def test_the_archive_of_an_earlier_release_is_unpacked_though_svc_yml_has_a_comm
     assert "its former keys" in archive.restore("", command="", mode=Mode.CHECK_RESTORE)
     assert archive.restore() == ""
     assert (archive.folder / "back").read_text() == "a dump"
+
+
+@pytest.mark.slow
+def test_a_backup_during_which_the_server_restarts_pushes_out_no_clean_one(archive):
+    state = state_file("db-0-server")
+    dump = {"servers": ("server",), "keep": {"last": 1}}
+    assert archive.run("echo all", after=f"echo 1 ended >{state}", **dump) == ""
+    assert "[!" not in archive.told
+    assert archive.run(f"echo half; echo 2 started >{state}", **dump) == ""
+    assert "[!2048] server ended during the backup" in archive.told
+    assert [each.killed for each in archive.backups()] == [("server",), ()]

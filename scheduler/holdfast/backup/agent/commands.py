@@ -19,6 +19,7 @@ from typing import Any, Callable, Iterator, Mapping, Sequence
 
 from holdfast.backup.agent import ending
 from holdfast.backup.agent.container import CONTAINER, LAUNCH_MARK, enter, libc
+from holdfast.backup.agent.output import Output
 from holdfast.core.repository.trouble import Failed, Trouble
 
 FOLDER = ".holdfast-backup"
@@ -132,6 +133,12 @@ def _kill(process: subprocess.Popen[bytes]) -> None:
         process.wait(1.0)
 
 
+def failed_with(name: str, code: int, words: str) -> Failed:
+    """Return the failure of a command, with the last line of its output."""
+    why = ": ".join(filter(None, (f"{name} ended with exit code {code}", words)))
+    return Failed(why, Trouble.COMMAND_FAILED)
+
+
 def answer(command: str, environment: Mapping[str, str]) -> tuple[int, str]:
     """Return the exit code of a command, and the last line of its output, which goes to stderr."""
     tail = b""
@@ -171,15 +178,16 @@ def alone(name: str) -> Iterator[int]:
 
 @contextmanager
 def around(
-    before: str, after: str, environment: Mapping[str, str], lock: int, preamble: str = ""
+    before: str, after: str, environment: Mapping[str, str], lock: int, preamble: str, told: Output
 ) -> Iterator[None]:
     """Run `before`, and `after` in any case: also if `before` fails, or this program is killed."""
     with undone(after, environment, lock, "`after`"):
         if before:
-            log = sys.stderr.fileno()
-            with running(before, environment, preamble=preamble, stdout=log) as process:
-                if (code := process.wait()) != 0:
-                    raise Failed(f"`before` ended with exit code {code}", Trouble.COMMAND_FAILED)
+            pipes = {"stdout": told.pipe, "stderr": told.pipe}
+            with running(before, environment, preamble=preamble, **pipes) as process:
+                code, words = process.wait(), told.last_line()
+            if code != 0:
+                raise failed_with("`before`", code, words)
         yield
 
 

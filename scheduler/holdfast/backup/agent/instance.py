@@ -21,6 +21,7 @@ from holdfast.backup.agent.commands import (
     alone,
     answer,
     around,
+    failed_with,
     remove,
     running,
     undone,
@@ -36,6 +37,7 @@ from holdfast.core.repository.ports import Repository, Target
 from holdfast.core.repository.trouble import Failed, Trouble
 from holdfast.core.repository.work import Work
 from holdfast_executor.contract.restore_mark import ENV_RESTORES
+from holdfast_executor.contract.task_state import read_state
 
 ON_TRIAL = "RESTORE_TRIAL"
 """The variable that tells `restore` and `verify` that nobody will use what they restore."""
@@ -68,6 +70,7 @@ class OnAgent:
         self._sandbox = SANDBOX if CONTAINER in environment else os.getcwd()
         self._told, self._lines = Output(), FailedLines(work, self._sandbox)
         self._noticed: list[Noticed] = []
+        self._restarted: list[str] = []
 
     def repository(self, folder: str) -> Repository:
         return self._repository(folder)
@@ -94,15 +97,30 @@ class OnAgent:
             remove(self._notes)
             open(self._notes, "x").close()
             watched = self._lines.watching("before", commands.before)
-            with watched as trap, around(commands.before, commands.after, environment, lock, trap):
+            hooks, states = (commands.before, commands.after), self._states()
+            with watched as trap, around(*hooks, environment, lock, trap, self._told):
                 if self._work.snapshot != "clone":
                     with self._output(environment, ".") as blocks:
-                        yield blocks
+                        yield self._until_end(blocks, states)
                     return
                 copies = later.enter_context(cloned(self._volumes))
+                self._compare(states)
             self.say(f"The service paused for {copies.pause:.2f} s")
             with self._output(environment, copies.folder) as blocks:  # while the service goes on
                 yield blocks
+
+    def _states(self) -> dict[str, bytes]:
+        return {name: read_state(f"{self._work.instance}-{name}") for name in self._work.servers}
+
+    def _compare(self, states: Mapping[str, bytes]) -> None:
+        self._restarted = [name for name, now in self._states().items() if now != states[name]]
+
+    def _until_end(self, blocks: Iterator[bytes], states: Mapping[str, bytes]) -> Iterator[bytes]:
+        yield from blocks
+        self._compare(states)
+
+    def restarted(self) -> Sequence[str]:
+        return self._restarted
 
     @contextmanager
     def _output(self, environment: Mapping[str, str], folder: str) -> Iterator[Iterator[bytes]]:
@@ -175,8 +193,7 @@ def _written_by(process: subprocess.Popen[bytes], name: str, told: Output) -> It
     yield from iter(lambda: os.read(pipe, BLOCK), b"")
     code, words = process.wait(), told.last_line()
     if code != 0:
-        why = ": ".join(filter(None, (f"{name} ended with exit code {code}", words)))
-        raise Failed(why, Trouble.COMMAND_FAILED)
+        raise failed_with(name, code, words)
 
 
 def _must_fit(length: int) -> None:

@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from typing import Callable, Iterator, Mapping, Sequence
 
 from holdfast.backup.agent import files
-from holdfast.backup.agent.commands import NO_IMAGE, running
+from holdfast.backup.agent.commands import NO_IMAGE, failed_with, running
 from holdfast.backup.agent.failed_lines import FailedLines
 from holdfast.backup.agent.isolation import NOT_ISOLATED
 from holdfast.backup.agent.output import Output
@@ -105,8 +105,7 @@ class Volumes:
             disk = os.statvfs(self._place)
             if disk.f_bavail * disk.f_frsize < FULL_BYTES or (disk.f_files and not disk.f_favail):
                 raise Failed(f"{name} has filled the agent's disk. Make room", Trouble.UNDECIDED)
-        why = ": ".join(filter(None, (f"{name} ended with exit code {code}", words)))
-        raise Failed(why, Trouble.COMMAND_FAILED)
+        raise failed_with(name, code, words)
 
 
 def _feed(process: subprocess.Popen[bytes], pipe: int, blocks: Iterator[bytes]) -> int:

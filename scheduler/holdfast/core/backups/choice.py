@@ -262,7 +262,7 @@ def _checked(
         if killed := backup.stored.killed:
             told.append(
                 f"Backup {backup.id} of {backup.instance} is as after a CRASH: {', '.join(killed)}"
-                " was killed before it had ended"
+                " was killed or ended when it was made"
             )
         told += _missing_volumes(pod, backup, force) + _left_out(pod, backup)
         command = _reader(spec, backup)

@@ -19,6 +19,7 @@ from holdfast.core.records.catalog import Backup
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod, surplus
 from holdfast.core.records.restores import WaitingRestore
+from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Mode
@@ -95,7 +96,7 @@ class RestoreOrders:
         notes = self._fit(command, restore)
         self._await_backups(restore)
         self._await_servers(restore, now)
-        return [*notes, *self._check(restore, now)]
+        return [*notes, *self._check(restore, now), *_unproven(restore.choice.pod)]
 
     def hold(self, command: RestorePod, restore: Restore, now: float) -> None:
         """The command waits. Meanwhile nothing removes its backups."""
@@ -207,6 +208,15 @@ class RestoreOrders:
             begun = (each for each in known.results if each.began)
             if any(now < (each.ended or now) + RETURN_SECONDS for each in begun):
                 raise Waits(f"{name} was stopped for its backup, and has not started again")
+
+
+def _unproven(spec: PodSpec) -> list[str]:
+    """Return a note if servers count as ready as soon as they run."""
+    vital = (task for task in spec.tasks if task.name in vital_tasks(spec))
+    names = [task.name for task in vital if task.readiness_check is None]
+    if not names or not spec.volumes:
+        return []
+    return [f"Check yourself that {', '.join(names)} works on the data: it has no readiness check"]
 
 
 def _runs(pod: Pod, backup: str) -> bool:

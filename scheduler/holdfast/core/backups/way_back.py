@@ -9,6 +9,7 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.backup_end import trouble_of
 from holdfast.core.view import STALLED_SECONDS, View
+from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec, backup_task
 
 HOPELESS = frozenset({Trouble.DAMAGED, Trouble.NO_SUCH_BACKUP, Trouble.UNSUPPORTED})
@@ -67,6 +68,10 @@ def _fault(view: View, pod: Pod) -> tuple[str, bool] | None:
     if any(task.uncertain for task in pod.tasks):
         lasting = all(view.at - task.since >= STALLED_SECONDS for task in pod.tasks)
         return "waits for an unreachable agent", lasting
+    for task in pod.tasks:
+        waits = task.name != restores and task.state is TaskState.RUNNING and not task.ready
+        if waits and not task.paused and view.at - task.since >= STALLED_SECONDS:
+            return f"waits until {task.name} is ready", False
     since = view.starting.get(pod.name, view.at)
     if not pod.has_live_tasks and view.at - since >= STALLED_SECONDS:
         return "finds no room", True

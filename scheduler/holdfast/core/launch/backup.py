@@ -47,6 +47,7 @@ class BackupFacts:
     external: bool = False
     whole_runs: Sequence[int] = ()
     killed: Sequence[str] = ()
+    servers: Sequence[str] = ()
     last_run: int = 0
     sections: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
 
@@ -108,6 +109,7 @@ def as_backup(
         keep=dict(backup.keep),
         whole_runs=tuple(facts.whole_runs),
         killed=tuple(facts.killed),
+        servers=tuple(facts.servers),
         sections=facts.sections,
         last_run=facts.last_run,
         backup_id=environment.get(TRIAL, "") if mode is Mode.VERIFY else "",

@@ -9,6 +9,7 @@ from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.runs import InstanceResults, whole_runs
+from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.turns import Turn
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import Sign, signs_in
@@ -49,6 +50,7 @@ def backup_facts(
         external=bool(writable_mounts(spec)),
         whole_runs=() if task.backup.member else _whole_runs(ledger, spec, pod, task.name),
         killed=_killed(spec, pod) if task.backup.snapshot is SnapshotMode.STOP else (),
+        servers=sorted(vital_tasks(spec)),
         sections={
             other.name: dict(other.keep)
             for of, other in ledger.service.backups.values()

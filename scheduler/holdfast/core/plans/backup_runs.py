@@ -35,7 +35,7 @@ CAVEAT_WORDS = {
     Caveat.ATTRIBUTES_LOST: "files lack extended attributes or ACLs that they had",
     Caveat.LINE_FAILED: "a line of a command failed and the shell went on, so data may be MISSING",
     Caveat.MUCH_SMALLER: "it has far less data than an earlier one, so data may have been LOST",
-    Caveat.SERVER_KILLED: "a task was killed before it had ended, so files may be HALF WRITTEN",
+    Caveat.SERVER_KILLED: "a task was killed or has ended, so files may be HALF WRITTEN",
     Caveat.LEFT_RUNNING: "processes of `restore` were killed, so data may be MISSING",
     Caveat.INPUT_LEFT: "`restore` ended before it had read all, so data may be MISSING",
 }

@@ -56,8 +56,11 @@ def back_up(work: Work, instance: Instance) -> str:
     if work.last_run and not is_kept:
         words = f"The backup of run {work.last_run} is GONE from this repository"
         noticed.insert(0, Noticed(Caveat.OLDER_DAMAGED, words))
-    if made.killed:
-        words = f"Killed: {', '.join(made.killed)}. A server needs a longer `kill-grace-period`"
+    if restarted := instance.restarted():
+        words = f"{', '.join(restarted)} ended during the backup, which may be why. Back up again"
+        noticed.insert(0, Noticed(Caveat.SERVER_KILLED, words))
+    if work.killed:
+        words = f"Killed: {', '.join(work.killed)}. A server needs a longer `kill-grace-period`"
         noticed.insert(0, Noticed(Caveat.SERVER_KILLED, words))
     noticed[:0] = [*of_failed_lines(made.failed_lines), *_of_size(work, instance, made, earlier)]
     try:
@@ -179,7 +182,7 @@ def _save(
         had_files=had_files and instance.has_files(),
         links_out=tuple(links),
         failed_lines=tuple(instance.failed_lines()),
-        killed=tuple(work.killed),
+        killed=tuple(dict.fromkeys((*work.killed, *instance.restarted()))),
     )
     text = json.dumps(made.to_json(), indent=2).encode()
     repository.save(manifest.FILE, contents.manifest_tags(made), [text])

@@ -42,9 +42,9 @@ class Manifest(NamedTuple):
 
     `had_files` says that the volumes were seen to have a file. `links_out` are the first links of
     saved volumes whose targets were not saved, as `LINK -> TARGET`. `killed` are the tasks that did
-    not end in time when they were stopped for it. `failed_lines` name the lines
-    of `before` and `command` that failed without ending it, so data may be missing. A manifest may
-    lack these three.
+    not end in time when they were stopped for it, or that ended or started while it was read.
+    `failed_lines` name the lines of `before` and `command` that failed without ending it, so data
+    may be missing. A manifest may lack these three.
     """
 
     snapshot: str

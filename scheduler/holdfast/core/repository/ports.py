@@ -96,6 +96,9 @@ class Instance(Protocol):
     def failed_lines(self) -> Sequence[str]:
         """Return the lines of commands that have failed so far without ending them, for people."""
 
+    def restarted(self) -> Sequence[str]:
+        """Return the servers that have ended or started between `before` and the end of `data`."""
+
     def noticed(self) -> Sequence[Noticed]:
         """Return what was amiss so far in what has succeeded here."""
 

@@ -55,7 +55,8 @@ class Work(NamedTuple):
 
     `unsure` has by key of svc.yml the steps whose failure `set -e` passes over: the first and the
     last line of each, and how it begins. `keep` spares the backups of the `whole_runs`.
-    `killed` are the tasks that did not end in time when they were stopped for this backup.
+    `killed` are the tasks that did not end in time when they were stopped for this backup. The
+    `servers` are those without which the instance does not serve.
     `sections` are the pod's other sections of `backups`, each with its `keep`. `last_run` is that
     of the instance's last backup by the records; 0 if nobody would miss one.
     """
@@ -87,6 +88,7 @@ class Work(NamedTuple):
     unsure: Mapping[str, Sequence[tuple[int, int, str]]] = {}
     whole_runs: tuple[int, ...] = ()
     killed: tuple[str, ...] = ()
+    servers: tuple[str, ...] = ()
     last_run: int = 0
     sections: Mapping[str, Mapping[str, int]] = {}
 

@@ -14,6 +14,7 @@ from holdfast.core.records.plan import Status
 from holdfast.core.repository.manifest import SavedVolume
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Mode
+from holdfast.core.view import STALLED_SECONDS
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.room import Room
 from tests.unit.core.backups.saved import listed, restore_backup, room_of, run_of, saved
@@ -97,6 +98,7 @@ def test_nothing_stops_and_nothing_is_answered_before_the_check_says_yes():
     outcome, text = answer(world)
     assert outcome is Outcome.DONE
     assert "NOT checked whether that time can be reached" in text
+    assert "Check yourself that server works on the data" in text
     assert not is_restored(world)
     assert work(world).mode is Mode.RESTORE
     assert world.core.ledger.journal.entries[-1].what == "restore db-0 with backup, snapshot, time"
@@ -283,6 +285,19 @@ def test_a_server_that_does_not_start_on_the_data_is_a_failed_restore():
     restore_backup(world)
     world.until(lambda: (found := failing(world)) and found.lasting)
     assert "because server does not start" in failing(world).text
+
+
+def test_a_server_that_does_not_get_ready_on_the_data_shows_the_way_back():
+    check = "readiness-check: {cmd: ping, interval: 1, timeout: 1}"
+    world = deployed(ONE.replace("cmd: serve", f"cmd: serve, {check}"))
+    world.behaviour["nightly"] = ENDS
+    world.ready = False
+    restore_backup(world)
+    world.settle(10)
+    assert failing(world) is None
+    found = failing_restore(world.core.view(world.now + STALLED_SECONDS), "db-0")
+    assert ("until server is ready" in found.text, found.lasting) == (True, False)
+    assert found.commands[0].startswith("holdfast volumes restore")
 
 
 @pytest.mark.parametrize("backups", [run_of(3), [saved(count=3, for_all=True)]])
