@@ -219,6 +219,21 @@ def test_a_full_disk_of_the_agent_is_told_and_left_as_it_was(archive):
         subprocess.run(["umount", "--lazy", str(archive.sandbox)], check=True)
 
 
+@needs_root
+@pytest.mark.slow
+def test_a_full_folder_for_temporary_files_is_not_taken_for_the_repository(archive):
+    (small := archive.folder / "small").mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256k", "none", small], check=True)
+    try:
+        archive.variables["TMPDIR"] = str(small)
+        assert archive.run("head -c 3M /dev/urandom") == ""
+        archive.settings["TMPDIR"] = str(small)
+        assert "no room for its own files" in archive.run("head -c 3M /dev/urandom")
+        assert "repository is full" not in archive.log
+    finally:
+        subprocess.run(["umount", "--lazy", small], check=True)
+
+
 def test_commands_do_not_see_the_credentials(archive):
     assert archive.run("env") == ""
     assert archive.restore(restore="cat > back; env >> back") == ""

@@ -52,6 +52,10 @@ _NO_ROOM = re.compile(
     r"|minimum free (drive|disk) threshold|quota ?exceeded)",
     re.IGNORECASE,
 )
+_NO_ROOM_HERE = re.compile(
+    r"(/[^\s:]*?)/(restic-temp-pack-\d+|cache/[0-9a-f]{64}/\S+):"
+    r" (no space left on device|disk quota exceeded)"
+)
 _WAS_LOCKED = re.compile(r"^(Fatal: )?unable to create lock in backend: .*already locked", re.M)
 _LOSS = re.compile(
     r"blob <\S+> not found|id <?\S+ not found in repository"  # the index lacks it
@@ -104,6 +108,12 @@ def not_loaded(ended: Ended) -> list[str]:
 def may_not_delete(ended: Ended) -> bool:
     """Return whether the storage has refused to delete a file."""
     return _NO_DELETING.search(ended.errors) is not None
+
+
+def full_folder(ended: Ended) -> str:
+    """Return the folder of restic's temporary files or cache if that has no room; otherwise ""."""
+    found = _NO_ROOM_HERE.search(ended.errors)
+    return found[1] if found else ""
 
 
 def has_many_keys(ended: Ended) -> bool:

@@ -103,6 +103,9 @@ class Runner:
             return denial
         trouble = failures.trouble_of(ended) or otherwise
         words = self.words(ended)
+        if folder := failures.full_folder(ended):
+            why = "restic has no room for its own files. Make room where it runs, or set TMPDIR"
+            return Failed(f"{why} in `env-file` ({folder} is full)", Trouble.OTHER)
         if failures.has_many_keys(ended):
             why = "restic tries only 20 files in `keys`. Delete those with `-tmp-` in their name"
             return Failed(f"{why}, which failed writes have left", trouble)

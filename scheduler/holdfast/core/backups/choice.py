@@ -137,7 +137,9 @@ def first_sources(
     known_sizes = all(volume.kind is not VolumeKind.MOUNT for volume in pod.volumes)
     remedy = "Raise `size` in svc.yml"
     small = [too_small(each, sizes, remedy) for each in chosen.values() if known_sizes]
-    return Beginning(choice.sources(made_by), (*choice.notes, *filter(None, small)))
+    unchecked = "`restore-check` is NOT run for a new service, since it may need a server"
+    more = [*filter(None, small), *([unchecked] if spec.restore_check else ())]
+    return Beginning(choice.sources(made_by), (*choice.notes, *more))
 
 
 def unread_words(found: Found) -> str:

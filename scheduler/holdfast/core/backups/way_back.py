@@ -1,7 +1,8 @@
-"""Tells that a restore fails, and the commands that lead out of it."""
+"""Tells that a restore fails or takes long, and the commands that lead out of it."""
 
 from dataclasses import dataclass
 
+from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.homes import former_data
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.half_restored import MARKED, is_half_restored
@@ -30,7 +31,7 @@ class FailingRestore:
 
 
 def failing_restore(view: View, name: str) -> FailingRestore | None:
-    """Return how the restore of the instance fails; None if it does not, or there is none."""
+    """Return how the restore of the instance fails or takes long; otherwise None."""
     pod = view.pods.get(name)
     if pod is None or not (pod.source or pod.home) or view.uninstalling is not None:
         return None
@@ -69,8 +70,16 @@ def _fault(view: View, pod: Pod) -> tuple[str, bool] | None:
         lasting = all(view.at - task.since >= STALLED_SECONDS for task in pod.tasks)
         return "waits for an unreachable agent", lasting
     for task in pod.tasks:
-        waits = task.name != restores and task.state is TaskState.RUNNING and not task.ready
-        if waits and not task.paused and view.at - task.since >= STALLED_SECONDS:
+        seconds = view.at - task.since
+        if task.state is not TaskState.RUNNING or task.paused or seconds < STALLED_SECONDS:
+            continue
+        if task.name == restores:
+            return (
+                f"has run for {duration(seconds)}: `holdfast logs {pod.name} {task.name}` has its"
+                f" output. If it hangs, `holdfast pod restart {pod.name}` begins it again",
+                False,
+            )
+        if not task.ready:
             return f"waits until {task.name} is ready", False
     since = view.starting.get(pod.name, view.at)
     if not pod.has_live_tasks and view.at - since >= STALLED_SECONDS:

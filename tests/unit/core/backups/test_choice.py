@@ -226,6 +226,12 @@ def test_a_time_that_cannot_be_reached_is_refused(reader, time, why):
         restore("00", COPIES.replace("load $RESTORE_TIME", reader), *backups, time=time)
 
 
+def test_a_new_service_is_told_that_its_backup_is_not_checked():
+    checked = SVC_YML.replace("new-identity: rename", "new-identity: rename, restore-check: fits")
+    assert "`restore-check` is NOT run" in begin("db/00", checked, *day(0)).notes[-1]
+    assert "restore-check" not in str(begin("db/00", SVC_YML, *day(0)).notes)
+
+
 def test_a_service_that_was_lost_begins_with_its_own_backup():
     found = begin("00", SVC_YML.replace(", new-identity: rename", ""), *day(0, old=True))
     assert found.sources["db-0"] == BackupSource("nightly", "00")

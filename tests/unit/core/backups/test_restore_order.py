@@ -287,6 +287,18 @@ def test_a_server_that_does_not_start_on_the_data_is_a_failed_restore():
     assert "because server does not start" in failing(world).text
 
 
+def test_a_restore_that_takes_long_is_named_and_can_be_begun_again():
+    world = deployed()
+    restore_backup(world)
+    work(world)
+    world.settle(3)
+    found = failing_restore(world.core.view(world.now + STALLED_SECONDS), "db-0")
+    assert ("`holdfast pod restart db-0`" in found.text, found.lasting) == (True, False)
+    world.forget()
+    world.step(ev.RestartPod("db-0"))
+    assert (work(world).mode, world.killed) == (Mode.RESTORE, [TASK])
+
+
 def test_a_server_that_does_not_get_ready_on_the_data_shows_the_way_back():
     check = "readiness-check: {cmd: ping, interval: 1, timeout: 1}"
     world = deployed(ONE.replace("cmd: serve", f"cmd: serve, {check}"))
