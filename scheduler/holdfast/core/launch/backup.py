@@ -29,6 +29,9 @@ MOST_STEPS = 100
 CLEAN_UP_SECONDS = 8
 """The time in which a test restore that is stopped deletes its copy of the data."""
 
+SYSTEM_PATH = ("/usr/local/bin", "/usr/bin", "/bin")
+"""Added to a PATH that the service sets, so that Python and tar are found."""
+
 _PYTHON = ("exec", "python3", "-IS", "-c")
 
 
@@ -75,6 +78,9 @@ def as_backup(
     backup, launched = task.backup, pod.task(task.name)
     assert backup is not None
     environment = {**servers, **launch.environment}
+    if "PATH" in environment:
+        folders = dict.fromkeys((*environment["PATH"].split(":"), *SYSTEM_PATH))
+        environment["PATH"] = ":".join(folders)
     mode = Mode.RESTORE if pod.source else Mode.BACK_UP
     if launched is not None:
         mode = mode_of(pod, launched, backup)

@@ -250,3 +250,14 @@ def test_an_order_to_deploy_again_does_not_get_in_the_way_of_a_restore(world: Wo
     world.settle(40)
     assert world.names_launched() == ["db-0-backup-nightly", "db-0-server"]
     assert world.status() is Status.COMPLETE
+
+
+def test_python_and_tar_are_found_whatever_path_the_service_sets():
+    own = "cmd: serve\n        env: {PATH: '/opt/db/bin:/bin'}"
+    world = World(model(SVC_YML.replace("cmd: serve", own)), 1)
+    world.behaviour["format"] = ENDS
+    world.until(lambda: world.status() is Status.COMPLETE)
+    world.step(ev.StartPlan("backup-nightly"))
+    world.until(lambda: "db-0-backup-nightly" in world.names_launched())
+    path = world.launch_of("db-0-backup-nightly").environment["PATH"]
+    assert path == "/opt/db/bin:/bin:/usr/local/bin:/usr/bin"
