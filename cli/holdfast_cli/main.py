@@ -27,7 +27,7 @@ from holdfast_cli.recover import recover
 from holdfast_cli.restore import restore
 from holdfast_cli.run import playground_module, run
 from holdfast_cli.service import describe, endpoints, health
-from holdfast_cli.terminal import accept_all_characters
+from holdfast_cli.terminal import accept_all_characters, accept_closed_input
 from holdfast_cli.top import top
 from holdfast_cli.uninstall import uninstall
 from holdfast_cli.update import update
@@ -105,6 +105,7 @@ def main(context: click.Context, /, verbose: bool, **_connection: str | None) ->
     out.
     """
     accept_all_characters()
+    accept_closed_input()
     if verbose:
         show_exchanges()
     if context.invoked_subcommand != PLAYGROUND:

@@ -1,5 +1,6 @@
 """Makes text from others safe to print on a terminal."""
 
+import os
 import sys
 from io import TextIOWrapper
 from typing import Any
@@ -10,6 +11,12 @@ def accept_all_characters() -> None:
     if isinstance(sys.stdout, TextIOWrapper):
         encoding = None if sys.stdout.isatty() else "utf-8"
         sys.stdout.reconfigure(encoding=encoding, errors="backslashreplace")
+
+
+def accept_closed_input() -> None:
+    """Let a closed standard input count as an empty one, so that a question gets no answer."""
+    if sys.stdin is None:
+        sys.stdin = open(os.devnull)  # noqa: SIM115 (for as long as the program runs)
 
 
 def for_terminal(data: Any) -> Any:

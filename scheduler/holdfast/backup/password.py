@@ -16,7 +16,7 @@ from holdfast.backup.agent.restic import Restic, json_in
 from holdfast.backup.listing import Lister
 from holdfast.backup.restic import open_folder
 from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
+from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD, why_password_unused
 from holdfast.core.view import View
 from holdfast.service.hosted import backup_folders, index_folder, records_folder
 
@@ -64,6 +64,8 @@ class PasswordChanges:
         if why := repository.reload():
             return f"{why}. Nothing was changed"
         told, file = repository.environment, repository.env_file
+        if why := why_password_unused(told):
+            return f"{file}: {why}. Nothing was changed"
         if told.get(FORMER_PASSWORD, "") in ("", told[PASSWORD]):
             return (
                 f"{file} must have two passwords: the new one as {PASSWORD}, and the present one as"

@@ -17,7 +17,7 @@ from holdfast.core.records.catalog import Backup
 from holdfast.core.repository import upkeep
 from holdfast.core.repository.contents import Partial
 from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import FORMER_PASSWORD, PASSWORD
+from holdfast.core.repository.work import FORMER_PASSWORD, OTHER_PASSWORDS, PASSWORD
 
 SECONDS = 18.0
 """The time in which a repository must answer. The command line waits 30 s."""
@@ -28,10 +28,7 @@ REMOVE_SECONDS = 600.0
 LOCK_SECONDS = 15.0
 """How long a deletion waits for a lock, or for restic to get further."""
 
-NOT_INHERITED = (
-    *("RESTIC_REPOSITORY_FILE", "RESTIC_PASSWORD_FILE", "RESTIC_PASSWORD_COMMAND"),
-    FORMER_PASSWORD,
-)
+NOT_INHERITED = ("RESTIC_REPOSITORY_FILE", FORMER_PASSWORD, *OTHER_PASSWORDS)
 """Variables of the scheduler that would override those of `env-file`."""
 
 

@@ -17,7 +17,7 @@ from holdfast.core.backups.repositories import gone, recorded, why_unread, with_
 from holdfast.core.events import RepositoriesChecked
 from holdfast.core.records.catalog import Found, Unread
 from holdfast.core.repository.trouble import Failed, Trouble
-from holdfast.core.repository.work import FORMER_PASSWORD
+from holdfast.core.repository.work import FORMER_PASSWORD, why_password_unused
 from holdfast.core.view import View
 from holdfast.service.hosted import backup_folders, index_folder
 
@@ -191,10 +191,10 @@ class RepositoryWatch:
             for name, why in bad_files.items()
             if why and name in usable
         }
-        changing = (
-            n for n in usable if self._repositories.named(n).environment.get(FORMER_PASSWORD)
-        )
-        return RepositoriesChecked(service, found.unreadable | unusable, tuple(changing))
+        told = {name: self._repositories.named(name).environment for name in usable}
+        changing = tuple(name for name in told if told[name].get(FORMER_PASSWORD))
+        doubts = {name: why for name in told if (why := why_password_unused(told[name]))}
+        return RepositoriesChecked(service, found.unreadable | unusable, changing, doubts)
 
 
 _NO_INDEX = "the scheduler cannot write the index of its folders"

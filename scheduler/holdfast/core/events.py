@@ -158,11 +158,12 @@ class ShortageChanged:
 @dataclass(frozen=True, slots=True)
 class RepositoriesChecked:
     """The `troubles` of the repositories of a service in words, by name, and those whose password
-    is `changing`."""
+    is `changing`. `doubts` are on the env-files of those that work all the same."""
 
     service: str
     troubles: Mapping[str, str]
     changing: tuple[str, ...] = ()
+    doubts: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

@@ -79,8 +79,11 @@ def read_backups(
 
 
 def _check_prune(read: Sequence[tuple[Section, str, BackupSpec]]) -> None:
-    """`prune` must know of all backups of its pod, and its task can read only one repository."""
+    """`prune` is part of the backup's task. It must know of all backups of its pod, and that task
+    can read only one repository."""
     for backup, type_, spec in read:
+        if spec.prune and spec.snapshot is SnapshotMode.STOP:
+            backup.warn("prune", "runs while the server is down for the backup. Keep it short")
         for _, of, other in read if spec.prune else ():
             if of == type_ and other.repository != spec.repository:
                 backup.error(

@@ -226,6 +226,8 @@ class BackupWorld(World):
         site.wrong_password_until = 0.0
         for folder in site.storage.folders.values():  # the first may have got the wrong one
             folder.password = PASSWORD
+        for job in site.jobs:  # or one that was frozen may still make a folder with it
+            job.password = PASSWORD
         hanging = [name for name in self.pod_names() if site.defect(name) is Defect.HANG]
         site.defects.clear()
         self._hanging = hanging[:1] if len(self.pod_names()) > 1 else []

@@ -44,6 +44,18 @@ def test_it_needs_two_passwords_in_the_file(tmp_path, former):
     assert "archive.env must have two passwords" in shelf.store.passwords.refusal("archive")
 
 
+def test_a_password_from_another_file_is_named_and_not_changed(tmp_path):
+    (file := tmp_path / "password").write_text(FIRST)
+    shelf = Shelf(tmp_path, RESTIC_PASSWORD_FILE=file)
+    shelf.create("shop/index")
+    shelf.passwords(NEW, FIRST)
+    shelf.run(service())
+
+    assert "uses RESTIC_PASSWORD_FILE" in shelf.store.passwords.refusal("archive")
+    assert shelf.look() == {}
+    assert "uses RESTIC_PASSWORD_FILE" in shelf.events[-1].doubts["archive"]
+
+
 @pytest.mark.long
 @pytest.mark.usefixtures("restic")
 def test_all_folders_of_all_services_get_it_and_those_of_others_do_not(tmp_path, monkeypatch):

@@ -179,6 +179,19 @@ def test_a_wrong_password_is_told(archive):
     assert archive.trouble is Trouble.WRONG_PASSWORD
 
 
+def test_a_password_that_overrides_the_right_one_is_named(archive):
+    archive.settings["RESTIC_PASSWORD_COMMAND"] = "echo another"
+    assert "restic uses RESTIC_PASSWORD_COMMAND" in archive.run("echo one")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("restic")
+def test_a_host_in_the_env_file_hides_no_backup(archive):
+    assert archive.run("echo one") == ""
+    archive.settings["RESTIC_HOST"] = "another"
+    assert len(archive.backups()) == 1
+
+
 @pytest.mark.parametrize("url", ["{}/unmounted", "local:{}/unmounted", "backups"])
 def test_a_folder_that_is_not_shared_gets_no_backup(tmp_path, url):
     archive = Archive(tmp_path)

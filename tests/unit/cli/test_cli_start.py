@@ -34,6 +34,20 @@ def test_help_loads_neither_requests_nor_rich_nor_the_playground(arguments: list
     assert done.stdout.startswith("Usage:")
 
 
+ASKS = """
+import click
+from holdfast_cli.main import main
+main.command("ask")(lambda: click.confirm("Go on?"))
+main(["ask"])
+"""
+
+
+def test_a_question_without_a_standard_input_gets_no_answer():
+    words = ["sh", "-c", '"$@" <&-', "-", sys.executable, "-c", ASKS]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr.strip()) == (1, "Aborted!")
+
+
 def test_help_names_every_command(run: Run) -> None:
     text = run("--help").stdout
     for command in (

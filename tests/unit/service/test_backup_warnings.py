@@ -54,6 +54,11 @@ def test_a_snapshot_leaves_out_a_host_volume_that_the_pod_may_write_to():
     assert warnings(mode="RW") == [(13, "does not save the host volume wal. A `command` can")]
 
 
+def test_prune_lengthens_a_stop():
+    ((line, message),) = warnings("0 2 * * *\n    prune: drop-logs")
+    assert (line, "while the server is down" in message) == (15, True)
+
+
 def test_prune_is_refused_beside_a_section_in_another_repository():
     text = SVC_YML.format(schedule="0 2 * * *", mode="RO") + "    prune: drop-logs\n"
     text += "  monthly: {pod: db, to: archive, snapshot: stop}\n"

@@ -14,9 +14,13 @@ from holdfast.backup.agent import restic_failures as failures
 from holdfast.backup.agent.restic_call import Call, Ended, Limits, Owner
 from holdfast.backup.agent.restic_urls import URL, path_of, urls_of
 from holdfast.core.repository.trouble import Failed, Trouble
+from holdfast.core.repository.work import why_password_unused
 
 OPEN_SECONDS, STALL_SECONDS = 30.0, 300.0
 """How long restic may get no further while it opens a repository, and at other work."""
+
+_NOT_TAKEN = {"RESTIC_HOST": ""}
+"""Since 0.17 restic would list only the snapshots of that host."""
 
 
 class Options(NamedTuple):
@@ -70,7 +74,7 @@ class Runner:
         try:
             return Call(
                 [self._program, *words, cache, *options.flags],
-                {**self.environment, URL: url},
+                {**self.environment, URL: url, **_NOT_TAKEN},
                 Limits(options.limit, min(stall, options.stall)),
                 None if quiet else options.show,
                 cwd,
@@ -103,6 +107,9 @@ class Runner:
             return denial
         trouble = failures.trouble_of(ended) or otherwise
         words = self.words(ended)
+        unused = why_password_unused(self.environment)
+        if unused and trouble is Trouble.WRONG_PASSWORD:
+            return Failed(f"wrong password for the repository. In `env-file`, {unused}", trouble)
         if folder := failures.full_folder(ended):
             why = "restic has no room for its own files. Make room where it runs, or set TMPDIR"
             return Failed(f"{why} in `env-file` ({folder} is full)", Trouble.OTHER)

@@ -103,6 +103,8 @@ class RepositoryTroubles:
 
     def take(self, event: RepositoriesChecked) -> Iterator[Log]:
         """Yield what is new."""
+        for name in sorted(event.doubts.keys() - self._last.doubts.keys()):
+            yield Log(f"the env-file of repository {name}: {event.doubts[name]}", warning=True)
         before, self._last = self._last.troubles, event
         for name, why in event.troubles.items():
             if name not in before:
@@ -126,6 +128,7 @@ class RepositoryTroubles:
         others = self._last.troubles.items()
         return [
             *(f"repository {name}: {why}" for name, why in others if name not in used),
+            *(f"the env-file of repository {n}: {why}" for n, why in self._last.doubts.items()),
             *(
                 f"the env-file of repository {name} has {FORMER_PASSWORD}. Delete that line when"
                 f" `holdfast backup change-password {name}` has succeeded"

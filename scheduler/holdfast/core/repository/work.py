@@ -11,6 +11,16 @@ from holdfast.core.repository.manifest import SavedVolume
 PASSWORD, FORMER_PASSWORD = "RESTIC_PASSWORD", "FORMER_RESTIC_PASSWORD"
 """Variables of `env-file`. The second one is tried, too; it is there while the password changes."""
 
+OTHER_PASSWORDS = ("RESTIC_PASSWORD_COMMAND", "RESTIC_PASSWORD_FILE")
+"""restic prefers these to PASSWORD. They stay in force: backups may have been made with them."""
+
+
+def why_password_unused(environment: Mapping[str, str]) -> str:
+    """Return what to do if restic takes its password from elsewhere; otherwise ""."""
+    for name in filter(environment.get, OTHER_PASSWORDS):
+        return f"restic uses {name}, NOT {PASSWORD}. Put that password there, and delete {name}"
+    return ""
+
 
 class Mode(str, Enum):
     """The kinds of work. The two checks change no data, and run beside the server before it

@@ -109,6 +109,8 @@ def test_troubles_of_repositories_are_shown_until_they_end(world):
     )
     assert "repository archive: wrong password" in world.warnings
 
+    world.step(ev.RepositoriesChecked("db", {}, doubts={"archive": "mind"}))
+    assert world.core.view(world.now).notes == ("the env-file of repository archive: mind",)
     world.step(ev.RepositoriesChecked("db", {}))
     assert not world.core.view(world.now).notes
 
