@@ -97,9 +97,10 @@ class Bench:
         volumes = (SavedVolume("1", volume, MEGABYTES),)
         work = Work(mode, "s", NAME, "p", 0, 1, folder, commands, volumes=volumes, **more)
         work = work._replace(memory_mb=MEMORY_MB)
+        words = [sys.executable, "-IS", "-c", program_text(), work.encode()]
         begun = time.perf_counter()
         done = subprocess.run(
-            [sys.executable, "-IS", "-c", program_text(), work.encode()],
+            words,
             env={**os.environ, REPOSITORY: json.dumps(told), FRAMEWORK: "f"},
             cwd=self.folder,
             stdout=subprocess.PIPE,
