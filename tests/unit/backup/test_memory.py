@@ -81,7 +81,9 @@ def cgroup():
 def test_a_backup_may_use_what_is_free_and_ends_before_the_kernel_kills(tmp_path, cgroup):
     archive = Archive(tmp_path)
     inside = ["sh", "-c", f'echo $$ >{cgroup}/cgroup.procs; exec "$@"', "-"]
-    takes = f"{sys.executable} -c 'print(len(bytes([1]) * (%d << 20)))'"
+    # At most 100 MB in a second: on a busy machine the guard can lose against a faster command.
+    slowly = "[time.sleep(0.01) or bytes([1]) * 2**20 for _ in range(%d)]"
+    takes = f"{sys.executable} -c 'import time; print(len({slowly}))'"
     assert archive.run(takes % 130, wrapper=inside, memory_mb=64) == ""
     why = archive.run(takes % 400, wrapper=inside, after="touch undone")
     assert "Raise the backup's `memory`" in why

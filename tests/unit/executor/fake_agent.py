@@ -127,6 +127,7 @@ class FakeAgent:
         if self._server is None:
             return
         self._server.shutdown()
+        self._server.socket.shutdown(socket.SHUT_RDWR)  # a container that starts has a copy of it
         self._server.server_close()
         self._server = None
         self.cut()
