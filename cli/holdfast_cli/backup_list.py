@@ -167,7 +167,7 @@ def delete_backup(api: Connection, id: str, yes_delete: str | None, yes_last: st
     if yes_delete is None and yes_last is None:
         found = listed_backup(api, id)
         age = output.age(time.time() - found["at"])
-        text = f"Backup {id} of {found['instance']} from {age} ago is deleted for good."
+        text = f"Backup {id} of {found['instance']} from {age} ago will be deleted for good."
         question = "To delete it, type its id"
         output.confirm_by_name(text, question, "id", id, f"--yes-delete {id}")
     return api.delete("backups", id, query={"last": yes_last} if yes_last else None)
