@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from posixpath import normpath
 
 from holdfast.service import vocabulary
 from holdfast.service.model import (
@@ -66,6 +67,9 @@ def read_backups(
         reads_volumes = task.backup is not None and task.backup.snapshot is not SnapshotMode.COMMAND
         if reads_volumes and not has_volumes:
             backup.error("snapshot", f"{type_!r} has no volume; use a `command`")
+        elif reads_volumes and (inner := _mounts_in_volumes(pod)):
+            why = "a restore may OVERWRITE files there. Mount it outside the volumes"
+            backup.warn("snapshot", f"saves {', '.join(inner)} with the volume it is in, so {why}")
         elif reads_volumes and (others := writable_mounts(pod)):
             backup.warn("snapshot", f"does not save {', '.join(others)}. A `command` can")
         trial = trial_plan(entry.name)
@@ -102,6 +106,14 @@ def writable_mounts(pod: PodSpec) -> list[str]:
         for volume in volumes
         if volume.mode is not AccessMode.RO
     ]
+
+
+def _mounts_in_volumes(pod: PodSpec) -> list[str]:
+    """Return the paths of the host volumes and external volumes that are in a volume."""
+    tops = tuple(f"{normpath(volume.path)}/" for volume in pod.volumes)
+    paths = [each.container_path for each in pod.host_volumes]
+    paths += [each.container_path for each in pod.external_volumes]
+    return [path for path in paths if normpath(path).startswith(tops)]
 
 
 def backup_plans(type_: str, name: str) -> tuple[PlanSpec, PlanSpec]:

@@ -1,10 +1,11 @@
 """The program on agents names the backup in the mark, and does not repeat a complete restore."""
 
 import json
+import subprocess
 
 from holdfast_executor.contract.restore_mark import ENV_RESTORES, read_mark
 from tests.restics import restic  # noqa: F401
-from tests.unit.backup.archive import Archive
+from tests.unit.backup.archive import Archive, needs_restic, needs_root
 
 
 def test_a_restore_is_repeated_only_until_it_is_complete(tmp_path, restic):  # noqa: F811
@@ -18,3 +19,21 @@ def test_a_restore_is_repeated_only_until_it_is_complete(tmp_path, restic):  # n
     rows.write_text("newer\n")
     assert archive.restore("cat >data/rows") == ""
     assert rows.read_text() == "newer\n"
+
+
+@needs_root
+@needs_restic
+def test_what_a_failed_restore_has_mounted_is_not_emptied_with_the_volume(tmp_path):
+    archive, place = Archive(tmp_path), tmp_path / "data/old logs"
+    (tmp_path / "logs").mkdir()
+    (tmp_path / "logs/1").touch()
+    assert archive.run("echo saved") == ""
+    try:
+        mounts = "mkdir 'data/old logs'; mount --bind logs 'data/old logs'; exit 3"
+        assert "exit code 3" in archive.restore(mounts)
+        assert "data/old logs is still mounted" in archive.restore(mounts)
+    finally:
+        subprocess.run(["umount", place], check=True)
+    assert (tmp_path / "logs/1").exists()
+    assert archive.restore("cat >data/rows") == ""
+    assert not place.exists()

@@ -24,8 +24,8 @@ backups:
 """
 
 
-def warnings(schedule="17 2 * * *", mode="RO"):
-    text = SVC_YML.format(schedule=schedule, mode=mode)
+def warnings(schedule="17 2 * * *", mode="RO", path="wal"):
+    text = SVC_YML.format(schedule=schedule, mode=mode).replace("path: wal", f"path: {path}")
     found = read_definition(text, source="svc.yml", read_template=read_template, environment={})
     return [(each.line, each.message) for each in found.warnings]
 
@@ -52,6 +52,11 @@ def test_a_usual_schedule_has_none(schedule):
 
 def test_a_snapshot_leaves_out_a_host_volume_that_the_pod_may_write_to():
     assert warnings(mode="RW") == [(13, "does not save the host volume wal. A `command` can")]
+
+
+def test_a_host_volume_in_a_volume_is_saved_and_overwritten_with_it():
+    ((_, message),) = warnings(mode="RW", path="data/wal")
+    assert "saves data/wal with the volume it is in, so a restore may OVERWRITE" in message
 
 
 def test_prune_lengthens_a_stop():

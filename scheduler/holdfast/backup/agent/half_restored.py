@@ -8,10 +8,12 @@ from __future__ import annotations
 import errno
 import json
 import os
+import re
 from typing import Any, Sequence
 
 from holdfast.backup.agent.commands import remove
 from holdfast.backup.agent.container import done, libc
+from holdfast.core.repository.trouble import Failed
 from holdfast_executor.contract.restore_mark import ATTRIBUTE, FILE, files_on, read_mark
 
 RESTORED = "user.holdfast.restored"
@@ -40,8 +42,24 @@ def begin(volumes: Sequence[str], backup: str = "") -> None:
         left, mark = files_on(volume), mark_of(volume)
         had_files = bool(left) and (mark is None or bool(mark.get(HAD_FILES)))
         _write(volume, json.dumps({**named, HAD_FILES: had_files}).encode())
-        for name in () if had_files else left:
-            remove(os.path.join(volume, name))
+        if left and not had_files:
+            _must_have_no_mount(volume)
+            for name in left:
+                remove(os.path.join(volume, name))
+
+
+def _must_have_no_mount(volume: str) -> None:
+    """Raise Failed if the last try has left one, whose files are somebody else's."""
+    top = os.path.join(os.fsencode(os.path.realpath(volume)), b"")
+    with open("/proc/self/mountinfo", "rb") as mounts:
+        for line in mounts:
+            place = re.sub(rb"\\([0-7]{3})", lambda m: bytes([int(m[1], 8)]), line.split(b" ")[4])
+            if place.startswith(top):
+                inside = os.path.join(volume, os.fsdecode(place[len(top) :]))
+                raise Failed(
+                    f"{inside} is still mounted, so the volume is not emptied for another try. Let"
+                    " `restore` mount it outside the volumes, and type `holdfast pod restart`"
+                )
 
 
 def is_restored(volumes: Sequence[str], backup: str) -> bool:
