@@ -38,7 +38,7 @@ FRAMEWORK = "MESOS_FRAMEWORK_ID"
 that has a service of the same name."""
 
 FOREIGN = ("AWS_", "AZURE_", "B2_", "GOOGLE_", "OS_", "RCLONE_", "RESTIC_", "ST_")
-FOREIGN_OF_GO = ("GOMAXPROCS", "GOMEMLIMIT", "GOGC", "TMPDIR")
+FOREIGN_OF_GO = ("GOMAXPROCS", "GOMEMLIMIT", "GOGC")
 """Variables of the service that would change how restic reaches a repository, or what it takes."""
 
 STOPPED_STALL_SECONDS = 60.0

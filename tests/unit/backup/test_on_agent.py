@@ -226,10 +226,10 @@ def test_a_full_folder_for_temporary_files_is_not_taken_for_the_repository(archi
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256k", "none", small], check=True)
     try:
         archive.variables["TMPDIR"] = str(small)
-        assert archive.run("head -c 3M /dev/urandom") == ""
-        archive.settings["TMPDIR"] = str(small)
         assert "no room for its own files" in archive.run("head -c 3M /dev/urandom")
         assert "repository is full" not in archive.log
+        archive.settings["TMPDIR"] = str(archive.folder)
+        assert archive.run("head -c 3M /dev/urandom") == ""
     finally:
         subprocess.run(["umount", "--lazy", small], check=True)
 
