@@ -141,6 +141,9 @@ class Instance:
     def links_out(self):
         return self.links
 
+    def restarted(self):
+        return ()
+
     def failed_lines(self):
         return self.lines
 
