@@ -27,6 +27,7 @@ RELEASES = (
     Release("0.2.0", "c58f4316d64666266b73de75d603451df224791c", 2),
     Release("0.3.0", "ff40fc4e95c6933137079ada7783057386e4d209", 3),
     Release("0.4.0", "cdc8d040591cce9b32b02cc922a37ab0c1e92362", 4),
+    Release("0.5.0", "d7bd96e8154ef4e00ea5eb4ece1def173ec81e9a", 5),
 )
 """Oldest first."""
 
