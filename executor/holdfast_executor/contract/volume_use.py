@@ -32,7 +32,8 @@ class VolumeState(NamedTuple):
     has never answered; `inodes` is 0 where their number has no limit. A `fault` has lasted for
     `fault_for`, and `error` is what the system says of it. The files were counted `counted_ago`,
     None if never; the next count should be there in `count_due`, which is negative if it is late.
-    `has_files` is 1 if the last probe found something in its folder.
+    `has_files` is 1 if the last probe found something in its folder. `deleted` are the MB of its
+    use that deleted files take, because a process still holds them.
     """
 
     probed_ago: float = 0.0
@@ -46,3 +47,4 @@ class VolumeState(NamedTuple):
     counted_ago: float | None = 0.0
     count_due: float = 60.0
     has_files: int = 0
+    deleted: float = 0.0

@@ -1,4 +1,4 @@
-"""Measures a volume: probes its file system, and has `du` count its files.
+"""Measures a volume: probes its file system, and counts its files, also deleted ones in use.
 
 `du` runs at the lowest priority, and rests long after a long count; the probe is cheap, and never
 rests. A volume that is a disk of its own needs no counting.
@@ -21,6 +21,7 @@ from holdfast_executor.contract.volume_use import (
 from holdfast_executor.output import Pump
 from holdfast_executor.process import SpawnError, fork_call
 from holdfast_executor.reactor import Reactor
+from holdfast_executor.volumes.deleted_files import held_mb
 from holdfast_executor.volumes.probe import Probe, probe
 
 REST = 20
@@ -66,6 +67,7 @@ class VolumeMeter:
         self._fault = Probe()
         self._fault_began = self._fault_seen = 0.0
         self._used: float | None = None
+        self._deleted = 0.0
         self._counted: float | None = None
         self._count_due = reactor.now() + FIRST_COUNT_SECONDS
 
@@ -77,25 +79,14 @@ class VolumeMeter:
         """Begin a measurement, unless the last probe still hangs."""
         if self._probing:
             return
-        output: list[bytes] = []
-        pump = Pump(self._reactor, output.append)
-        try:
-            pid = fork_call(
-                lambda: json.dumps(probe(self._path, self._probe.folder)), pump.write_end
-            )
-        except SpawnError:  # the limits of the tasks apply here, too: the report shows the age
-            pump.finish()
-            return
-        finally:
-            pump.started()
-        self._probing = True
 
-        def ended(status: int) -> None:
+        def ended(found: Any) -> None:
             self._probing = False
-            if status == 0:
-                self._take(Probe(*json.loads(b"".join(output))))
+            if found is not None:  # else the report shows the age
+                self._take(Probe(*found))
 
-        self._await(pid, pump, ended)
+        self._probing = True
+        self._call(lambda: probe(self._path, self._probe.folder), ended)
 
     def use(self) -> VolumeUse | None:
         """Return the use, if it is known."""
@@ -117,6 +108,7 @@ class VolumeMeter:
             counted_ago=None if self._counted is None else round(now - self._counted, 1),
             count_due=round(self._count_due - now, 1),
             has_files=int(self._has_files),
+            deleted=round(self._deleted, 3),
         )
 
     def _take(self, found: Probe) -> None:
@@ -137,7 +129,24 @@ class VolumeMeter:
             self._count()
 
     def _count(self) -> None:
-        began = self._reactor.now()
+        """Count the deleted files first: one that is deleted meanwhile must not count twice."""
+        began, executor = self._reactor.now(), os.getpid()
+
+        def deleted_mb() -> float:
+            os.nice(19)
+            return held_mb(self._path, executor, COPIES)
+
+        def ended(deleted: float | None) -> None:
+            self._counting = False
+            if deleted is None:
+                self._count_failed()
+            else:
+                self._count_files(began, deleted)
+
+        self._counting = True
+        self._call(deleted_mb, ended)
+
+    def _count_files(self, began: float, deleted: float) -> None:
         output: list[bytes] = []
         pump = Pump(self._reactor, output.append)
         command = ("nice", "-n", "19", "du", "-Dskx", f"--exclude={COPIES}", "--", self._path)
@@ -157,7 +166,8 @@ class VolumeMeter:
             self._counting = False
             kilobytes = b"".join(output).partition(b"\t")[0]
             if kilobytes.isdigit():
-                self._note_count(int(kilobytes) / 1024, self._reactor.now() - began)
+                self._deleted = deleted
+                self._note_count(int(kilobytes) / 1024 + deleted, self._reactor.now() - began)
             else:
                 self._count_failed()
 
@@ -170,6 +180,22 @@ class VolumeMeter:
 
     def _count_failed(self) -> None:
         self._count_due = min(self._count_due, self._reactor.now())
+
+    def _call(self, function: Callable[[], Any], then: Callable[[Any], None]) -> None:
+        """Call a function in a process of its own. `then` gets its result, None if it fails."""
+        output: list[bytes] = []
+        pump = Pump(self._reactor, output.append)
+        try:
+            pid = fork_call(lambda: json.dumps(function()), pump.write_end)
+        except SpawnError:  # the limits of the tasks apply here, too
+            pump.finish()
+            then(None)
+            return
+        finally:
+            pump.started()
+        self._await(
+            pid, pump, lambda status: then(None if status else json.loads(b"".join(output)))
+        )
 
     def _await(self, pid: int, pump: Pump, then: Callable[[int], None]) -> None:
         self._groups[pid] = _MARK

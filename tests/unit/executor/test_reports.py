@@ -4,6 +4,8 @@ import base64
 import errno
 import json
 import os
+import subprocess
+import sys
 import time
 
 import pytest
@@ -158,6 +160,49 @@ def test_a_probe_that_hangs_ages_and_an_error_outlasts_one_good_probe(tmp_path, 
     finally:
         os.kill(pid, 9)
         reactor.finish()
+
+
+HOLDS = """
+import ctypes, mmap, os, sys
+for path in sys.argv[2:]:
+    file = os.open(path, os.O_RDONLY)
+    if sys.argv[1] == "mapped":
+        ctypes.CDLL(None).mmap(None, 4096, mmap.PROT_READ, mmap.MAP_SHARED, file, 0)
+        os.close(file)
+print(flush=True)
+sys.stdin.read()
+"""
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+@pytest.mark.parametrize("how", ["open", "mapped"])
+def test_a_deleted_file_counts_once_and_for_its_own_volume_until_it_is_closed(tmp_path, how):
+    if how == "mapped" and os.geteuid():
+        pytest.skip("only root sees mapped files")
+    names = ["real/logs/a", "real/linked", f"real/{meter.COPIES}/a", "real2/a"]
+    files = [tmp_path / name for name in names]
+    for file in files:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(os.urandom(2 << 20))
+    (tmp_path / "data").symlink_to("real")
+    os.link(files[1], tmp_path / "real/other name")
+    reactor = Clocked()
+    volume = meter.VolumeMeter(reactor, {}, str(tmp_path / "data"), False, lambda: None)
+
+    def measured():
+        volume.measure()
+        reactor.finish()
+        return round(volume.use().used), round(volume.state().deleted)
+
+    command = [sys.executable, "-c", HOLDS, how, *files, files[0]]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        holder.stdout.readline()
+        assert measured() == (4, 0)
+        for file in files:
+            file.unlink()
+        files[0].parent.rmdir()
+        assert measured() == (4, 2)
+    assert measured() == (2, 0)
 
 
 @pytest.mark.slow

@@ -105,6 +105,8 @@ def _troubles(view: View, pod: Pod, volume: Volume, grows: bool) -> Iterator[Con
 
     def told(code: Code, kind: Short, text: str, command: str = LIST) -> Condition:
         since = known.short.get(kind, known.heard or view.at)
+        if kind is not Short.INODES and known.deleted >= max(1.0, used / 20):
+            text += f". {known.deleted:.0f} MB are in deleted files that a process still holds open"
         return condition(code, subject, since, f"{subject}: {text}", command)
 
     room = f"{known.free:.0f} of {known.disk:.0f} MB left"

@@ -66,7 +66,8 @@ class Measured:
     Its executor was `heard` last then. Its file system was `probed`, which is too old at
     `probe_expires`; its files were `counted`, which is too old at `count_expires`. `disk`, `free`
     and the inodes are those of its file system; 0 if unknown. `short` has the begin of each
-    shortage, and `rates` the MB per second of those that are a trend.
+    shortage, and `rates` the MB per second of those that are a trend. Files that are
+    `deleted` but still open take so many MB of its use.
     """
 
     heard: float = 0.0
@@ -78,6 +79,7 @@ class Measured:
     free: float = 0.0
     inodes: int = 0
     inodes_free: int = 0
+    deleted: float = 0.0
     fault: Fault | None = None
     history: History = field(default_factory=History)
     short: Mapping[Short, float] = field(default_factory=dict)
@@ -147,6 +149,7 @@ def _with_state(known: Measured, state: VolumeState, now: float) -> Measured:
         probe_expires=probed + SILENT_SECONDS,
         counted=counted,
         count_expires=now + state.count_due + SILENT_SECONDS,
+        deleted=state.deleted,
     )
     if state.disk:
         known = replace(

@@ -79,6 +79,13 @@ def test_a_volume_that_takes_no_writes_is_critical(state, code, words):
     assert world.minutes(1, used=0, has_files=1) == []
 
 
+def test_a_shortage_names_the_deleted_files_that_du_does_not_show():
+    world = Volumes()
+    world.minutes(1, used=95.0, deleted=80.0)
+    (found,) = world.conditions()
+    assert found.text.endswith("80 MB are in deleted files that a process still holds open")
+
+
 def test_a_new_scheduler_learns_when_a_fault_began():
     world = Volumes()
     world.start(service(count=1))
