@@ -23,6 +23,14 @@ COMPLETE = "COMPLETE"
 SERVES = "running"
 BACKUPS = ("backup-", "verify-")
 """The first part of the names of plans that start no server."""
+UNPROVEN = (
+    "instance-crashing",
+    "instance-down",
+    "instance-restarting",
+    "health-check-failing",
+    "checks-unreported",
+)
+"""The conditions of an instance that may run at this moment, and is not shown to last."""
 
 watch_option = click.option("-w", "--watch", is_flag=True, help="Show progress until complete.")
 timeout_option = click.option(
@@ -56,14 +64,25 @@ def work_of(api: Connection, *below: str) -> Work:
     return found
 
 
+def _conditions_of(api: Connection, *below: str) -> Sequence[Mapping[str, Any]]:
+    """Return the conditions, the worst first. A scheduler before 0.5.0 tells none."""
+    try:
+        return list(api.get_built_in(*below, "conditions").data["conditions"])
+    except NotFound:
+        return ()
+
+
 def plan(api: Connection, name: str, *below: str) -> Watched:
     """Watch a plan of the service at the path `below`, or else of the one at the URL.
 
     Unless it makes or verifies backups, it is not over while one of its instances, though deployed,
-    does not serve, or has only just started and has no readiness check.
+    does not serve, has only just become ready, or is UNPROVEN. Other conditions that need attention
+    are named at its end.
     """
+    others: list[str] = []
 
     def read() -> Plan:
+        others.clear()
         found: Plan = api.get(*below, "plans", name, good=PLAN_STATUSES).data
         if found["status"] != COMPLETE or name.startswith(BACKUPS):
             return found
@@ -75,16 +94,16 @@ def plan(api: Connection, name: str, *below: str) -> Watched:
             for instance in group["instances"]
             if instance["name"] in names
         ]
+        conditions = _conditions_of(api, *below)
+        doubts = {c["instance"]: c["text"] for c in reversed(conditions) if c["code"] in UNPROVEN}
         waits = [
-            _waiting(instance)
+            _waiting({**instance, "reason": reason})
             for instance in instances
-            if instance["state"] != SERVES and instance["reason"]
+            if (reason := _not_over(instance, doubts.get(instance["name"]), body.get("at", 0.0)))
         ]
-        waits += [
-            _unproven(instance, left)
-            for instance in instances
-            if (left := instance.get("steady_at", 0.0) - body.get("at", 0.0)) > 0
-        ]
+        codes = dict.fromkeys(each["code"] for each in conditions if each["severity"] != "info")
+        if codes and not waits:
+            others.append(f"This needs attention: {', '.join(codes)}. Type `holdfast status`.")
         status = "IN_PROGRESS" if waits else COMPLETE
         return {**found, "status": status, "phases": [*found["phases"], *waits]}
 
@@ -92,7 +111,7 @@ def plan(api: Connection, name: str, *below: str) -> Watched:
         return [each for each in work_of(api, *below) if each["plan"] == name]
 
     look = "`holdfast explain` and `holdfast logs`"
-    return Watched(name, read, look, lambda body: hints(name, body), work)
+    return Watched(name, read, look, lambda body: [*hints(name, body), *others], work)
 
 
 def instance(api: Connection, pod: str) -> Watched:
@@ -154,10 +173,15 @@ def _waiting(instance: Mapping[str, Any]) -> Plan:
     }
 
 
-def _unproven(instance: Mapping[str, Any], left: float) -> Plan:
-    """Return a phase for an instance that runs, but may crash in the next seconds."""
-    reason = f"it has no readiness check, and may crash yet: it must run for {left:.0f} s more"
-    return _waiting({**instance, "reason": reason})
+def _not_over(instance: Mapping[str, Any], doubt: str | None, now: float) -> str | None:
+    """Return why an instance of a complete plan is not well yet; None if it is."""
+    if instance["state"] != SERVES and instance["reason"]:
+        return str(instance["reason"])
+    if doubt is not None:
+        return doubt.removeprefix(f"{instance['name']}: ")
+    if (left := instance.get("steady_at", 0.0) - now) > 0:
+        return f"it has only just started, and may crash yet: it must run for {left:.0f} s more"
+    return None
 
 
 def follow(

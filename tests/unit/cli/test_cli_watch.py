@@ -146,7 +146,7 @@ def test_it_goes_on_until_a_server_without_a_check_has_run_for_a_while(
     monkeypatch.setattr(watch, "sleep", lambda _: setattr(source, "view", next(views)))
     result = run("plan", "show", "deploy", "--watch")
     assert (result.exit_code, result.stderr) == (0, "")
-    assert "it has no readiness check, and may crash yet" in result.stdout
+    assert "it has only just started, and may crash yet" in result.stdout
     assert next(views, None) is None
 
 

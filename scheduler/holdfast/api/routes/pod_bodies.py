@@ -154,7 +154,7 @@ class FailingRestoreBody(TypedDict):
 class InstanceBody(TypedDict):
     """`reason` says why the instance does not run as it should; null if it does. `cause` is its
     last failure, null without any. `decision` is present after a failure. `steady_at` is present
-    if a server without a readiness check runs: when it will have run for `min-ready-secs`, in
+    while a server runs and is ready: when it will have been so for `min-ready-secs`, in
     seconds since the epoch. It may still crash before. `addresses` are where it is, or was before a
     restore that is under way. `failing_restore` is present while a restore fails, and `restoring`
     while one is under way: the id of the backup, and the point in time if there is one.
@@ -365,12 +365,12 @@ def instance_body(view: View, name: str) -> InstanceBody:
 
 
 def _steady_at(view: View, pod: Pod) -> float | None:
-    """Return when servers without a readiness check will have run for long enough."""
+    """Return when its servers will have been ready for long enough."""
     spec = _spec(view, pod.name)
     if spec is None:
         return None
-    checked = {task.name for task in spec.tasks if task.readiness_check is not None}
-    started = [t.since for t in pod.tasks if t.running and t.name in vital_tasks(spec) - checked]
+    ready, vital = view.evidence.ready, vital_tasks(spec)
+    started = [ready.get(t.id, t.since) for t in pod.tasks if t.running and t.name in vital]
     return max(started) + spec.min_ready_secs if started else None
 
 

@@ -15,7 +15,7 @@ class Evidence:
 
     `volumes` are by id. `checked` and `failing` are by task id, and the latter then by kind of
     check. Only tasks with a failing check are in it. `health` is by task id, for running tasks with
-    a health check.
+    a health check. `ready` is since when running tasks are ready, by their ids.
     """
 
     listening: float | None = None
@@ -23,6 +23,7 @@ class Evidence:
     checked: Map[str, Checked] = field(default_factory=Map)
     failing: Map[str, Mapping[str, Failing]] = field(default_factory=Map)
     health: Map[str, Health] = field(default_factory=Map)
+    ready: Map[str, float] = field(default_factory=Map)
 
     def subscribed(self, now: float) -> "Evidence":
         """A new definition has its core subscribe again, although no report was lost."""
@@ -41,6 +42,8 @@ class Evidence:
         rest = self.with_failing(task_id, {})
         if task_id in self.health:
             rest = replace(rest, health=self.health.delete(task_id))
+        if task_id in self.ready:
+            rest = replace(rest, ready=self.ready.delete(task_id))
         if task_id not in self.checked:
             return rest
         return replace(rest, checked=self.checked.delete(task_id))

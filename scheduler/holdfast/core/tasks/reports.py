@@ -64,6 +64,10 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     if status.state is not TaskState.RUNNING:
         return
     pod, task = found
+    of_the_past = status.source == "SOURCE_MASTER"
+    if task.ready and id_ not in evidence.ready:
+        since = task.since if of_the_past else now
+        evidence = ledger.evidence = replace(evidence, ready=evidence.ready.set(id_, since))
     if health_check_of(ledger, pod, task) is not None:
         health = health_after(evidence.health.get(id_), status.healthy)
         evidence = ledger.evidence = replace(evidence, health=evidence.health.set(id_, health))
@@ -73,7 +77,6 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     if status.has_check and task.ready:
         results[READINESS] = (status.check_exit_code == 0, CHECKED)
     failing = dict(evidence.failing.get(id_, {}))
-    of_the_past = status.source == "SOURCE_MASTER"
     for kind, (passed, reason) in results.items():
         tells = not passed and status.reason == reason
         output = message_of(status, ledger.spec_of(pod), staging=False).text if tells else ""
