@@ -1,5 +1,6 @@
 """Copies of the volumes of a running instance, on real file systems."""
 
+import io
 import itertools
 import os
 import shutil
@@ -250,6 +251,105 @@ def test_clone_saves_all_that_stop_saves(disk, monkeypatch):
     for name in ("data/fifo", "data/a/also-fifo", "logs/also-fifo"):  # tar saves each by itself
         live[name]["names"] = back[name]["names"]
     assert back == live
+
+
+NOBODY = 65534
+
+
+@contextmanager
+def as_nobody():
+    os.setresgid(NOBODY, NOBODY, 0)
+    os.setresuid(NOBODY, NOBODY, 0)
+    try:
+        yield
+    finally:
+        os.setresuid(0, 0, 0)
+        os.setresgid(0, 0, 0)
+
+
+@pytest.fixture
+def volume(disk, monkeypatch):
+    """The volume `data` of the user nobody, in the current folder. No process pauses."""
+    monkeypatch.chdir(disk)
+    monkeypatch.setattr(clone, "_others", lambda _guard: [])
+    monkeypatch.setattr(clone.os.path, "realpath", lambda path: path)  # only root enters tmp_path
+    Path("data/in").mkdir(parents=True)
+    os.chown("data", NOBODY, NOBODY)
+    return Path("data")
+
+
+def why_nothing_pauses(monkeypatch):
+    monkeypatch.setattr(clone, "_paused", lambda _guard: pytest.fail("the service pauses"))
+    with pytest.raises(Failed, match="the service did not pause") as failed, clone.cloned(["data"]):
+        pass
+    assert not Path("data", clone.COPIES).exists()
+    return str(failed.value)
+
+
+def test_a_user_saves_the_files_of_others_that_it_may_read(volume, capsys):
+    for name, mode in {"in/open": 0o644, "of-group": 0o040, "setuid": 0o6755}.items():
+        (volume / name).write_text(name)
+        os.chown(volume / name, 4711, NOBODY)
+        (volume / name).chmod(mode)
+    os.setxattr(volume / "setuid", "security.capability", struct.pack("<5I", 2 << 24, 1, 0, 0, 0))
+    with as_nobody(), clone.cloned(["data"]) as copies:
+        top = Path(copies.folder, "data")
+        for name in ("in/open", "of-group", "setuid"):
+            assert (top / name).read_text() == name
+        assert stat.S_IMODE((top / "setuid").stat().st_mode) == 0o755
+    assert not (volume / clone.COPIES).exists()
+    assert "saved without their owner or an attribute: 4" in capsys.readouterr().err
+
+
+def test_a_user_saves_the_attributes_of_its_read_only_files(volume):
+    acl = give_attributes(volume / "in")["object", "system.posix_acl_access"]
+    file = volume / "file"
+    file.touch()
+    os.setxattr(file, "system.posix_acl_access", acl)
+    os.setxattr(file, "user.note", b"kept")
+    os.chown(file, NOBODY, NOBODY)
+    file.chmod(0o440)
+    shutil.rmtree(volume / "in")
+    with as_nobody(), clone.cloned(["data"]) as copies:
+        assert attributes_in(Path(copies.folder, "data")) == attributes_in(volume)
+
+
+@pytest.mark.parametrize(("closed", "mode"), [("in", 0o700), ("in", 0o704), ("in/file", 0o600)])
+def test_nothing_pauses_for_files_that_the_user_may_not_read(volume, monkeypatch, closed, mode):
+    (volume / "in/file").touch()
+    (volume / closed).chmod(mode)
+    with as_nobody():
+        why = why_nothing_pauses(monkeypatch)
+    assert f"may not read 'data/{closed}" in why
+    assert "chown" in why
+
+
+def test_nothing_pauses_for_another_disk_inside_a_volume(volume, monkeypatch):
+    subprocess.run(["mount", "-t", "tmpfs", "none", "data/in"], check=True)
+    try:
+        (volume / "in/file").write_text("of a host volume")
+        (volume / "file").write_text("of the volume")
+        assert "'data/in/file' is on another mount" in why_nothing_pauses(monkeypatch)
+    finally:
+        subprocess.run(["umount", "data/in"], check=True)
+
+
+def test_no_process_pauses_if_one_is_of_another_user(monkeypatch):
+    if os.geteuid() != 0:
+        pytest.skip("needs root")
+    both = [subprocess.Popen(["sleep", "600"], user=user) for user in (NOBODY, 0)]
+    monkeypatch.setattr(clone, "_others", lambda _guard: [each.pid for each in both])
+    sent, kill = [], os.kill
+    monkeypatch.setattr(clone.os, "kill", lambda pid, n: (sent.append(n), kill(pid, n)))
+    try:
+        guard = SimpleNamespace(pid=0, stdin=io.BytesIO())
+        with as_nobody(), pytest.raises(Failed, match="another user"), clone._paused(guard):
+            pass
+        assert signal.SIGSTOP not in sent
+    finally:
+        for each in both:
+            each.kill()
+            each.wait()
 
 
 def test_the_pause_ends_in_time_also_within_one_folder(tmp_path, monkeypatch):

@@ -69,13 +69,15 @@ class Copies(NamedTuple):
 def cloned(volumes: Sequence[str]) -> Iterator[Copies]:
     """Yield copies of the volumes, which are removed afterwards.
 
-    Raises Failed. If the file system cannot share blocks, nothing has paused.
+    Raises Failed. If a file cannot be read or cannot share blocks, nothing has paused.
     """
     place = os.path.join(os.path.realpath(volumes[0]), COPIES)
     remove(place)  # of a machine that lost power
     os.mkdir(place, 0o700)
     with _guarded(place) as guard, _held(place) as folder:
         _must_share(volumes, folder)
+        for volume in volumes:
+            _must_reach(volume, folder)
         for volume in volumes:
             _write_dirty_pages(volume)
         made: list[Copy] = []
@@ -84,14 +86,30 @@ def cloned(volumes: Sequence[str]) -> Iterator[Copies]:
             for volume in volumes:
                 made += _copy(volume, os.path.join(folder, volume), begun + LONGEST_PAUSE, linked)
         pause = time.monotonic() - begun
-        for path, former, attributes in reversed(made):  # a folder after what is in it
-            os.chown(path, former.st_uid, former.st_gid, follow_symlinks=False)
-            for name, value in attributes.items():  # after the owner, whose change removes some
-                os.setxattr(path, name, value, follow_symlinks=False)
-            if not stat.S_ISLNK(former.st_mode):
-                os.chmod(path, stat.S_IMODE(former.st_mode))
-            os.utime(path, ns=(former.st_atime_ns, former.st_mtime_ns), follow_symlinks=False)
+        # A folder comes after what is in it.
+        if foreign := sum(not _finish(*each) for each in reversed(made)):
+            sys.stderr.write(f"Files saved without their owner or an attribute: {foreign}\n")
         yield Copies(folder, pause)
+
+
+def _finish(path: str, former: os.stat_result, attributes: Mapping[str, bytes]) -> bool:
+    """Make a copy like its original. Return False if only root could set all of that: a restore by
+    this user could not set it either."""
+    mode, is_same = stat.S_IMODE(former.st_mode), True
+    try:
+        os.chown(path, former.st_uid, former.st_gid, follow_symlinks=False)
+    except PermissionError:  # it stays this user's, who must read it and lends nobody its rights
+        mode, is_same = mode & 0o1777 | (0o500 if stat.S_ISDIR(former.st_mode) else 0o400), False
+    # After the owner, whose change removes some. An ACL is last: it may forbid to write.
+    for name in sorted(attributes, key=lambda name: name.startswith("system.")):
+        try:
+            os.setxattr(path, name, attributes[name], follow_symlinks=False)
+        except PermissionError:
+            is_same = False
+    if not stat.S_ISLNK(former.st_mode):
+        os.chmod(path, mode)
+    os.utime(path, ns=(former.st_atime_ns, former.st_mtime_ns), follow_symlinks=False)
+    return is_same
 
 
 @contextmanager
@@ -112,10 +130,7 @@ def _held(place: str) -> Iterator[str]:
 def _must_share(volumes: Sequence[str], folder: str) -> None:
     """Raise Failed if files of these volumes cannot share blocks with copies in the folder."""
     if len({os.stat(volume).st_dev for volume in volumes}) > 1:
-        raise Failed(
-            "the service did not pause: its volumes are on several disks,"
-            " and `snapshot: clone` needs one. Use `snapshot: stop`, or a `command`"
-        )
+        raise _refusal("its volumes are on several disks, and `snapshot: clone` needs one")
     source, target = (os.path.join(folder, name) for name in ("source", "target"))
     with open(source, "wb") as file:
         file.write(bytes(4096))
@@ -124,12 +139,52 @@ def _must_share(volumes: Sequence[str], folder: str) -> None:
     except OSError as error:
         if error.errno not in CANNOT_SHARE:
             raise
-        raise Failed(
-            f"the service did not pause: the disk of volume {volumes[0]} cannot share blocks"
-            " between files, as XFS and btrfs do. Use `snapshot: stop`, or a `command`"
-        ) from error
+        why = "cannot share blocks between files, as XFS and btrfs do"
+        raise _refusal(f"the disk of volume {volumes[0]} {why}") from error
     os.unlink(source)
     os.unlink(target)
+
+
+def _must_reach(volume: str, copies: str) -> None:
+    """Raise Failed unless each file can be read, and one of each mount be copied. The service
+    changes them meanwhile."""
+    todo, mounts, trial = [volume], set(), os.path.join(copies, ".trial")
+    while todo:
+        path = todo.pop()
+        try:
+            mode = (os.stat if path == volume else os.lstat)(path).st_mode
+            if stat.S_ISDIR(mode):
+                left_out = (COPIES, OF_THE_DISK) if path == volume else ()
+                todo += [f"{path}/{name}" for name in os.listdir(path) if name not in left_out]
+            elif stat.S_ISREG(mode) and (mount := _mount_of(path)) not in mounts:
+                _share(path, trial)
+                os.unlink(trial)
+                mounts.add(mount)
+        except (FileNotFoundError, NotADirectoryError):
+            continue
+        except PermissionError as error:
+            why = f"its user may not read {path!r}"
+            raise _refusal(why, "Allow that with chown or chmod, or use a `command`") from error
+        except OSError as error:
+            if error.errno not in CANNOT_SHARE:
+                raise
+            raise _refusal(f"{path!r} is on another mount, and cannot be cloned") from error
+
+
+def _mount_of(path: str) -> tuple[int, ...]:
+    """Open the file, and return its device and its mount. Before Linux 5.18 only the files of one
+    mount share blocks."""
+    file = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
+    try:
+        with open(f"/proc/self/fdinfo/{file}") as lines:
+            ids = [int(line[7:]) for line in lines if line.startswith("mnt_id:")]
+        return (os.fstat(file).st_dev, *ids)
+    finally:
+        os.close(file)
+
+
+def _refusal(why: str, remedy: str = "Use `snapshot: stop`, or a `command`") -> Failed:
+    return Failed(f"the service did not pause: {why}. {remedy}")
 
 
 def _write_dirty_pages(volume: str) -> None:
@@ -247,6 +302,11 @@ def _paused(guard: subprocess.Popen[bytes]) -> Iterator[float]:
     begun = time.monotonic()
     try:
         while fresh := [pid for pid in _others(guard.pid) if pid not in stopped]:
+            for pid in fresh:
+                try:
+                    _signal(pid, 0)
+                except PermissionError as error:
+                    raise _refusal(f"its process {pid} is of another user") from error
             guard.stdin.write("".join(f"{pid}\n" for pid in fresh).encode())
             guard.stdin.flush()
             stopped += fresh
