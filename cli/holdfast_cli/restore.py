@@ -3,6 +3,7 @@
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from math import ceil
 from typing import Any
 
 import click
@@ -14,6 +15,8 @@ from holdfast_cli.errors import Failure, Refused
 
 PATIENCE_SECONDS = 360.0
 """For so long the command is repeated while the scheduler checks. A check ends after 300 s."""
+
+MB = 2**20
 
 Json = Mapping[str, Any]
 
@@ -100,7 +103,10 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     made_by = manifest.get("installation")
     if made_by and made_by not in api.get("state", "frameworkId").data:
         data += f" The backup was made under ANOTHER framework id: {made_by}."
-    if spec.get("min_serving_copies") is None:
+    together = spec.get("min_serving_copies") is not None
+    if manifest and _volumes(spec):
+        data += _doubts_of_size(api, spec, _chosen(found, listing["backups"], together))
+    if not together:
         output.confirm(f"{pod} stops, and starts {data}", f"Restore {pod}?", "--yes")
         return None
     if lacking := _without_backup(found, listing["backups"]):
@@ -111,13 +117,49 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     return str(pod_type)
 
 
+def _of_run(found: Json, backups: Sequence[Json]) -> dict[str, Json]:
+    """Return the backups of the same run as that one, by instance. `backups` are newest first."""
+    keys = ("repository", "name", "run")
+    same = (each for each in reversed(backups) if all(each[key] == found[key] for key in keys))
+    return {each["instance"]: each for each in (*same, found)}
+
+
+def _chosen(found: Json, backups: Sequence[Json], together: bool) -> dict[str, Json]:
+    """Return the backups that are restored with that one, by the instance that gets each."""
+    if not together:
+        return {found["instance"]: found}
+    if found["manifest"]["for_all"]:
+        return {f"{found['instance'].rpartition('-')[0]}-0": found}
+    return _of_run(found, backups)
+
+
+def _doubts_of_size(api: Connection, pod: Json, chosen: Mapping[str, Json]) -> str:
+    """Return sentences on the backups that may not fit. The scheduler refuses what cannot."""
+    instances, doubts = _instances(api), []
+    for name, backup in sorted(chosen.items()):
+        if not (manifest := backup.get("manifest")):
+            continue
+        grown = {each["path"]: each["size"] for each in instances.get(name, {}).get("volumes", ())}
+        sizes = {v["path"]: max(v["size_mb"], grown.get(v["path"], 0)) for v in _volumes(pod)}
+        length, total = ceil(manifest.get("length", 0) / MB), sum(sizes.values())
+        whys = [
+            f"volume {each['path']} had {each['size_mb']:.0f} MB and gets {size:.0f} MB"
+            for each in manifest.get("volumes", ())
+            if (size := sizes.get(each["path"], each["size_mb"])) < each["size_mb"]
+        ]
+        if length > total:
+            whys = [f"the backup has {length} MB, and the new volumes {total:.0f} MB"]
+        if whys:
+            doubts.append(f" The data of {name} may NOT FIT: {', '.join(whys)}.")
+    return "".join(doubts)
+
+
 def _without_backup(found: Json, backups: Sequence[Json]) -> list[str]:
     """Return the instances that need a backup of the same run as that one, and have none."""
     manifest = found.get("manifest")
     if not manifest or manifest["for_all"]:
         return []
-    keys = ("repository", "name", "run")
-    have = {each["instance"] for each in backups if all(each[key] == found[key] for key in keys)}
+    have = _of_run(found, backups)
     pod_type = found["instance"].rpartition("-")[0]
     names = (f"{pod_type}-{index}" for index in range(manifest["count"]))
     return [name for name in names if name not in have]

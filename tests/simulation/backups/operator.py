@@ -40,8 +40,8 @@ class Operator:
         self._stopped = False
         self._starts = 0
         self._tried: set[str] = set()
-        self._deleting: dict[str, object] = {}
-        """By backup, the scheduler that is removing it."""
+        self._deleting: dict[str, Process] = {}
+        """By backup, its last deletion."""
 
     def listing(self) -> Found:
         """Return what the API fetches for a command."""
@@ -147,7 +147,7 @@ class Operator:
     def _must_be_spared(self, id_: str) -> None:
         """The restore of that backup is accepted."""
         world = self._world
-        if self._deleting.get(id_) is world.newest:
+        if id_ in self._deleting and self._deleting[id_].alive:
             world.judge.violate("SPARED", f"{id_} is restored while it is being deleted")
 
     def _room(self) -> Room:
@@ -195,9 +195,8 @@ class Operator:
         def remove(backup: Backup, found: Found, last: str) -> None:
             if backup.stored.good and not last:
                 self._world.backups.deleted_unconfirmed(backup.id, [b.id for b in found.backups])
-            self._deleting[backup.id] = self._world.newest
-            ended = partial(self._deleting.pop, backup.id, None)
-            self.processes.append(_Deletion(self._world, backup, ended))
+            self._deleting[backup.id] = _Deletion(self._world, backup)
+            self.processes.append(self._deleting[backup.id])
 
         self._with_backup(pick, ask)
 
@@ -205,8 +204,8 @@ class Operator:
 class _Deletion(Process):
     """The API removes a backup, and ends with its scheduler."""
 
-    def __init__(self, world: "BackupWorld", backup: Backup, ended: Callable[[], object]) -> None:
-        scheduler, self._world, self._ended = world.newest, world, ended
+    def __init__(self, world: "BackupWorld", backup: Backup) -> None:
+        scheduler, self._world = world.newest, world
         self.password = world.site.password
         super().__init__(world.clock, lambda: self._remove(backup), lambda: scheduler.alive)
 
@@ -221,4 +220,3 @@ class _Deletion(Process):
             world.log(f"backup {backup.id} was not deleted: {error}")
         else:
             world.backups.deleted(backup.id)
-        self._ended()

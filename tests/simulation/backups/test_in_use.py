@@ -1,8 +1,9 @@
 """SPARED: the only backup is restored while the next one is being made."""
 
 from holdfast.core import core
-from holdfast.core.backups import restore_order
+from holdfast.core.backups import deletion, restore_order
 from holdfast.core.repository.trouble import Trouble
+from tests.simulation.backups import operator
 from tests.simulation.backups.agent import BackupAgent
 from tests.simulation.backups.faults import DEPLOYED
 from tests.simulation.faults import Fault
@@ -47,4 +48,24 @@ def test_no_restore_begins_while_its_backup_is_being_deleted(monkeypatch):
     story = (STORY[0], Fault(80.0, "backup_delete", 0), Fault(80.1, "backup_restore", 0))
     assert run(SEED, story, service=BACKUPS).violations == ()
     monkeypatch.setattr(restore_order, "being_deleted", lambda *_: "")
+    assert "while it is being deleted" in str(run(SEED, story, service=BACKUPS).violations)
+
+
+class LateDeletion(operator._Deletion):
+    """It reaches the storage after two minutes, also if its scheduler no longer leads."""
+
+    def _remove(self, backup):
+        self._lives = lambda: True
+        self.wait(120.0)
+        super()._remove(backup)
+
+
+def test_no_restore_begins_while_a_former_leader_deletes_its_backup(monkeypatch):
+    monkeypatch.setattr(operator, "_Deletion", LateDeletion)
+    story = (STORY[0], Fault(80.0, "backup_delete", 0), Fault(85.0, "kill", 0))
+    story += (Fault(160.0, "backup_restore", 4),)
+    outcome = run(SEED, story, service=BACKUPS)
+    assert outcome.violations == ()
+    assert not any("stopping server" in line for line in outcome.trace)
+    monkeypatch.setattr(deletion, "_deletions", lambda *_: [])
     assert "while it is being deleted" in str(run(SEED, story, service=BACKUPS).violations)

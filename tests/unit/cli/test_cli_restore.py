@@ -1,5 +1,7 @@
 """`holdfast restore` waits for the check, and ends with the addresses or with the way back."""
 
+import re
+
 import pytest
 from click.testing import CliRunner
 
@@ -12,7 +14,7 @@ from tests.unit.api.pictures import Source
 from tests.unit.api.serving import client_of
 from tests.unit.core.backups.saved import restore_backup, saved
 from tests.unit.core.backups.tasks import end_with
-from tests.unit.core.backups.test_restore_order import TASK, deployed, work
+from tests.unit.core.backups.test_restore_order import TASK, THREE, deployed, work
 from tests.unit.core.world import ENDS
 
 BEGUN = {"message": "db-0 is being restored", "pod": "db-0"}
@@ -142,6 +144,39 @@ def test_the_question_tells_of_room_and_of_another_installation():
     assert "ANOTHER framework id: before" in told
     assert "WITHOUT the volume data" in told
     assert scheduler.answers == [BEGUN]
+
+
+@pytest.mark.parametrize(
+    ("mb", "size_then", "told"),
+    [
+        (100, 100, []),
+        (150, 100, ["the backup has 150 MB, and the new volumes 100 MB"]),
+        (1, 600, ["volume data had 600 MB and gets 100 MB"]),
+    ],
+)
+def test_the_question_says_if_the_data_may_not_fit(mb, size_then, told):
+    scheduler = Scheduler(BEGUN)
+    manifest = {"length": mb << 20, "volumes": [{"path": "data", "size_mb": size_then}]}
+    scheduler.listed = [{**LISTED, "manifest": manifest}]
+    assert re.findall("db-0 may NOT FIT: (.*?)[.]", scheduler.restore(typed="n\n").output) == told
+    world = scheduler.world
+    world.order(ev.Verb.VOLUMES_GROW, "db-0", size=600)
+    world.until(lambda: world.volumes("db-0")[0].size_mb == 600)
+    assert "NOT FIT" not in scheduler.restore(typed="n\n").output
+
+
+@pytest.mark.parametrize(("for_all", "doubted"), [(False, ["db-1", "db-2"]), (True, ["db-0"])])
+def test_the_question_has_the_sizes_of_all_that_are_restored_together(for_all, doubted):
+    scheduler = Scheduler(BEGUN)
+    scheduler.world = deployed(THREE, 3)
+    large = {"length": 150 << 20, "count": 3, "for_all": for_all}
+    scheduler.listed = [
+        {**LISTED, "instance": "db-1", "manifest": large},
+        {**LISTED, "id": "2", "instance": "db-2", "manifest": large},
+        {**LISTED, "id": "3", "manifest": {**large, "length": 1}},
+        {**LISTED, "id": "4", "run": 1, "manifest": large},
+    ]
+    assert re.findall(r"(db-.) may NOT FIT", scheduler.restore(typed="n\n").output) == doubted
 
 
 def test_the_question_names_instances_that_lack_a_backup_of_the_run():

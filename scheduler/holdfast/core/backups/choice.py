@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from holdfast.core.backups.fit import too_small
 from holdfast.core.backups.same_run import backups_of_run, began, installation_of, saved_count
 from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Backup, Found
@@ -28,8 +29,6 @@ from holdfast.service.model import (
 
 NAMED = 10
 """So many backups are named to somebody who does not know an id: a lost service lists none."""
-
-MB = 2**20
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +135,7 @@ def first_sources(
     sizes = {volume.path: float(volume.size_mb) for volume in pod.volumes}
     known_sizes = all(volume.kind is not VolumeKind.MOUNT for volume in pod.volumes)
     remedy = "Raise `size` in svc.yml"
-    small = [too_small(each, sizes, remedy) for each in chosen.values() if known_sizes]
+    small = [too_small(each, sizes, remedy, stops=False) for each in chosen.values() if known_sizes]
     unchecked = "`restore-check` is NOT run for a new service, since it may need a server"
     more = [*filter(None, small), *([unchecked] if spec.restore_check else ())]
     return Beginning(choice.sources(made_by), (*choice.notes, *more))
@@ -166,28 +165,6 @@ def section_of(service: ServiceSpec, backup: Backup) -> tuple[PodSpec, BackupSpe
             f" {backup.repository}` until the restore is complete, then repeat the command"
         )
     return pod, spec
-
-
-def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str) -> str:
-    """Return a sentence if new volumes of these MB are smaller than the saved ones, or else "".
-
-    Raises CannotRestore if even the backup is larger than they are.
-    """
-    made = backup.manifest
-    saved = made.volumes if made else ()
-    smaller = [each for each in saved if sizes.get(each.path, each.size_mb) < each.size_mb]
-    if made is None or not smaller:
-        return ""
-    told = ", ".join(
-        f"volume {each.path} had {each.size_mb:.0f} MB and gets {sizes[each.path]:.0f} MB"
-        for each in smaller
-    )
-    if made.length > MB * sum(sizes.values()):
-        raise CannotRestore(
-            f"backup {backup.id} of {backup.instance} has {made.length / MB:.0f} MB, which do not"
-            f" fit: {told}. {remedy}, then repeat the command"
-        )
-    return f"The data of backup {backup.id} may not fit: {told}"
 
 
 def _is_for_all(spec: BackupSpec, backup: Backup) -> bool:

@@ -1,25 +1,31 @@
-"""Decides whether an operator may delete a backup."""
+"""Decides whether an operator may delete a backup, and tells which ones are being deleted.
+
+The journal says which. It is stored before the API deletes, so the next leader knows it, too: the
+deletion of a former one may still be under way.
+"""
 
 from collections.abc import Iterable
 from dataclasses import replace
+from math import ceil
 
-from holdfast.core.errors import Conflict, NotFound
+from holdfast.core.errors import Conflict, NotFound, Outcome
 from holdfast.core.events import DeleteBackup
 from holdfast.core.records.catalog import Backup, Found
+from holdfast.core.records.journal import STORED_STATUS, Entry
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.model import backup_task
 
-DELETING_SECONDS = 300.0
+DELETING_SECONDS = 900.0
 """So long after its deletion began, a listing may still have a backup."""
+
+FROM = " is being deleted from "
+"""In the journal, the repository follows these words. Releases before 0.6.0 named none."""
 
 
 def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
     """Return the text for the journal; the API deletes the backup after that is stored. If that
     fails, it gives the command again with the `failure`. Raises CommandRefused."""
-    deleting = ledger.restores.deleting
     if command.failure:
-        for key in [key for key in deleting if key[1] == command.target]:
-            del deleting[key]
         raise Conflict(command.failure)
     found = command.found
     backup = found.with_id(command.target)
@@ -37,26 +43,37 @@ def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
     known = ledger.results.get((backup_task(backup.name), backup.instance))
     if known and known.good and known.good.run == backup.run:  # so that nobody misses it
         ledger.put_results(replace(known, good=replace(known.good, backup_id="")))
-    deleting[backup.repository, backup.id] = None
-    return f"Backup {backup.id} of {backup.instance} is being deleted"
+    return f"Backup {backup.id} of {backup.instance}{FROM}{backup.repository}"
 
 
-def expire_deletions(ledger: Ledger, now: float) -> None:
-    """Give the deletions of this step their time, and forget those that are over."""
-    ledger.restores.deleting = {
-        key: until or now + DELETING_SECONDS
-        for key, until in ledger.restores.deleting.items()
-        if until is None or now < until
-    }
-
-
-def being_deleted(ledger: Ledger, backups: Iterable[tuple[str | None, str]]) -> str:
+def being_deleted(ledger: Ledger, backups: Iterable[tuple[str | None, str]], now: float) -> str:
     """Return why one of these backups cannot be used; "" if all can. Each is a repository, or None
     for any, and an id."""
     for repository, id_ in backups:
-        if any(id_ == its and repository in (None, of) for of, its in ledger.restores.deleting):
-            return f"backup {id_} is being deleted. Choose another one from `holdfast backup list`"
+        for entry in reversed(_deletions(ledger, id_)):
+            of = entry.text.partition(FROM)[2]
+            is_meant = not of or repository in (None, of)
+            if is_meant and abs(now - entry.at) < DELETING_SECONDS:  # clocks may differ
+                minutes = ceil((entry.at + DELETING_SECONDS - now) / 60)
+                return (
+                    f"backup {id_} is being deleted. Choose another one from `holdfast backup"
+                    f" list`. If that still has it in {minutes} min, the deletion broke off, and"
+                    " you can use it"
+                )
     return ""
+
+
+def _deletions(ledger: Ledger, id_: str) -> list[Entry]:
+    """Return the accepted commands to delete the backup that have not failed, the oldest first."""
+    subject = " ".join(DeleteBackup(id_).subject())
+    failure = " ".join(DeleteBackup(id_, failure="any").words())
+    accepted: list[Entry] = []
+    for entry in ledger.journal.entries:
+        if entry.what == failure:
+            del accepted[-1:]  # an earlier one may be what holds the lock
+        elif entry.what.partition(" with ")[0] == subject:
+            accepted += [entry] if entry.status == STORED_STATUS[Outcome.DONE] else []
+    return accepted
 
 
 def not_listed(found: Found, id_: str) -> str:

@@ -3,7 +3,6 @@
 from collections import defaultdict
 from dataclasses import replace
 
-from holdfast.core.backups.deletion import expire_deletions
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.tasks import end_task
 from holdfast.core.backups.tries import cancel
@@ -18,7 +17,6 @@ def give_way_to_restores(ledger: Ledger, now: float) -> None:
     repeated as usual. Either way `after` runs, and a server that was stopped starts again."""
     restores = ledger.restores
     restores.waiting = {id_: each for id_, each in restores.waiting.items() if now < each.until}
-    expire_deletions(ledger, now)
     makers: dict[str, dict[str, str]] = defaultdict(dict)
     for reader, source in restores.needed():
         makers[source.backup][maker_of(reader, source)] = reader

@@ -4,8 +4,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.core.backups.checks import BackupChecks, Verdict
-from holdfast.core.backups.choice import Choice, in_place, too_small
+from holdfast.core.backups.choice import Choice, in_place
 from holdfast.core.backups.deletion import being_deleted, not_listed
+from holdfast.core.backups.fit import too_small
 from holdfast.core.backups.give_way import give_way_to_restores
 from holdfast.core.backups.restore import keeps_volumes
 from holdfast.core.backups.room import must_fit_disk, new_places
@@ -17,14 +18,14 @@ from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records.backups_in_use import maker_of, may_remove, removes
 from holdfast.core.records.catalog import Backup
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import BackupSource, Pod, surplus
+from holdfast.core.records.pods import BackupSource, Pod, Reservation, surplus
 from holdfast.core.records.restores import WaitingRestore
 from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Mode
 from holdfast.mesos.messages import TaskState
-from holdfast.service.model import PodSpec, backup_task
+from holdfast.service.model import PodSpec, VolumeKind, backup_task
 
 UNCHECKED_TIME = "It was NOT checked whether that time can be reached"
 
@@ -69,7 +70,8 @@ class RestoreOrders:
         choice = in_place(
             ledger.service, first, found, command.time, command.force, ledger.framework.all, now
         )
-        if why := being_deleted(ledger, ((b.repository, b.id) for b in choice.backups.values())):
+        chosen = [(each.repository, each.id) for each in choice.backups.values()]
+        if why := being_deleted(ledger, chosen, now):
             raise CannotRestore(why)
         spec = choice.pod
         if command.all != (spec.type if spec.min_serving_copies is not None else ""):
@@ -181,8 +183,7 @@ class RestoreOrders:
         notes = []
         for name, backup in restore.choice.backups.items():
             sizes = {volume.path: volume.size_mb for volume in places[name].volumes}
-            remedy = f"Make it larger with `holdfast volumes grow {name} SIZE`, or add --force"
-            notes.append(too_small(backup, sizes, remedy))
+            notes.append(too_small(backup, sizes, _more_room(name, places[name]), stops=True))
             if name in moving:
                 must_fit_disk(ledger, name, backup, places[name])
         return list(filter(None, notes))
@@ -212,6 +213,13 @@ class RestoreOrders:
             begun = (each for each in known.results if each.began)
             if any(now < (each.ended or now) + RETURN_SECONDS for each in begun):
                 raise Waits(f"{name} was stopped for its backup, and has not started again")
+
+
+def _more_room(name: str, place: Reservation) -> str:
+    """Return how the instance gets larger volumes. A whole disk cannot grow."""
+    if all(volume.kind is VolumeKind.MOUNT for volume in place.volumes):
+        return "Raise `size` in svc.yml, so that it gets a larger disk, or add --force"
+    return f"Make room with `holdfast volumes grow {name} SIZE`, or add --force"
 
 
 def _unproven(spec: PodSpec) -> list[str]:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from itertools import count
 
-from holdfast.core.backups.choice import MB
+from holdfast.core.backups.fit import MB
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.errors import CannotRestore
 from holdfast.core.instances.homes import home_of

@@ -50,10 +50,10 @@ def cannot_be_hosted(
     return still_written(spec, services)
 
 
-def source_is_going(ledgers: Mapping[str, Ledger], order: DefineService) -> str | None:
+def source_is_going(ledgers: Mapping[str, Ledger], order: DefineService, now: float) -> str | None:
     """Return why a new service cannot begin with its backups; None when it can."""
     ids = [(None, source.snapshot) for source in order.sources.values()]
-    why = next(filter(None, (being_deleted(each, ids) for each in ledgers.values())), None)
+    why = next(filter(None, (being_deleted(each, ids, now) for each in ledgers.values())), None)
     return why and f"Nothing was changed: {why}"
 
 

@@ -435,7 +435,7 @@ class FrameworkScheduler:
             elif isinstance(order, ev.SchedulerStarted):
                 if service is not None:
                     self._carry_out(service, service.started(order.start, now))
-            elif (refused := self._cannot_be_hosted(order)) is not None:
+            elif (refused := self._cannot_be_hosted(order, now)) is not None:
                 self._out.append(ef.Reply(order.id, Outcome.CONFLICT, {"message": refused}))
             elif service is not None and order.sources:
                 text = f"{definition.name} exists already. Only a new service begins with a backup"
@@ -458,11 +458,11 @@ class FrameworkScheduler:
     def _ledgers(self) -> dict[str, Ledger]:
         return {name: service.ledger for name, service in self._services.items()}
 
-    def _cannot_be_hosted(self, order: ev.DefineService) -> str | None:
+    def _cannot_be_hosted(self, order: ev.DefineService, now: float) -> str | None:
         ending = self._uninstall.record is not None
         ledgers = self._ledgers()
         refused = cannot_be_hosted(order.hosted.name, order.spec, ledgers, ending)
-        return refused or source_is_going(ledgers, order)
+        return refused or source_is_going(ledgers, order, now)
 
     def _take_down(self, now: float) -> None:
         """Bring removed services to their end after a time, and the framework to its own."""

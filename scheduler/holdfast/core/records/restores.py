@@ -28,9 +28,6 @@ class Restores:
     """The backups of this service that others begin with, by "INSTANCE of SERVICE"."""
     sparing: dict[tuple[str, str], str] = field(default_factory=dict)
     """By instance and task, the id of the last launch without `keep` and `prune`."""
-    deleting: dict[tuple[str, str], float | None] = field(default_factory=dict)
-    """The backups that the API removes, by repository and id, each with the time from which no
-    listing has it any more. That is None until the end of the step."""
 
     def needed(self) -> Iterator[tuple[str, BackupSource]]:
         """Yield the backups of this service that are in use, each after who is to get it."""

@@ -150,6 +150,11 @@ def test_the_volumes_of_the_backup_must_be_there_and_large_enough():
     assert "may not fit" in begin("00", SVC_YML, *day(0, volumes=grown)).notes[0]
 
 
+def test_a_new_service_may_try_files_that_were_beyond_the_size_of_their_volume():
+    overfull = day(0, method=FILES, unpacks=True, length=150 << 20)
+    assert "may not fit: it has 150 MB" in begin("00", SNAPSHOT, *overfull).notes[0]
+
+
 def test_a_section_that_was_renamed_or_moved_is_named():
     with pytest.raises(CannotRestore, match=r"made by `backups\.weekly`.* `to: archive`"):
         restore("00", SVC_YML, *day(0, name="weekly"))

@@ -4,10 +4,13 @@ from dataclasses import replace
 
 import pytest
 
+from holdfast.backup.listing import RECENT_SECONDS
+from holdfast.backup.restic import REMOVE_SECONDS
 from holdfast.core import events as ev
 from holdfast.core.backups.deletion import DELETING_SECONDS
 from holdfast.core.backups.repositories import emptied, gone, with_vanished
 from holdfast.core.records.catalog import Found, Place, Unread
+from holdfast.core.records.journal import Entry
 from holdfast.core.records.pods import BackupSource, Predecessor
 from holdfast.core.repository.contents import NEEDS_MANIFEST
 from holdfast.core.repository.trouble import Trouble
@@ -161,10 +164,13 @@ def test_of_two_copies_of_a_backup_the_preferred_one_is_meant():
         )
 
 
+@pytest.mark.parametrize("by_former_leader", [False, True])
 @pytest.mark.parametrize("force", [False, True])
-def test_a_backup_that_is_being_deleted_is_neither_restored_nor_tested(force):
+def test_a_backup_that_is_being_deleted_is_neither_restored_nor_tested(force, by_former_leader):
     world = tasks.deployed(tasks.service(count=1))
     assert delete(world, listed(saved(ID)), last="db-0") == 200
+    if by_former_leader:
+        world.start(world.core.ledger.service)
     world.settle(5)
     assert restore_backup(world, saved(ID), force=force) == 409
     assert f"backup {ID} is being deleted" in world.answer
@@ -173,13 +179,35 @@ def test_a_backup_that_is_being_deleted_is_neither_restored_nor_tested(force):
     assert world.settle(2).killed == []
 
 
-@pytest.mark.parametrize("why", ["it failed", "it is long ago", "it was of a copy"])
-def test_a_backup_that_is_there_after_a_deletion_can_be_restored(why):
+def test_a_deletion_counts_while_it_can_last_also_if_a_second_one_fails():
+    world = tasks.deployed(tasks.service(count=1))
+    for _ in range(2):
+        assert delete(world, listed(saved(ID)), last="db-0") == 200
+    world.order(ev.Verb.BACKUP_DELETE, ID, failure="locked")
+    world.now += REMOVE_SECONDS + RECENT_SECONDS
+    assert restore_backup(world.settle(2), saved(ID)) == 409
+    assert "If that still has it in 3 min" in world.answer
+
+
+def test_a_deletion_that_names_no_repository_counts_for_all():
+    """That is how 0.5.0 has journalled it."""
+    world = tasks.deployed(tasks.service(count=1))
+    what, text = f"backup delete {ID} with instance", f"Backup {ID} of db-0 is being deleted"
+    world.core.ledger.journal.entries.append(Entry(99, world.now, "", what, 200, text))
+    assert restore_backup(world, saved(ID)) == 409
+
+
+@pytest.mark.parametrize("by_former_leader", [False, True])
+@pytest.mark.parametrize("why", ["it failed", "it is long ago", "it was of a copy", "refused"])
+def test_a_backup_that_is_there_after_a_deletion_can_be_restored(why, by_former_leader):
     world = tasks.deployed(tasks.service(count=1))
     deleted = replace(saved(ID), repository="former" if why == "it was of a copy" else "archive")
-    assert delete(world, listed(deleted), last="db-0") == 200
+    last, status = ("", 409) if why == "refused" else ("db-0", 200)
+    assert delete(world, listed(deleted), last) == status
     if why == "it failed":
         world.order(ev.Verb.BACKUP_DELETE, ID, failure="locked")
     if why == "it is long ago":
         world.now += DELETING_SECONDS
+    if by_former_leader:
+        world.start(world.core.ledger.service)
     assert restore_backup(world.settle(2), saved(ID)) == 200

@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.backups.restore_order import _more_room
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.errors import Outcome
 from holdfast.core.launch.backup import work_of
@@ -233,6 +234,33 @@ def test_a_backup_must_fit_into_the_new_volume():
     world = deployed()
     give(world, saved(volumes=(SavedVolume("v", "data", 600),), length=500 * 2**20))
     assert "`holdfast volumes grow db-0 SIZE`" in refused(world)
+
+
+def test_files_beyond_the_size_of_their_volume_need_a_larger_one_or_force():
+    world, backup = deployed(), saved(method=FILES, unpacks=True, length=(100 << 20) + 1)
+    give(world, backup)
+    assert "has 101 MB, which do not fit: the new volumes have 100 MB" in refused(world)
+    assert restore_backup(deployed(), backup, force=True) == 200
+    assert world.order(ev.Verb.VOLUMES_GROW, "db-0", size=101) == 200
+    world.until(lambda: world.volumes("db-0")[0].size_mb == 101 and is_restored(world))
+    world.forget()
+    give(world, backup)
+    assert work(world).mode is Mode.CHECK_RESTORE
+
+
+def test_nobody_is_told_to_grow_a_whole_disk():
+    place = deployed().pod("db-0").reservation
+    disks = tuple(replace(each, source={"type": "MOUNT"}) for each in place.volumes)
+    assert "Raise `size` in svc.yml" in _more_room("db-0", replace(place, volumes=disks))
+
+
+@pytest.mark.parametrize(("mb", "is_doubted"), [(100, False), (150, True)])
+def test_large_output_of_a_command_is_restored_with_a_warning(mb, is_doubted):
+    world = deployed()
+    world.behaviour["nightly"] = ENDS
+    give(world, saved(length=mb << 20))
+    outcome, text = answer(world)
+    assert (outcome, "may not fit" in text) == (Outcome.DONE, is_doubted)
 
 
 @pytest.mark.parametrize("backups", [run_of(3), [saved(count=3, for_all=True)]])

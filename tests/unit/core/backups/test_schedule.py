@@ -211,4 +211,4 @@ def test_the_deletion_of_a_backup_and_its_failure_are_in_the_journal() -> None:
     assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", last="db-1", found=found) == 200
     assert world.order(ev.Verb.BACKUP_DELETE, "1a2b3c4d", failure="locked") == 409
     told = [entry.text for entry in world.core.ledger.journal.entries][-2:]
-    assert told == ["Backup 1a2b3c4d of db-1 is being deleted", "locked"]
+    assert told == ["Backup 1a2b3c4d of db-1 is being deleted from archive", "locked"]
