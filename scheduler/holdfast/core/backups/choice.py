@@ -135,7 +135,7 @@ def first_sources(
     sizes = {volume.path: float(volume.size_mb) for volume in pod.volumes}
     known_sizes = all(volume.kind is not VolumeKind.MOUNT for volume in pod.volumes)
     remedy = "Raise `size` in svc.yml"
-    small = [too_small(each, sizes, remedy, stops=False) for each in chosen.values() if known_sizes]
+    small = [too_small(each, sizes, remedy) for each in chosen.values() if known_sizes]
     unchecked = "`restore-check` is NOT run for a new service, since it may need a server"
     more = [*filter(None, small), *([unchecked] if spec.restore_check else ())]
     return Beginning(choice.sources(made_by), (*choice.notes, *more))

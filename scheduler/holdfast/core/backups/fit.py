@@ -5,17 +5,16 @@ from math import ceil
 
 from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Backup
-from holdfast.core.repository.manifest import FILES
 
 MB = 2**20
 
 
-def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str, stops: bool) -> str:
+def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str) -> str:
     """Return a sentence if the data may not fit into new volumes of these MB, or else "".
 
     Raises CannotRestore if the backup is larger than they are, and they are smaller than the saved
-    ones. If a server `stops` for it, also if it has the files themselves. What a `command` wrote
-    may be larger than the files that come of it.
+    ones. Data that was in volumes of the same size has fitted before: few agents enforce `size`,
+    and a backup may be larger than its files.
     """
     made, total = backup.manifest, sum(sizes.values())
     if made is None or not sizes:
@@ -28,7 +27,7 @@ def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str, stops: bo
     if made.length <= MB * total:
         return smaller and f"The data of backup {backup.id} may not fit: {smaller}"
     length, why = ceil(made.length / MB), smaller or f"the new volumes have {total:.0f} MB"
-    if smaller or (stops and made.method == FILES):
+    if smaller:
         raise CannotRestore(
             f"backup {backup.id} of {backup.instance} has {length} MB, which do not fit: {why}."
             f" {remedy}, then repeat the command"

@@ -183,7 +183,7 @@ class RestoreOrders:
         notes = []
         for name, backup in restore.choice.backups.items():
             sizes = {volume.path: volume.size_mb for volume in places[name].volumes}
-            notes.append(too_small(backup, sizes, _more_room(name, places[name]), stops=True))
+            notes.append(too_small(backup, sizes, _more_room(name, places[name])))
             if name in moving:
                 must_fit_disk(ledger, name, backup, places[name])
         return list(filter(None, notes))

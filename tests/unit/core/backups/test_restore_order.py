@@ -236,29 +236,18 @@ def test_a_backup_must_fit_into_the_new_volume():
     assert "`holdfast volumes grow db-0 SIZE`" in refused(world)
 
 
-def test_files_beyond_the_size_of_their_volume_need_a_larger_one_or_force():
-    world, backup = deployed(), saved(method=FILES, unpacks=True, length=(100 << 20) + 1)
-    give(world, backup)
-    assert "has 101 MB, which do not fit: the new volumes have 100 MB" in refused(world)
-    assert restore_backup(deployed(), backup, force=True) == 200
-    assert world.order(ev.Verb.VOLUMES_GROW, "db-0", size=101) == 200
-    world.until(lambda: world.volumes("db-0")[0].size_mb == 101 and is_restored(world))
-    world.forget()
-    give(world, backup)
-    assert work(world).mode is Mode.CHECK_RESTORE
-
-
 def test_nobody_is_told_to_grow_a_whole_disk():
     place = deployed().pod("db-0").reservation
     disks = tuple(replace(each, source={"type": "MOUNT"}) for each in place.volumes)
     assert "Raise `size` in svc.yml" in _more_room("db-0", replace(place, volumes=disks))
 
 
+@pytest.mark.parametrize("how", [{}, {"method": FILES, "unpacks": True}])
 @pytest.mark.parametrize(("mb", "is_doubted"), [(100, False), (150, True)])
-def test_large_output_of_a_command_is_restored_with_a_warning(mb, is_doubted):
+def test_a_backup_beyond_the_size_of_its_volume_is_restored_with_a_warning(mb, is_doubted, how):
     world = deployed()
     world.behaviour["nightly"] = ENDS
-    give(world, saved(length=mb << 20))
+    give(world, saved(length=mb << 20, **how))
     outcome, text = answer(world)
     assert (outcome, "may not fit" in text) == (Outcome.DONE, is_doubted)
 
