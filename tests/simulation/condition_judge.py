@@ -17,6 +17,7 @@ from holdfast.service.model import ServiceSpec, Strategy
 from holdfast_executor.contract.features import VOLUME_USE
 from tests.command_lines import refusal
 from tests.simulation.broken_guarantees import NEWS_SECONDS, Broken, Machines
+from tests.simulation.fault_judge import FaultJudge
 from tests.simulation.lasting_causes import CAUSES, Cause
 from tests.simulation.world import World
 
@@ -51,6 +52,7 @@ class ConditionJudge:
         self.faultless = True
         self._world = world
         self._machines = Machines(world)
+        self._faults = FaultJudge(world)
         self._since: dict[str, float] = {}
         self._next, self._looks = 0.0, 0
         self._deaf = 0.0
@@ -101,6 +103,8 @@ class ConditionJudge:
                 self._violate("HEALTHY", f"there is no condition, but {each.text}")
             elif found[0].severity < each.least:
                 self._violate("LASTS", f"{each.text}, and the worst is {_told(found[0])}")
+        for text in self._faults.wrong(view, found):
+            self._violate("FAULTY", text)
         for condition in found:
             if why := unsound(condition, view.at):
                 self._violate("SOUND", f"{why}: {_told(condition)}")
