@@ -125,6 +125,8 @@ class Supervisor:
             self._volumes = Volumes(sandbox, [*volumes_of(executor), *mounts_of(executor)])
             self._persistent = {path: Volume(path, {}) for path in volumes_of(executor)}
             self._reporter.start(sandbox, executor)
+        else:  # a report may have been lost, and without one the instance counts as down
+            self._reporter.send()
         self._container_id = subscribed.get("container_id")
         capabilities = subscribed.get("framework_info", {}).get("capabilities", [])
         self._reports_killing = {"type": "TASK_KILLING_STATE"} in capabilities

@@ -62,7 +62,7 @@ from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.progress import Reports
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
-from holdfast.core.tasks.reports import no_longer_ready, note_checks, note_status, note_volumes
+from holdfast.core.tasks.reports import note_checks, note_status, note_volumes
 from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.uninstall import Uninstall
@@ -221,7 +221,8 @@ class Core:
                 self._gate.down.names,
                 tuple(self._gate.down.going()),
                 self._gate.down.since,
-                frozenset(no_longer_ready(ledger, now)),
+                self._gate.unready(now),
+                self._gate.overdue.instances(now),
             ),
             link=self._link(now),
             shortage=self._gate.shortage,

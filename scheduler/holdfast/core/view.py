@@ -45,6 +45,7 @@ class Upkeep:
     pod instances that count as `down`, each with whether it serves all the same, and those that
     are `going` since Mesos was told they may, or tells nothing of them. `since` is when each was
     first seen to be down. The `unready` run, but fail a readiness check that they had passed.
+    The executors of the `overdue` have missed their report, and were last heard of then.
     """
 
     cordons: Mapping[str, Cordon] = field(default_factory=dict)
@@ -53,6 +54,11 @@ class Upkeep:
     going: Collection[str] = ()
     since: Mapping[str, float] = field(default_factory=dict)
     unready: Collection[str] = ()
+    overdue: Mapping[str, float] = field(default_factory=dict)
+
+    def doubts(self, name: str) -> bool:
+        """Return whether an instance that runs by the records cannot be relied on to serve."""
+        return name in self.unready or name in self.overdue
 
 
 @dataclass(frozen=True, slots=True)

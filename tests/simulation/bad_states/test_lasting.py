@@ -47,7 +47,7 @@ def test_a_new_scheduler_resolves_nothing_of_a_volume_before_it_is_measured(stag
     stage.world.reports.silent.add("db-0")
     stage.restart()
     stage.wait(150.0)
-    assert [each.status for each in stage.told] == [Status.FIRING]
+    assert {each.status for each in stage.told} == {Status.FIRING}
     of_data._used(stage, 10.0)
     stage.world.reports.silent.clear()
     stage.until(lambda: stage.told[-1].status is Status.RESOLVED)

@@ -63,3 +63,26 @@ def test_a_removed_instance_is_not_said_to_be_replaced(stage):
     stage.until(lambda: stage.told[-1].status is Status.RESOLVED)
     assert "db-2 of sim was removed from svc.yml" in stage.told[-1].text
     assert "volumes restore" not in stage.told[-1].text
+
+
+def test_an_instance_that_does_not_report_is_not_said_to_be_ready(stage, operator):
+    stage.install()
+    stage.world.reports.silent.add("db-1")
+    stage.wait(80.0)
+    assert "Ready: db 2 of 3" in operator.run("holdfast status").output
+    for command in ("pod status", "explain", "recover"):
+        assert "may be down" in operator.run(f"holdfast {command}").output
+    assert operator.run(f"holdfast maintenance check {stage.agent().hostname}").exit_code == 1
+    stage.type(f"holdfast maintenance start {stage.agent().hostname}")
+    stage.wait(30.0)
+    assert stage.task().alive
+    stage.world.reports.silent.clear()
+    stage.until(lambda: stage.scheduler.view.pods["db-0"].tasks[0].state is TaskState.KILLED)
+
+
+def test_recover_calls_a_paused_instance_paused(stage, operator):
+    stage.install()
+    stage.type("holdfast pod pause db-1")
+    stage.wait(60.0)
+    lines = operator.run("holdfast recover").output.splitlines()
+    assert ["pod", "db-1", "paused"] in [line.split()[:3] for line in lines]

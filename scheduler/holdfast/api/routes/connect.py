@@ -89,7 +89,7 @@ def choice(view: View, client: ClientSpec, instance: str | None, leaders: Leader
     running = {name: task for name in names if (task := _running(view, name, client.task))}
 
     def is_ready(name: str) -> bool:
-        serves = view.upkeep.down.get(name, True) and name not in view.upkeep.unready
+        serves = view.upkeep.down.get(name, True) and not view.upkeep.doubts(name)
         return running[name].running and serves
 
     if instance is not None:

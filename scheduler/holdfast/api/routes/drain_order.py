@@ -140,7 +140,8 @@ def _broken(view: View, names: Sequence[str]) -> BudgetExceeded | None:
     def down_of(pod_type: str) -> dict[str, bool]:
         return {name: s for name, s in view.upkeep.down.items() if type_of(name) == pod_type}
 
-    return too_many(view.service, down_of, names, view.upkeep.going, view.upkeep.unready)
+    upkeep = view.upkeep
+    return too_many(view.service, down_of, names, upkeep.going, upkeep.unready, upkeep.overdue)
 
 
 def _on(view: View, host: str) -> list[Pod]:

@@ -172,7 +172,7 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     causes[FailureKind.NOT_READY] += len(unready)
     for kind in FailureKind:
         gauge("pods_failing", "Pod instances that do not serve, by cause", causes[kind], cause=kind)
-    down = wanted(view.service, {*view.upkeep.down, *unready})
+    down = wanted(view.service, {*view.upkeep.down, *unready, *view.upkeep.overdue})
     for pod in view.service.pods:
         text = "Pod instances of a type that count as unavailable"
         gauge("pods_down", text, len(down.get(pod.type, ())), pod=pod.type)

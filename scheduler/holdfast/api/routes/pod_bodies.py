@@ -246,6 +246,12 @@ def pod_state(view: View, name: str) -> PodState:
     return PodState.STARTING if pod.has_live_tasks else PodState.DOWN
 
 
+def state_in_words(view: View, name: str, state: PodState) -> str:
+    """Return the state for people: a paused instance is not starting."""
+    is_paused = view.paused.get(name) and name in view.pods and view.pods[name].has_live_tasks
+    return "paused" if is_paused else state.value
+
+
 def _serves(view: View, pod: Pod) -> bool:
     """Return True if all essential tasks run. An instance without long-running tasks serves once it
     is deployed.
@@ -452,6 +458,8 @@ def explained(view: View, name: str) -> str | None:
         reasons.append(f"it is paused; `holdfast pod resume {name}` ends that")
     if name in view.upkeep.unready:
         reasons.append(f"it is no longer ready; `holdfast logs {name}` has the output of its check")
+    if name in view.upkeep.overdue:
+        reasons.append("it may be down: its report is overdue; `holdfast agents` shows its agent")
     if (failing := failing_restore(view, name)) is not None:
         reasons.append(failing.text)
     reasons += [str(growth) for growth in view.growth if growth.pod == name]

@@ -62,6 +62,7 @@ class PodStatuses:
         pods, verdicts, paused = view.pods, view.verdicts, view.paused
         reasons = {name: known.reason for name, known in view.explanations.items()}
         reasons |= {name: f"{reasons.get(name)}, unready" for name in view.upkeep.unready}
+        reasons |= {name: f"{reasons.get(name)}, overdue" for name in view.upkeep.overdue}
         instances: dict[str, tuple[_Basis, orjson.Fragment]] = {}
         for name in self._names(view):
             pod, last = pods.get(name), launched(view, name)

@@ -119,10 +119,11 @@ def _waiting(view: View) -> Iterator[WaitingBody]:
     # During an uninstall instances need not run; its plan shows the progress.
     for name in pod_bodies.instance_names(view) if view.uninstalling is None else ():
         state = pod_bodies.pod_state(view, name)
-        if state is not pod_bodies.PodState.RUNNING or name in view.upkeep.unready:
+        if state is not pod_bodies.PodState.RUNNING or view.upkeep.doubts(name):
             told = _told(step for step in steps if step.pod == name)
             why = _decided(view, name) or pod_bodies.explained(view, name) or told
-            yield {"kind": "pod", "name": name, "state": state.value, "reason": why}
+            shown = pod_bodies.state_in_words(view, name, state)
+            yield {"kind": "pod", "name": name, "state": shown, "reason": why}
     for plan in plans:
         if plan.status not in _UNDER_WAY:
             why = "; ".join(plan.errors) or _told(_steps(plan))

@@ -17,7 +17,7 @@ from holdfast.api.routes.conditions import (
 )
 from holdfast.api.routes.connect import client_names
 from holdfast.api.routes.endpoints import OwnAnswer
-from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state
+from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
 from holdfast.api.routes.work import WorkBody, work_in_progress
 from holdfast.api.server.parameters import between
 from holdfast.core.backups.faults import last_made
@@ -201,7 +201,7 @@ def _summary(view: View, found: Found, states: Mapping[str, PodState]) -> Servic
 
 
 def _is_ready(view: View, name: str, state: PodState) -> bool:
-    return state is PodState.RUNNING and name not in view.link.silent and still_ready(view, name)
+    return state is PodState.RUNNING and still_ready(view, name)
 
 
 def _instance(view: View, name: str, state: PodState) -> InstanceStatusBody:
@@ -209,7 +209,7 @@ def _instance(view: View, name: str, state: PodState) -> InstanceStatusBody:
     held = pod.reservation if pod else None
     return {
         "name": name,
-        "state": "paused" if view.paused.get(name) and pod and pod.has_live_tasks else state.value,
+        "state": state_in_words(view, name, state),
         "ready": _is_ready(view, name, state),
         "role": _role(view, name, state),
         "leads": [endpoint for endpoint, role in view.roles.items() if role.leader == name],

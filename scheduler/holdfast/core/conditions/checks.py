@@ -10,6 +10,7 @@ from holdfast.core.evidence.volumes import SILENT_SECONDS
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.executor_release import release_of
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract.features import EVIDENCE
@@ -39,14 +40,15 @@ def of_checks(view: View) -> Iterator[Condition]:
 
 
 def still_ready(view: View, name: str) -> bool:
-    """Return whether an instance that has become ready still passes the readiness checks of the
-    tasks that it needs to serve."""
-    return name not in view.upkeep.unready
+    """Return whether an instance that runs is known to pass its checks."""
+    unknown = name in view.link.silent or waits_for_health_check(view, view.pods[name])
+    return not (unknown or view.upkeep.doubts(name))
 
 
 def waits_for_health_check(view: View, pod: Pod) -> bool:
-    """Return whether a task of the instance has not passed its health check since its start."""
-    return any(view.evidence.health.get(task.id) is Health.NOT_PASSED for task in pod.tasks)
+    """Return whether a task that the instance needs has not passed its health check yet."""
+    waiting = (t for t in pod.tasks if view.evidence.health.get(t.id) is Health.NOT_PASSED)
+    return any(task.name in vital_tasks(view.launched_as(pod, task)) for task in waiting)
 
 
 def _failing(view: View, name: str, task: Task) -> Iterator[Condition]:

@@ -8,12 +8,15 @@ from datetime import UTC, datetime
 
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
+from holdfast.core.disruption.overdue import OVERDUE_SECONDS
+from holdfast.core.instances.data_loss import duration
 from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.records.index import Peers, values_at
 from holdfast.core.records.pods import Reservation
 from holdfast.core.records.unrecorded import outdated_words
 from holdfast.core.view import View
 from holdfast.service.model import Constraint, Operator
+from holdfast_executor.contract.report import EVERY_SECONDS
 
 NAMED = 3
 
@@ -58,6 +61,16 @@ def _unconfirmed(view: View) -> Iterator[Condition]:
         text = "the scheduler has just subscribed, and Mesos has not yet told which tasks run"
         severity = None if link.never_told else INFO
         yield condition(Code.TASKS_UNCONFIRMED, SERVICE, link.changed, text, "", severity)
+    elif overdue := view.upkeep.overdue:
+        names, heard = sorted(overdue), min(overdue.values())
+        text = (
+            f"{_some(names)} may be down: there has been no report for {duration(view.at - heard)}."
+            " Check that the agent runs, and reaches the master"
+        )
+        since = heard + OVERDUE_SECONDS
+        severity = INFO if view.at - since < EVERY_SECONDS else None  # one report may get lost
+        found = condition(Code.TASKS_UNCONFIRMED, SERVICE, since, text, "holdfast agents", severity)
+        yield replace(found, instances=tuple(names))
 
 
 def _misplaced(view: View) -> Iterator[Condition]:

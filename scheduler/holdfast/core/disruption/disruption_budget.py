@@ -23,7 +23,7 @@ class BudgetExceeded:
     """Why the instances `taken` must stay: with `down` there would be more than `most` down.
 
     `recent` are those of `down` that have only just started again, `unready` those that run but
-    fail their readiness check.
+    fail their readiness check, `overdue` those whose executor has missed its report.
     """
 
     pod_type: str
@@ -32,13 +32,15 @@ class BudgetExceeded:
     down: tuple[str, ...]
     recent: tuple[str, ...] = ()
     unready: tuple[str, ...] = ()
+    overdue: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         rule = f"at most {self.most} of {self.pod_type} may be down at a time (max-unavailable)"
         go = f"{', '.join(self.taken)} would go down"
         if not self.down:
             return f"{rule}, and {go}"
-        down = [name for name in self.down if name not in (*self.recent, *self.unready)]
+        running = (*self.recent, *self.unready, *self.overdue)
+        down = [name for name in self.down if name not in running]
         told = []
         if down:
             verb = "is" if len(down) == 1 else "are"
@@ -52,6 +54,8 @@ class BudgetExceeded:
         if self.unready:
             verb = "is" if len(self.unready) == 1 else "are"
             told.append(f"{', '.join(self.unready)} {verb} no longer ready (readiness-check)")
+        if self.overdue:
+            told.append(f"{', '.join(self.overdue)} may be down (no report from the agent)")
         return f"{rule}; {', '.join(told)}, and {go}"
 
 
@@ -133,6 +137,7 @@ def too_many(
     taken: Iterable[str],
     besides: Iterable[str] = (),
     unready: Collection[str] = (),
+    overdue: Collection[str] = (),
 ) -> BudgetExceeded | None:
     """Return whether the budget forbids to take these instances down together; None when it does
     not.
@@ -142,21 +147,24 @@ def too_many(
 
     The `unready` run, but no longer pass their readiness check. They count as down only against
     instances that still pass it. So a check that all fail after a while holds nothing up, and an
-    instance that needs a restart can get one.
+    instance that needs a restart can get one. In the same way the `overdue`, of which nobody knows
+    whether they serve, count only against instances that are known to serve.
     """
-    also, doubtful = wanted(service, besides), wanted(service, unready)
+    also, doubtful, unheard = (wanted(service, each) for each in (besides, unready, overdue))
     for pod_type, names in wanted(service, taken).items():
         spec = service.pod(pod_type)
         unavailable = down_of(pod_type)
         fresh = [name for name in names if unavailable.get(name, True)]
         besides_it = set(also.get(pod_type, ()))
-        failing = set(doubtful.get(pod_type, ()))
-        failing = set() if failing.issuperset(fresh) else failing - {*unavailable, *besides_it}
-        down = sorted({*unavailable, *besides_it, *failing} - set(fresh))
+        failing, silent = set(doubtful.get(pod_type, ())), set(unheard.get(pod_type, ()))
+        known = {*unavailable, *besides_it}
+        silent = set() if (silent | failing).issuperset(fresh) else silent - failing - known
+        failing = set() if failing.issuperset(fresh) else failing - known
+        down = sorted({*known, *failing, *silent} - set(fresh))
         if fresh and exceeds(spec.max_unavailable, down, fresh):
             recent = [n for n in down if unavailable.get(n) and n not in besides_it]
-            most, lost = spec.max_unavailable, tuple(n for n in down if n in failing)
-            return BudgetExceeded(pod_type, most, tuple(fresh), tuple(down), tuple(recent), lost)
+            why = (tuple(n for n in down if n in each) for each in (recent, failing, silent))
+            return BudgetExceeded(pod_type, spec.max_unavailable, tuple(fresh), tuple(down), *why)
     return None
 
 

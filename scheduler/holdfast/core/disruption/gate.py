@@ -7,6 +7,7 @@ from enum import Enum, auto
 from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
 from holdfast.core.disruption.disruption_check import DisruptionAction as Kind
 from holdfast.core.disruption.disruption_check import DisruptionChecks
+from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.instances.requirement import Reason, Requirement
 from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
@@ -26,7 +27,7 @@ class Rule(Enum):
     SECRETS = auto()  # the secrets and certificates of its next launch can be had
     BUDGET = auto()  # max-unavailable, as of this moment; the reason names all that are down
     QUEUE = auto()  # max-unavailable, as plans last noted it; the reason has the limit to wait for
-    READY = auto()  # max-unavailable, counting those that no longer pass their readiness check
+    READY = auto()  # max-unavailable, counting those that are no longer ready or do not report
     RECONCILED = auto()  # Mesos has reported all instances: some may have failed unseen
     WRITERS = auto()  # no other instance may write to the external volumes of its next launch
     UPDATE = auto()  # the update makes no other instance fail
@@ -120,6 +121,7 @@ class Gate:
         self._ledger, self._room, self._paused = ledger, room, paused
         self.checks = checks
         self.down = DownInstances(ledger)
+        self.overdue = OverdueReports(ledger)
         self.failing: dict[str, str] = {}
         """The instances that fail with what the update under way has changed, and how."""
         self.reconciled = False
@@ -135,6 +137,10 @@ class Gate:
     def unready(self, now: float) -> frozenset[str]:
         """Return the instances that run, but no longer pass their readiness check."""
         return frozenset(no_longer_ready(self._ledger, now))
+
+    def doubtful(self, now: float) -> tuple[frozenset[str], frozenset[str]]:
+        """Return the instances that are `unready`, and those whose report is overdue."""
+        return self.unready(now), frozenset(self.overdue.instances(now))
 
     def other_failure(self, name: str) -> str | None:
         """Return how another instance fails with what the update has changed."""
@@ -160,10 +166,11 @@ class Gate:
                 spec = ledger.service.pod(pod.type) if new else ledger.spec_of(pod)
                 return self.shortage.of(spec, (task.name for task in (spec if new else pod).tasks))
             case Rule.BUDGET:
-                return self._too_many(request, ())
+                return self._too_many(request)
             case Rule.READY:
-                unready = {name for name in self.unready(now) if type_of(name) == pod.type}
-                return self._too_many(request, unready) if unready else None
+                doubtful = self.doubtful(now)
+                any_such = any(type_of(name) == pod.type for names in doubtful for name in names)
+                return self._too_many(request, *doubtful) if any_such else None
             case Rule.QUEUE:
                 limit = (then.spec if then else ledger.service.pod(pod.type)).max_unavailable
                 full = exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,))
@@ -186,11 +193,11 @@ class Gate:
                     pod, row.kind, request.tasks, request.reason, now, in_turn=not row.urgent
                 )
 
-    def _too_many(self, request: StopRequest, unready: Collection[str]) -> str:
+    def _too_many(self, request: StopRequest, *doubtful: Collection[str]) -> str:
         besides = self.down.going() if request.besides is None else request.besides
         names = request.together or (request.pod.name,)
         service = self._ledger.service
-        return str(too_many(service, self.down.current, names, besides, unready) or "")
+        return str(too_many(service, self.down.current, names, besides, *doubtful) or "")
 
     def _starts_again(self, pod: Pod) -> bool:
         """Return whether svc.yml asks for the instance, and some task of it may still run."""

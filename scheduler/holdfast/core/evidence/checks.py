@@ -54,9 +54,11 @@ class Failing(NamedTuple):
 
 
 class Checked(NamedTuple):
-    """The oldest `last` result of a task's checks, and when the report of them `expires`."""
+    """The oldest `last` result of a task's checks, and when the report of them was `heard` and
+    `expires`."""
 
     last: float
+    heard: float
     expires: float
 
 
@@ -64,8 +66,8 @@ def checked_by(states: Mapping[str, CheckState], now: float) -> Checked:
     """Return how fresh the results in a report are."""
     first = min(states.values(), key=lambda state: state.due)
     if first.due < 0:  # the check itself gives no result
-        return Checked(now - first.ago, now + first.due + SILENT_SECONDS - EVERY_SECONDS)
-    return Checked(now, now + SILENT_SECONDS)
+        return Checked(now - first.ago, now, now + first.due + SILENT_SECONDS - EVERY_SECONDS)
+    return Checked(now, now, now + SILENT_SECONDS)
 
 
 def failing_by(

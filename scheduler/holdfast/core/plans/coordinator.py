@@ -98,7 +98,7 @@ class PlanCoordinator:
         self._for_writers: set[str] = set()
         """Those that wait until another task has left their external volumes."""
         self._for_ready: set[str] = set()
-        """Those that wait for instances that are no longer ready, as judged by `_ready_by`."""
+        """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
         self._ready_by: object = None
         self._waiting: set[str] = set()
         """Those that must not be stopped before Mesos has told all, or while an update fails."""
@@ -184,7 +184,7 @@ class PlanCoordinator:
         self._look_again(self._alarms.due(now))
         self._look_again(self._headroom.due(now))
         self._look_again(gate.checks.due(now))
-        if self._for_ready and (known := (gate.unready(now), down.names, going)) != self._ready_by:
+        if self._for_ready and (known := (gate.doubtful(now), down.names, going)) != self._ready_by:
             self._ready_by = known
             self._look_again(sorted(self._for_ready))
         self._look_at_changes()
@@ -368,7 +368,7 @@ class PlanCoordinator:
             self._for_writers.add(pod.name)
         elif denial.rule is Rule.READY:
             self._for_ready.add(pod.name)
-            self._ready_by = (self._gate.unready(now), self.down.names, self.down.serviced)
+            self._ready_by = (self._gate.doubtful(now), self.down.names, self.down.serviced)
         elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
             self._waiting.add(pod.name)
         return denial.reason

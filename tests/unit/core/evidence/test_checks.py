@@ -166,6 +166,45 @@ def test_executors_of_earlier_releases_tell_it_in_status_updates():
     assert world.result(0, after=11) == []
 
 
+def fall_silent(world, *names):
+    world.executors.silent |= set(names)
+    world.settle(16, after=5)
+
+
+def test_an_instance_that_misses_its_report_counts_as_down_until_the_next():
+    world = Checks()
+    fall_silent(world, "db-1")
+    assert world.are_ready() == [True, False]
+    assert world.order(Verb.POD_RESTART, "db-0") == 409
+    assert "db-1 may be down (no report from the agent), and db-0 would go down" in world.answer
+    world.executors.silent.clear()
+    world.step(after=60)
+    assert world.are_ready() == [True, True]
+    assert world.order(Verb.POD_RESTART, "db-0") == 200
+
+
+@pytest.mark.parametrize("names", [["db-0"], ["db-0", "db-1"]])
+def test_an_instance_that_does_not_report_may_restart(names):
+    world = Checks()
+    fall_silent(world, *names)
+    assert world.order(Verb.POD_RESTART, "db-0") == 200
+
+
+def test_a_lost_report_does_not_give_up_the_last_instance_that_may_serve():
+    world = Checks()
+    world.fail("db-1-server")
+    fall_silent(world, "db-0")
+    assert world.order(Verb.POD_RESTART, "db-0") == 409
+    assert world.order(Verb.POD_RESTART, "db-1") == 200
+
+
+def test_executors_of_earlier_releases_owe_no_report():
+    with executors_of("0.2.0"):
+        world = Checks()
+    fall_silent(world, "db-1")
+    assert world.are_ready() == [True, True]
+
+
 def test_checks_without_a_result_are_a_condition():
     world = Checks()
     world.executors.silent.add("db-1")

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core import events as ev
-from holdfast.core.conditions.checks import of_checks
+from holdfast.core.conditions.checks import of_checks, still_ready
 from holdfast.core.conditions.instances import of_instances
 from holdfast.core.records.plan import Status
 from holdfast.core.tasks.cause import HEALTH_CHECKED
@@ -111,6 +111,13 @@ def test_a_restart_counts_as_down_until_the_check_has_passed():
     world.result("db-0", True)
     world.settle(LONG + 2)
     assert world.order(ev.Verb.POD_RESTART, "db-1") == 200
+
+
+def test_an_instance_is_not_shown_as_ready_before_its_check_has_passed():
+    world = Checked(three(), silent=True)
+    world.result("db-0", True)
+    view = world.core.view(world.now)
+    assert [still_ready(view, name) for name in ("db-0", "db-1")] == [True, False]
 
 
 def test_a_first_installation_does_not_wait_but_is_not_healthy():

@@ -1,0 +1,64 @@
+"""Finds the instances whose executor has missed its report.
+
+Mesos tells nothing of an agent that has disconnected until it calls it unreachable, which can take
+many minutes. Such an instance may still serve, so nothing is done to it; but nobody relies on it.
+"""
+
+from math import inf
+
+from immutables import Map
+
+from holdfast.core.launch.executor_release import release_of
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod
+from holdfast_executor.contract.features import EVIDENCE
+from holdfast_executor.contract.report import EVERY_SECONDS
+
+OVERDUE_SECONDS = EVERY_SECONDS + 15.0
+"""A report may wait some seconds for its measurements."""
+
+
+class OverdueReports:
+    """Looks at all instances only when the first report can be overdue."""
+
+    def __init__(self, ledger: Ledger) -> None:
+        self._ledger = ledger
+        self._changed = ledger.follow()
+        self._overdue: Map[str, float] = Map()
+        self._listening: float | None = None
+        self._first_due = inf
+
+    def instances(self, now: float) -> Map[str, float]:
+        """Return these instances, each with when it was last heard of."""
+        ledger, names = self._ledger, {*self._changed, *self._overdue}
+        self._changed.clear()
+        if now >= self._first_due or self._listening != ledger.evidence.listening:
+            self._first_due, self._listening = inf, ledger.evidence.listening
+            names.update(ledger.pods)
+        for name in names:
+            heard = self._last_heard(ledger.pods[name]) if name in ledger.pods else inf
+            if now >= heard + OVERDUE_SECONDS:
+                self._overdue = self._overdue.set(name, heard)
+                continue
+            self._first_due = min(self._first_due, heard + OVERDUE_SECONDS)
+            if name in self._overdue:
+                self._overdue = self._overdue.delete(name)
+        return self._overdue
+
+    def _last_heard(self, pod: Pod) -> float:
+        """Return since when a report is awaited; `inf` if none is."""
+        evidence = self._ledger.evidence
+        running = {task.name: task for task in pod.tasks if task.running}
+        if evidence.listening is None or not running or pod.reservation is None:
+            return inf
+        volumes, tasks = pod.reservation.volumes, running.values()
+        specs = (each for each in self._ledger.spec_of(pod).tasks if each.name in running)
+        reports = volumes or any(each.readiness_check or each.health_check for each in specs)
+        if not reports or EVIDENCE not in release_of(pod.executor).features:
+            return inf
+        return max(
+            evidence.listening,
+            *(evidence.ready.get(task.id, task.since) for task in tasks),
+            *(evidence.checked[task.id].heard for task in tasks if task.id in evidence.checked),
+            *(evidence.volumes[each.id].heard for each in volumes if each.id in evidence.volumes),
+        )
