@@ -36,6 +36,9 @@ the cache may be cold. Nobody knows how long the first one takes."""
 HOLDS_SECONDS = {IO_ERROR: 270.0, NO_SPACE: 90.0}
 """These faults come and go, so one probe that succeeds does not end them."""
 
+ROOM_MADE_MB, ROOM_MADE_INODES = 64.0, 1000
+"""With so much more than when a write was refused, somebody has made room."""
+
 COPIES = ".holdfast-snapshot"
 """The folder of a backup with `snapshot: clone`. Its files share their blocks with the data."""
 
@@ -118,7 +121,7 @@ class VolumeMeter:
             if found.fault != self._fault.fault:
                 self._fault_began = now
             self._fault, self._fault_seen = found, now
-        elif now - self._fault_seen >= HOLDS_SECONDS.get(self._fault.fault, 0.0):
+        elif self._is_fault_over(found, now):
             self._fault = found
         if not found.folder:
             return
@@ -127,6 +130,16 @@ class VolumeMeter:
             self._note_count(found.disk - found.free, 0.0)
         elif not self._counting and now >= self._count_at:
             self._count()
+
+    def _is_fault_over(self, good: Probe, now: float) -> bool:
+        last = self._fault
+        room_made = (
+            good.free - last.free >= ROOM_MADE_MB
+            or good.inodes_free - last.inodes_free >= ROOM_MADE_INODES
+        )
+        if last.fault == NO_SPACE and room_made:
+            return True
+        return now - self._fault_seen >= HOLDS_SECONDS.get(last.fault, 0.0)
 
     def _count(self) -> None:
         """Count the deleted files first: one that is deleted meanwhile must not count twice."""

@@ -148,6 +148,9 @@ def test_a_probe_that_hangs_ages_and_an_error_outlasts_one_good_probe(tmp_path, 
     assert after(0).counted_ago == 0
     assert after(60, lambda *_: Probe("io-error", "Input/output error")).fault == "io-error"
     assert [after(60).fault_for for _ in range(5)] == [60, 120, 180, 240, 0]
+    for room, fault in (({"free": 9}, "no-space"), ({"free": 91}, ""), ({"inodes_free": 5000}, "")):
+        assert after(60, lambda *_: Probe("no-space")).fault == "no-space"
+        assert after(60, lambda *_, room=room: Probe(**room)).fault == fault
 
     monkeypatch.setattr(meter, "probe", lambda *_: time.sleep(60))
     volume.measure()

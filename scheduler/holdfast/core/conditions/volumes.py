@@ -9,6 +9,7 @@ from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
 from holdfast.core.conditions.evidence_age import running_since, silence
 from holdfast.core.evidence.volumes import (
+    ENOUGH_MB,
     OLD_EXECUTOR_SECONDS,
     SILENT_SECONDS,
     SIZE_USED,
@@ -114,7 +115,13 @@ def _troubles(view: View, pod: Pod, volume: Volume, grows: bool) -> Iterator[Con
     if Short.FULL in short:
         lacks = [room] if Short.DISK in short or Short.INODES not in short else []
         lacks += [f"{files}, so it takes no more files"] if Short.INODES in short else []
-        yield told(Code.VOLUME_FULL, Short.FULL, f"its disk on {host} is full: {'; '.join(lacks)}")
+        text = f"its disk on {host} is full: {'; '.join(lacks)}"
+        if short.isdisjoint((Short.DISK, Short.INODES)) and known.free >= ENOUGH_MB:
+            text = (
+                f"its disk on {host} has {room}, but refused a write for lack of room. If you have"
+                " made room since, this ends within 2 min. If not, look at its quota"
+            )
+        yield told(Code.VOLUME_FULL, Short.FULL, text)
         return
     if Short.INODES in short:
         text = f"its file system on {host} has {files}; each file needs one"

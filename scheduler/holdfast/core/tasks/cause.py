@@ -157,9 +157,19 @@ class InstanceCause:
 
 
 def instance_cause(pod: Pod) -> InstanceCause | None:
-    """Return the cause of a pod instance: of what is wrong now, or else of its last failure."""
+    """Return the cause of a pod instance: of what is wrong now, or else of its last failure.
+
+    A backup or another job of a plan mostly fails because its server does, and later. So it comes
+    second, unless it ran out of memory, which ends the server.
+    """
     known = [cause for task in pod.tasks if (cause := _task_cause(task)) is not None]
-    return max(known, key=lambda cause: (not cause.over, cause.failed.at), default=None)
+    jobs = {task.name for task in pod.tasks if task.run}
+
+    def rank(cause: InstanceCause) -> tuple[bool, bool, float]:
+        follows = cause.task in jobs and cause.failed.kind is not FailureKind.OUT_OF_MEMORY
+        return not cause.over, cause.over or not follows, cause.failed.at
+
+    return max(known, key=rank, default=None)
 
 
 def _task_cause(task: Task) -> InstanceCause | None:

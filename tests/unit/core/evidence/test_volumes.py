@@ -63,7 +63,8 @@ def test_a_shortage_holds_until_it_is_clearly_over(code, bad, between, good):
     [
         ({"inodes": 1000, "inodes_free": 0}, "volume-full", "0 of 1000 inodes left"),
         ({"used": 50, "free": 0.2}, "volume-full", "0 of 9000 MB left"),
-        ({"fault": "no-space"}, "volume-full", "is full"),
+        ({"fault": "no-space"}, "volume-full", "MB left, but refused a write"),
+        ({"fault": "no-space", "used": 50, "free": 0.2}, "volume-full", "is full: 0 of"),
         ({"fault": "read-only"}, "volume-read-only", "is read-only"),
         ({"fault": "io-error", "error": "Input/output error"}, "volume-io-error", "Input/output"),
         ({"fault": "vanished", "error": "its folder was deleted"}, "volume-vanished", "deleted"),

@@ -157,6 +157,16 @@ def test_what_is_wrong_now_is_the_cause_and_not_what_was() -> None:
     assert (found.task, found.over) == ("server", True)
 
 
+@pytest.mark.parametrize(
+    ("kind", "blamed"), [(FailureKind.CRASHED, "server"), (FailureKind.OUT_OF_MEMORY, "backup-a")]
+)
+def test_a_backup_that_fails_after_its_server_is_not_the_cause(kind, blamed) -> None:
+    server = Task("server", "1", "c", TaskState.FAILED, failed=failed(100.0))
+    later = LastFailure(kind, "exit code 72", 101.0, 1, 101.0)
+    backup = Task("backup-a", "2", "c", TaskState.FAILED, run="backup-a/1", failed=later)
+    assert instance_cause(Pod("db", 0, tasks=(server, backup))).task == blamed
+
+
 def test_an_instance_that_runs_but_is_not_ready_has_a_cause() -> None:
     waits = Task(
         "server", "1", "c", TaskState.RUNNING, message=reported("exit code 22: 503"), since=7.0
