@@ -284,11 +284,11 @@ class Archive(NamedTuple):
     place: Path
 
     def files(self) -> List[str]:
-        """Return the paths of all its files."""
+        """Return the paths of all its files, except empty ones: recovery cannot pass those."""
         if not ARCHIVE.startswith("/"):
             return self._ask_store("list", "", LIST_SECONDS).splitlines()
         try:
-            return [str(file) for file in Path(ARCHIVE, self._folder).iterdir()]
+            return [str(file) for file in Path(ARCHIVE, self._folder).iterdir() if _has_bytes(file)]
         except OSError as error:
             raise Unreachable(str(error)) from error
 
@@ -370,6 +370,13 @@ class Archive(NamedTuple):
         program = str(Path(__file__).with_name("wal_store.py"))
         command = (*python, program, action, *shlex.split(OPTIONS), ARCHIVE, self._folder)
         return _run(command, text, seconds, (0,)).stdout
+
+
+def _has_bytes(file: Path) -> bool:
+    try:
+        return file.stat().st_size > 0
+    except FileNotFoundError:  # a member has renamed its partial copy, or pruned it
+        return False
 
 
 def _run(

@@ -14,11 +14,11 @@ from typing import Any, Iterator
 
 
 def keys(store: Any, folder: str) -> Iterator[str]:
-    """Yield all keys below the folder."""
+    """Yield all keys below the folder; with S3, only those of files that are not empty."""
     if hasattr(store, "s3"):  # barman 3.4 lists only the first 1,000 there
         pages = store.s3.meta.client.get_paginator("list_objects_v2")
         for page in pages.paginate(Bucket=store.bucket_name, Prefix=folder):
-            yield from (each["Key"] for each in page.get("Contents", ()))
+            yield from (each["Key"] for each in page.get("Contents", ()) if each["Size"])
     else:
         yield from store.list_bucket(folder, delimiter="")
 

@@ -140,6 +140,14 @@ def test_nothing_is_written_where_a_disk_may_not_be_mounted(folder, evidence):
     assert offer(folder, b"second") == b"second"
 
 
+def test_an_empty_file_is_no_segment_of_the_archive(tmp_path, monkeypatch):
+    (tmp_path / "ledger-7").mkdir()
+    (tmp_path / f"ledger-7/{NAME}.gz").touch()
+    (whole := tmp_path / "ledger-7/000000010000000000000004.gz").write_bytes(b"x")
+    monkeypatch.setattr(wal, "ARCHIVE", str(tmp_path))
+    assert wal.Archive("ledger", "7", tmp_path).files() == [str(whole)]
+
+
 def test_an_object_store_is_not_overwritten_either(folder, monkeypatch):
     folder.mkdir()
     for action, script in {

@@ -60,9 +60,12 @@ def _fault(view: View, pod: Pod) -> tuple[str, bool] | None:
         return f"cannot go on: svc.yml has no `backups.{pod.source.backup}` any more", True
     for task in filter(_fails, pod.tasks):
         assert task.failed is not None
-        if task.name != restores:
-            return f"fails, because {task.name} does not start", task.failed.times >= SERVER_TRIES
         log = f"`holdfast logs {pod.name} {task.name}` has its output"
+        if task.name != restores:
+            why = (
+                f"fails, because {task.name} does not start: {log}. Mend the cause, and it goes on"
+            )
+            return why, task.failed.times >= SERVER_TRIES
         if trouble_of(task.failed.trouble) in HOPELESS:
             return f"cannot succeed, however often it is tried: {log}", True
         return f"has failed, and is tried again: {log}", task.failed.times >= RESTORE_TRIES

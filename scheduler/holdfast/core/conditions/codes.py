@@ -155,7 +155,7 @@ class Code(StrEnum):
         "restore-failing",
         ERROR,
         "is down",
-        "Its new volumes are not complete. Volumes that it had before the restore are kept.",
+        "Its new volumes may not be complete. Volumes that it had before the restore are kept.",
     )
     INSTANCE_CRASHING = "instance-crashing", ERROR, "is down", "Its volumes are kept."
     INSTANCE_STALLED = "instance-stalled", ERROR, "is down", "Its volumes, if any, are kept."

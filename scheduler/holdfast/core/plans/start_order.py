@@ -46,18 +46,20 @@ class StartOrder:
         if not together and not self._ledger.index.superseded[spec.type]:
             return self._predecessor(name)
         names = [f"{spec.type}-{index}" for index in range(spec.count)]
-        reason = next(filter(None, map(self._predecessor, names)), None)
+        reason = self._predecessor(name) or next(
+            filter(None, (self._predecessor(each, f"the former {each}") for each in names)), None
+        )
         if reason is None and first_fills_others and name != names[0]:
             reason = Reason(f"{names[0]} is being restored first, and then has its data")
         if reason is not None:
             self._waiting.add(name)
         return reason
 
-    def _predecessor(self, name: str) -> Reason | None:
+    def _predecessor(self, name: str, called: str = "its former instance") -> Reason | None:
         """A task of an earlier incarnation that may not have stopped yet."""
         for id_ in self._ledger.index.alive_of(name):
             held = self._ledger.retired[id_].reservation
-            former = f"its former instance on {held.hostname}"
+            former = f"{called} on {held.hostname}"
             if held.agent_id not in self._unreachable.silent:
                 return Reason(f"{former} is still being stopped")
             return Reason(

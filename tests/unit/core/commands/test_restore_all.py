@@ -60,7 +60,9 @@ def test_none_starts_on_former_data_while_one_runs_on_newer(
     assert restore(world, former["db-0"]) == 200
     world.settle(20)
     assert world.running() == {"db-2-server"}
-    assert "is still being stopped" in world.core.view(world.now).explanations["db-0"].reason
+    told = world.core.view(world.now).explanations
+    assert told["db-0"].reason.startswith("the former db-2 on ")
+    assert told["db-2"].reason.startswith("its former instance on ")
     agent.reachable = True
     world.until(lambda: world.running() == SERVERS)
     assert volumes(world) == former
