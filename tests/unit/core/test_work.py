@@ -3,8 +3,9 @@
 from holdfast.api.routes.work import work_in_progress
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.plan import Status
-from holdfast.core.work.item import duration, size
+from holdfast.core.work.item import size
 from holdfast_executor.contract.progress import Progress
 from tests.unit.core.backups.saved import restore_backup
 from tests.unit.core.backups.tasks import PLAN, VERIFY, deployed, service, started, succeed, task
@@ -145,4 +146,4 @@ def test_numbers_in_words():
         "100 MB",
         "2000 TB",
     ]
-    assert [duration(n) for n in (0.2, 89, 3599, 7500)] == ["1 s", "89 s", "1 h", "2 h 5 min"]
+    assert [duration(n) for n in (0.2, 59, 3599, 7500)] == ["1 s", "59 s", "1 h", "2 h 5 min"]

@@ -18,6 +18,7 @@ from holdfast.core.conditions.condition import (
     instance,
 )
 from holdfast.core.disruption.disruption_budget import wanted
+from holdfast.core.disruption.holds import Hold, holds
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
 from holdfast.core.records.half_restored import is_half_restored
@@ -177,8 +178,12 @@ class _Instance:
         view, name, pod, decision = self._view, self._name, self._pod, self._decision
         held = pod.reservation if pod else None
         is_away = self._is_down or name in view.starting
+        serviced = name in view.upkeep.going and name not in view.link.silent
+        why = holds(pod, bool(view.paused.get(name)), view.upkeep.cordons, serviced)
+        if not why and decision is None:
+            return None
         since = self._since()
-        if view.paused.get(name) and not (decision and decision.cause is FailureCause.UNREACHABLE):
+        if Hold.PAUSED in why and not (decision and decision.cause is FailureCause.UNREACHABLE):
             text, command = f"{name} is paused", f"holdfast pod resume {name}"
             paused = (task.launched for task in (pod.tasks if pod else ()) if task.paused)
             since = min(since, *paused, view.at)
@@ -186,17 +191,17 @@ class _Instance:
             text, command = f"{name}: {decision.reason}", "holdfast maintenance show"
         elif pod is not None and any(task.uncertain for task in pod.tasks):
             return None  # nobody has confirmed a stop
-        elif is_away and pod and held is not None and held.hostname in view.upkeep.cordons:
+        elif is_away and Hold.CORDONED in why and pod and held:
             how = "is being stopped" if pod.has_live_tasks else "is stopped"
             text = f"{name} {how} for the maintenance of {held.hostname}"
             command = f"holdfast maintenance end {held.hostname}"
             since = view.upkeep.cordons[held.hostname].at
-        elif is_away and name in view.upkeep.going and name not in view.link.silent:
+        elif is_away and Hold.SERVICED in why:
             text, command = (
                 f"{name} is down while its agent is serviced",
                 "holdfast maintenance show",
             )
-        elif is_away and is_stopped_for_running_backup(view, name):
+        elif is_away and Hold.BACKUP in why and _backup_runs(view, name):
             text, command = f"{name} is stopped for a backup", "holdfast backup runs"
         else:
             return None
@@ -337,5 +342,9 @@ def _doing(pod: Pod) -> str:
 
 def is_stopped_for_running_backup(view: View, name: str) -> bool:
     """Return whether the instance is stopped for a backup that is still under way."""
+    return is_stopped_for_backup(view.pods.get(name)) and _backup_runs(view, name)
+
+
+def _backup_runs(view: View, name: str) -> bool:
     results = (view.results.get((plan, name)) for plan in view.service.backups)
-    return is_stopped_for_backup(view.pods.get(name)) and any(r and r.running for r in results)
+    return any(each and each.running for each in results)

@@ -6,10 +6,9 @@ from dataclasses import dataclass
 from immutables import Map
 from sortedcontainers import SortedSet
 
+from holdfast.core.disruption.holds import holds
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import ServiceSpec
 
@@ -83,11 +82,13 @@ class DownInstances:
         down = fails or (pod is not None and is_recent(pod))
         held = pod.reservation if pod is not None else None
         names = self.by_type.setdefault(type_of(name), SortedSet())
-        if down or (held is not None and held.agent_id in self.serviced):
+        serviced = held is not None and held.agent_id in self.serviced
+        if down or serviced:
             names.add(name)
         else:
             names.discard(name)
-        is_held = down and pod is not None and self._is_held(pod)
+        paused, cordons = name in self._ledger.paused, self._ledger.cordons
+        is_held = down and bool(holds(pod, paused, cordons, serviced))
         released = name in self._held and not is_held
         (self._held.add if is_held else self._held.discard)(name)
         if down:
@@ -97,14 +98,6 @@ class DownInstances:
             self.names = self.names.set(name, not fails)
         elif name in self.names:
             self.names, self.since = self.names.delete(name), self.since.delete(name)
-
-    def _is_held(self, pod: Pod) -> bool:
-        """Return whether an operator, maintenance or a backup keeps the instance from serving."""
-        ledger, place = self._ledger, pod.reservation
-        closed = place and (place.hostname in ledger.cordons or place.agent_id in self.serviced)
-        return bool(
-            closed or pod.name in ledger.paused or pod.drained or is_stopped_for_backup(pod)
-        )
 
     def fails(self, name: str) -> bool:
         """Return whether the instance does not serve."""

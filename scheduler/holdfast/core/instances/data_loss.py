@@ -121,8 +121,10 @@ def refuse_unnamed(loss: DataLoss | None, named: Collection[str], now: float) ->
 
 
 def duration(seconds: float) -> str:
-    """`40 s`, `12 min`, `5 h` or `3 d`."""
-    for unit, length in (("d", 86400), ("h", 3600), ("min", 60)):
-        if seconds >= length:
-            return f"{seconds / length:.0f} {unit}"
-    return f"{max(seconds, 0):.0f} s"
+    """Return `40 s`, `12 min`, `2 h 5 min` or `3 d`."""
+    if seconds >= 86400:
+        return f"{seconds / 86400:.0f} d"
+    if seconds < 60:
+        return f"{max(seconds, 1) if seconds > 0 else 0:.0f} s"
+    hours, minutes = divmod(round(seconds / 60), 60)
+    return " ".join(f"{n} {unit}" for n, unit in ((hours, "h"), (minutes, "min")) if n)

@@ -42,11 +42,3 @@ def size(count: float) -> str:
         if count < 999.5:
             return f"{count:.{int(count < 99.95)}f} {unit}"
     return f"{count:.0f} TB"
-
-
-def duration(seconds: float) -> str:
-    """Return `40 s`, `12 min` or `2 h 5 min`."""
-    if seconds < 90:
-        return f"{max(seconds, 1):.0f} s"
-    hours, minutes = divmod(round(seconds / 60), 60)
-    return " ".join(f"{n} {unit}" for n, unit in ((hours, "h"), (minutes, "min")) if n)

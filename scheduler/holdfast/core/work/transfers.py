@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.turns import mode_of
@@ -10,7 +11,7 @@ from holdfast.core.repository.stages import Stage
 from holdfast.core.repository.work import Mode
 from holdfast.core.tasks.progress import Report
 from holdfast.core.view import View
-from holdfast.core.work.item import Unit, WorkItem, duration, size
+from holdfast.core.work.item import Unit, WorkItem, size
 from holdfast.service.model import BackupSpec, backup_task, trial_plan
 from holdfast_executor.contract.progress import Progress
 
