@@ -1,6 +1,7 @@
 """`holdfast certificates`: shows task certificates and rotates their authority."""
 
 from datetime import UTC, datetime
+from time import time
 from typing import Any
 
 import click
@@ -44,7 +45,8 @@ def _show(body: dict[str, Any]) -> None:
 
 
 def _day(seconds: float) -> str:
-    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d}"
+    day = f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d}"
+    return f"{day} (EXPIRED)" if seconds <= time() else day
 
 
 @certificates.command("rotate")

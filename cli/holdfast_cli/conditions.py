@@ -1,5 +1,6 @@
 """Prints the conditions of an answer, and tells the exit code for its verdict."""
 
+import shlex
 import textwrap
 import time
 from collections import Counter
@@ -78,6 +79,21 @@ def lines(
         yield from () if own else _command(group[0], "  ")
 
 
+def addressed(body: Body, api: Connection) -> Body:
+    """Return the answer of a framework of many, with commands that name their service: the same
+    name of an instance may be in several."""
+    from holdfast.service.instance_names import service_key
+
+    def of_its_service(condition: Body) -> Body:
+        if not condition["service"]:
+            return condition
+        url = shlex.quote(api.of_service(service_key(condition["service"])).url)
+        return {**condition, "command": condition["command"].replace(" ", f" --url {url} ", 1)}
+
+    found = [of_its_service(each) for each in body.get("conditions", ())]
+    return {**body, "services": (), "conditions": found}
+
+
 def _cut(found: list[str], longest: int | None) -> list[str]:
     if longest is None or len(found) <= longest:
         return found
@@ -127,5 +143,5 @@ def conditions_command(context: click.Context, as_json: bool) -> None:
     else:
         click.echo(coloured(body["summary"], body["verdict"]))
         many = any(each["service"] not in ("", body["service"]) for each in body["conditions"])
-        show({**body, "services": ()} if many else body, all_of_them=True)
+        show(addressed(body, context.obj) if many else body, all_of_them=True)
     context.exit(exit_code(body))

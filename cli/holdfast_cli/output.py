@@ -148,10 +148,17 @@ def megabytes(size: float) -> str:
     return f"{size:g} MB"
 
 
+def _having(api: Connection, services: Iterable[str], pod: str) -> list[str]:
+    """Return the services that have an instance of that name."""
+    asked = ((name, api.of_service(name)) for name in services)
+    return [n for n, its in asked if its.get("instances", pod, good=(200, 404)).status == 200]
+
+
 def of_each_service(command: Callable[Concatenate[Connection, P], None]) -> Callable[..., None]:
     """Run a command that shows something for each service, if the scheduler runs many.
 
-    A `pod` is shown where there is one of that name. With --json, and with options that go on until
+    A `pod` is shown where there is one of that name, under headings if several services have one.
+    With --json, and with options that go on until
     Ctrl-C, the command needs the address of one service.
     """
 
@@ -163,8 +170,11 @@ def of_each_service(command: Callable[Concatenate[Connection, P], None]) -> Call
             if not many.services or any(kwargs.get(option) for option in FOR_ONE_SERVICE):
                 raise
             unknown, declined = [], None
-            for number, name in enumerate(many.services):
-                if not kwargs.get("pod"):
+            pod = kwargs.get("pod")
+            having = _having(api, many.services, str(pod)) if pod else []
+            names = having or many.services
+            for number, name in enumerate(names):
+                if not pod or having[1:]:
                     click.secho(f"\n== {name}" if number else f"== {name}", bold=True)
                 try:
                     command(api.of_service(name), *args, **kwargs)
@@ -172,7 +182,7 @@ def of_each_service(command: Callable[Concatenate[Connection, P], None]) -> Call
                     unknown.append(problem)
                 except click.exceptions.Exit as no:  # which is about this service alone
                     declined = no
-            if len(unknown) == len(many.services):
+            if len(unknown) == len(names):
                 raise unknown[0] from None
             if declined is not None:
                 raise declined from None

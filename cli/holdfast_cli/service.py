@@ -80,7 +80,7 @@ def health(context: click.Context, as_json: bool) -> None:
 
 def _health(api: Connection, body: dict[str, Any]) -> None:
     if "services" in body:  # the framework's address, where there are no plans to show
-        _health_of_many(body)
+        _health_of_many(api, body)
         return
     _states([body])
     conditions.show(body)
@@ -88,14 +88,14 @@ def _health(api: Connection, body: dict[str, Any]) -> None:
     show_statuses(api, body["plans"])
 
 
-def _health_of_many(body: dict[str, Any]) -> None:
+def _health_of_many(api: Connection, body: dict[str, Any]) -> None:
     if not body["connected"]:
         click.echo("The framework is not subscribed to a Mesos master. Tasks keep running.")
     if body["services"]:
         _states(body["services"])
     else:
         click.echo("There is no service yet. To add one, type `holdfast service add SVC_YML`.")
-    conditions.show(body)
+    conditions.show(conditions.addressed(body, api))
 
 
 def _states(bodies: list[dict[str, Any]]) -> None:

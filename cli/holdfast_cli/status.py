@@ -26,6 +26,9 @@ TEXT_LINES = 5
 NARROWEST = 15
 """A column is not cut below the width of an IPv4 address."""
 
+_LACKING = {"lost": "NONE LEFT", "some": "only of some instances"}
+"""The words for a `coverage` of backups, the worst first."""
+
 WATCH_SECONDS, ANSWER_SECONDS = 2.0, 10.0
 
 
@@ -222,12 +225,21 @@ def _section(heading: str, entries: Iterable[str]) -> Iterator[str]:
         yield from folded(entry, WIDTH, f"{'' if number else f'{heading}:':13}", " " * 15)
 
 
+def _last_of(backups: Sequence[Body], now: float) -> str:
+    """Return the age of the oldest of these backups, or else what lacks."""
+    made = [each["last_backup"] for each in backups]
+    if all(made):
+        return f"{output.age(now - min(made))} ago"
+    coverage = {each.get("coverage") for each in backups}  # 0.5.0 tells none
+    return next((words for kind, words in _LACKING.items() if kind in coverage), "none yet")
+
+
 def _backup(backup: Body, now: float) -> str:
-    last, following, tested = (
-        backup[key] for key in ("last_backup", "next_backup", "last_test_restore")
-    )
-    told = f"{output.age(now - last)} ago" if last else "none yet"
+    following, tested = backup["next_backup"], backup["last_test_restore"]
+    told = _last_of([backup], now)
     told += f", next in {output.age(following - now)}" if following else ""
+    if backup.get("coverage") == "lost":  # a test restore says nothing of a backup that is gone
+        return f"{backup['name']}: {told}"
     if tested is None:
         return f"{backup['name']}: {told}; no test restore yet"
     result = "passed" if backup["test_restore_passed"] else "FAILED"
@@ -268,14 +280,12 @@ def _services(body: Body) -> Iterator[str]:
 
 def _service(body: Body) -> tuple[str, ...]:
     ready, count = (sum(pod[key] for pod in body["pods"]) for key in ("ready", "count"))
-    made = [each["last_backup"] for each in body["backups"]]
-    backup = f"{output.age(body['at'] - min(made))} ago" if made and all(made) else "none yet"
     codes = list(body["counts"])
     return (
         body["service"],
         body["verdict"],
         f"{ready} of {count}" if body["pods"] else "-",
         ",".join(dict.fromkeys(filter(None, body["leaders"].values()))) or "-",
-        backup if made else "-",
+        _last_of(body["backups"], body["at"]) if body["backups"] else "-",
         f"{codes[0]}{f' +{len(codes) - 1}' if codes[1:] else ''}" if codes else "-",
     )

@@ -67,7 +67,7 @@ def work_of(api: Connection, *below: str) -> Work:
 def _conditions_of(api: Connection, *below: str) -> Sequence[Mapping[str, Any]]:
     """Return the conditions, the worst first. A scheduler before 0.5.0 tells none."""
     try:
-        return list(api.get_built_in(*below, "conditions").data["conditions"])
+        return list(api.get_built_in(*below, "conditions").data.get("conditions", ()))
     except NotFound:
         return ()
 
@@ -80,6 +80,7 @@ def plan(api: Connection, name: str, *below: str) -> Watched:
     are named at its end.
     """
     others: list[str] = []
+    holdfast = f"holdfast --url {api.of_service(below[-1]).url}" if below else "holdfast"
 
     def read() -> Plan:
         others.clear()
@@ -103,14 +104,14 @@ def plan(api: Connection, name: str, *below: str) -> Watched:
         ]
         codes = dict.fromkeys(each["code"] for each in conditions if each["severity"] != "info")
         if codes and not waits:
-            others.append(f"This needs attention: {', '.join(codes)}. Type `holdfast status`.")
+            others.append(f"This needs attention: {', '.join(codes)}. Type `{holdfast} status`.")
         status = "IN_PROGRESS" if waits else COMPLETE
         return {**found, "status": status, "phases": [*found["phases"], *waits]}
 
     def work() -> Work:
         return [each for each in work_of(api, *below) if each["plan"] == name]
 
-    look = "`holdfast explain` and `holdfast logs`"
+    look = f"`{holdfast} explain` and `{holdfast} logs`"
     return Watched(name, read, look, lambda body: [*hints(name, body), *others], work)
 
 

@@ -36,11 +36,13 @@ log = structlog.get_logger("holdfast")
 @dataclass(slots=True)
 class _Watched:
     """`defined` has all folders that the service's definitions have had, by repository. `state` is
-    what the last look went by."""
+    what the last look went by. If that found a trouble, `troubled` is when the last backup before
+    it was made."""
 
     defined: dict[str, set[str]] = field(default_factory=dict)
     state: object = None
     due: float = 0.0
+    troubled: float | None = None
 
 
 class RepositoryWatch:
@@ -99,14 +101,20 @@ class RepositoryWatch:
             post(replace(event, seen=seen))
             pause = AGAIN_SECONDS if event.troubles or doubted else EVERY_SECONDS
             self._watched[name].due = now + pause
+            self._watched[name].troubled = _last_made(view) if event.troubles else None
 
     def _is_due(self, view: View, bad_files: Mapping[str, str], now: float) -> bool:
         """It is, too, when credentials have changed, or the service has a new core, which knows
-        nothing of the last look."""
+        nothing of the last look, or a run has made a backup in spite of a trouble."""
         watched = self._watched[view.service.name]
         credentials = [each.environment for each in self._repositories.repositories]
         state = (view.target_id, view.refused, credentials, bad_files)
-        if state == watched.state and now < watched.due:
+        mended = (
+            watched.troubled is not None
+            and _last_made(view) > watched.troubled
+            and not any(each.running for each in view.results.values())
+        )
+        if state == watched.state and now < watched.due and not mended:
             return False
         watched.state = state
         for service in (view.service, *view.configs.values()):
@@ -206,6 +214,10 @@ class RepositoryWatch:
                 except Failed as error:
                     troubles[name] = why_unread(error, name)
         return RepositoriesChecked(service, troubles, changing, doubts, disks=disks)
+
+
+def _last_made(view: View) -> float:
+    return max((at for each in view.backups.values() for at in each.made.values()), default=0.0)
 
 
 _NO_INDEX = "the scheduler cannot write the index of its folders"

@@ -230,7 +230,8 @@ class Core:
             begun=self._begun or now,
         )
         if self._uninstall.begun:
-            return replace(view, plans=(self._uninstall.plan(now),), notes=())
+            plan, blocked = self._uninstall.plan(now), self._uninstall.blocked(now)
+            return replace(view, plans=(plan,), notes=(), uninstall_blocked=blocked)
         plans, explanations = self._explained(view, now)
         findings = (*self._schedule.findings, *self._repositories.findings(ledger.service))
         return replace(

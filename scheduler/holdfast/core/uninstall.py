@@ -50,6 +50,9 @@ FREED_SECONDS = 180.0
 its agent offers nothing: others have taken what was freed. Longer than Mesos needs to notice that
 the agent is dead (75 s)."""
 
+BLOCKED_SECONDS = 300.0
+"""A host needs an operator if it is silent for so much longer than its tasks may take to stop."""
+
 ASK_SECONDS = 30.0
 """How often Mesos is asked whether an operator has marked a silent agent gone."""
 
@@ -371,6 +374,21 @@ class Uninstall:
         )
         last = Phase(DEREGISTER, Strategy.SERIAL, (self._last_step(now),))
         return Plan(DEPLOY, Strategy.PARALLEL, (kills, *hosts, last))
+
+    def blocked(self, now: float) -> list[str]:
+        """Return why hosts keep the uninstall from ending until an operator acts."""
+        unseen, began = self._unreachable(), now if self._began is None else self._began
+        tasks = (task for pod in self._ledger.service.pods for task in pod.tasks)
+        patience = BLOCKED_SECONDS + max((task.kill_grace_period for task in tasks), default=0)
+        return [
+            self._waits_for(host, host in unseen, now)
+            for host in sorted(
+                {left.reservation.hostname for left in self._ledger.retired.values()}
+            )
+            if host in unseen
+            or now - self._heard.get(host, began) >= patience
+            or self._mounted_on(host)
+        ]
 
     def _host(self, held: HeldReservation) -> str:
         left = self._ledger.retired.get(held.id)

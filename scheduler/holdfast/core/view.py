@@ -120,6 +120,8 @@ class View:
     deployed: str | None = None
     updating: bool = False
     uninstalling: Uninstalling | None = None
+    uninstall_blocked: Sequence[str] = ()
+    """For each host that the uninstall waits for in vain, why, and the way out."""
     verdicts: Mapping[str, RecoveryDecision] = field(default_factory=dict)
     disaster: str | None = None
     paused: Mapping[str, frozenset[str]] = field(default_factory=dict)

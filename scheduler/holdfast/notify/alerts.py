@@ -79,8 +79,14 @@ def by_subject(view: FrameworkView, vitals: Vitals = UNKNOWN) -> Alerts:
     found[""] = list(of_scheduler(services, view.connected or not services, vitals))
     sorted_: dict[Subject, list[Condition]] = {}
     for service, its in found.items():
+        unready = {each.instance: each for each in its if each.code is Code.READINESS_LOST}
         for each in in_order(its):
-            sorted_.setdefault(_subject(service, each), []).append(each)
+            named = each
+            if each.code is Code.TOO_MANY_DOWN:  # its first instance may run, and is not "down"
+                first = each.instances[0]
+                runs = view.services[service].upkeep.down.get(first, True)
+                named = unready.get(first, each) if runs else each
+            sorted_.setdefault(_subject(service, named), []).append(each)
     return sorted_
 
 

@@ -15,6 +15,7 @@ from holdfast.notify.alerts import Alerts
 from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
+from holdfast.service.model import ServiceSpec, backup_task, trial_plan
 
 SHOWN = 20
 """So many instances have a line each; of a lost rack nobody reads more."""
@@ -53,7 +54,7 @@ def text(change: Change, found: Alerts, view: FrameworkView, now: float) -> str:
     incident, status = change
     if status is Status.RESOLVED:
         lasted = f"It lasted {duration(now - incident.since)}."
-        return "\n".join([lasted, *_left_behind(incident, view)])
+        return "\n".join([lasted, *_left_behind(incident, view), *_removed(incident, view)])
     subjects = _sorted(incident.left)
     told = [(subject, each) for subject in subjects[:SHOWN] for each in found.get(subject, ())]
     lines = [_line(subject, each) for subject, each in told]
@@ -130,6 +131,30 @@ def _left_behind(incident: Incident, view: FrameworkView) -> Iterator[str]:
                 and old.reservation.volumes
             ):
                 yield f"{_name(subject)} {_left(old)}"
+
+
+def _removed(incident: Incident, view: FrameworkView) -> Iterator[str]:
+    """Say what is over only because it is no longer there."""
+    for subject in _sorted(each for each in incident.subjects if each.service)[:SHOWN]:
+        of_it = view.services.get(subject.service)
+        if of_it is None or of_it.uninstalling is not None:
+            yield f"{_name(subject)} was not repaired: the service is uninstalled."
+        elif _is_undefined(subject, of_it.service):
+            yield (
+                f"{_name(subject)} was not repaired: it was renamed, or removed from svc.yml."
+                " `holdfast status` shows what is there now."
+            )
+
+
+def _is_undefined(subject: Subject, service: ServiceSpec) -> bool:
+    """Return whether it is a backup, a test restore or an endpoint that svc.yml does not have."""
+    first, _, rest = subject.label.partition(" ")
+    if first == "endpoint" and rest:
+        return all(each.name != rest for each in service.endpoints)
+    kinds = (backup_task, trial_plan)
+    plans = {kind(backup.name) for _, backup in service.backups.values() for kind in kinds}
+    is_plan = rest.startswith("of ") and any(first.startswith(kind("")) for kind in kinds)
+    return is_plan and first not in plans
 
 
 def _left(old: Retired) -> str:

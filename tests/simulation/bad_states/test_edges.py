@@ -85,7 +85,7 @@ def test_a_lost_zookeeper_explains_a_stalled_scheduler(healthy):
 
 
 def test_an_expired_certificate_says_so(healthy):
-    (found,) = certificates.of_api_certificate(healthy.at - DAY, healthy.at)
+    (found,) = certificates.of_api_certificate(healthy.at - DAY, healthy.begun, healthy.at)
     assert (found.severity, found.since) == (ERROR, healthy.at - 31 * DAY)
     assert "expired" in found.text
 
@@ -251,6 +251,12 @@ def test_a_bug_in_a_rule_hides_no_other_condition_and_kills_no_scheduler(
     assert status < 500
     assert "ZeroDivisionError" in one(view, Code.INTERNAL_ERROR).text
     assert ("name-clash" in body["counts"]) == (rules not in ("of_endpoints", "of_uninstall"))
+
+
+def test_what_expires_is_no_older_than_the_scheduler(healthy):
+    vitals = Vitals(healthy.at, api_certificate_ends=healthy.at + DAY, tokens={"ci": healthy.at})
+    for code in (Code.API_CERTIFICATE_EXPIRING, Code.TOKEN_EXPIRING):
+        assert one(healthy, code, vitals).since == healthy.begun
 
 
 def test_a_token_is_named_for_a_week_before_and_after_its_end(healthy):

@@ -1,11 +1,16 @@
 """`holdfast certificates`: what it prints, and the order it gives."""
 
+import json
+from dataclasses import replace
+
 from holdfast.core import events as ev
-from tests.unit.api.pictures import Source, with_certificates
+from holdfast_cli import certificates
+from tests.unit.api.pictures import NOW, Source, with_certificates
 from tests.unit.cli.conftest import Run
 
 
-def test_certificates_are_shown_with_their_end_and_authority(run: Run, source: Source) -> None:
+def test_certificates_are_shown_with_their_end_and_authority(run, source, monkeypatch):
+    monkeypatch.setattr(certificates, "time", lambda: NOW - 1)
     assert run("certificates", "show").stdout == "No task has a certificate.\n"
     source.view = with_certificates()
     first, _, *rows = run("certificates", "show").stdout.splitlines()
@@ -14,6 +19,20 @@ def test_certificates_are_shown_with_their_end_and_authority(run: Run, source: S
         ["etcd-0", "member", "2023-11-14", "current"],
         ["etcd-1", "member", "2023-11-14", "former:", "restart", "the", "pod"],
     ]
+
+
+def test_expired_certificates_are_marked(run, source, monkeypatch):
+    source.view = with_certificates()
+    monkeypatch.setattr(certificates, "time", lambda: NOW + 0.5)
+    lines = run("certificates", "show").stdout.splitlines()
+    assert [line.split()[0] for line in lines if "EXPIRED" in line] == ["etcd-0"]
+
+
+def test_a_new_service_has_not_had_an_expiring_authority_for_months(run, source):
+    source.view = replace(with_certificates(), begun=NOW - 60)
+    found = json.loads(run("conditions", "--json").stdout)["conditions"]
+    (since,) = (each["since"] for each in found if each["code"] == "authority-expiring")
+    assert NOW - 3600 < since <= NOW
 
 
 def test_the_authority_is_rotated_a_step(run: Run, source: Source) -> None:

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from structlog.testing import capture_logs
 from holdfast.api.auth.credentials import CredentialsFile, digest_of
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.conditions import summary
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.launch.task_info import LaunchSettings
@@ -216,6 +218,23 @@ def test_an_instance_is_found_in_its_service(run: Run) -> None:
     assert found.exit_code == 0, found.output
     assert found.output.splitlines()[-1].startswith("node-0: ")
     assert run("explain", "nodes-0").exit_code == 4
+
+
+def test_services_with_instances_of_one_name_are_not_mixed(run: Run, url: str) -> None:
+    Path("two.yml").write_text(re.sub("(?m)^name: .*", "name: two", SVC_YML))
+    for file in ("svc.yml", "two.yml"):
+        assert run("service", "add", file).exit_code == 0
+    assert len(re.findall("(?m)^== ", run("explain", "node-0").output)) == 2
+    for command in ("conditions", "health"):
+        assert re.search(f"Type: holdfast --url {url}/v1/service/\\S+ plan", run(command).output)
+
+
+def test_the_health_of_many_finds_the_conditions_of_a_service_once(run: Run, monkeypatch) -> None:
+    assert run("service", "add", "svc.yml").exit_code == 0
+    asked = []
+    monkeypatch.setattr(summary, "of_instances", lambda view: asked.append(view) or [])
+    run("health")
+    assert len(asked) == 1
 
 
 @pytest.mark.parametrize("command", ["pod restart node-0", "plan list --json"])

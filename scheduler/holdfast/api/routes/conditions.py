@@ -1,7 +1,7 @@
 """The route for conditions, and their JSON, which other answers have too."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Annotated
 
 from fastapi import Response
@@ -72,11 +72,15 @@ def of_the_scheduler(context: Context) -> Found:
     return [("", each) for each in in_order(found)]
 
 
-def of_request(context: Context) -> Found:
-    """Return the conditions of the services of the request, and those of their scheduler."""
-    vitals, found = context.vitals(), [*of_the_scheduler(context)]
-    for view in context.views.values():
-        found += ((view.service.name, each) for each in in_order(of_service(view, vitals)))
+def of_request(context: Context, own: Mapping[str, Iterable[Condition]] | None = None) -> Found:
+    """Return the conditions of the services of the request, and those of their scheduler. `own` has
+    the result of `of_service` by service, if the caller has it."""
+    if own is None:
+        vitals = context.vitals()
+        own = {view.service.name: of_service(view, vitals) for view in context.views.values()}
+    found = [*of_the_scheduler(context)]
+    for name, its in own.items():
+        found += ((name, each) for each in in_order(its))
     return sorted(found, key=lambda each: -each[1].severity)
 
 

@@ -13,7 +13,7 @@ from holdfast.api.context import Current
 from holdfast.api.routes.conditions import ConditionsBody, conditions_body, with_service
 from holdfast.core.conditions.codes import CRITICAL, ERROR, WARNING, Code
 from holdfast.core.conditions.condition import Condition
-from holdfast.core.conditions.plans import unfinished
+from holdfast.core.conditions.plans import unfinished, what_is_left
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.plans.derive import BUILT_IN, DEPLOY, RECOVERY
@@ -44,12 +44,14 @@ State = tuple[int, str, str]
 """An HTTP status, its word, and the reason."""
 
 
-def health(view: View, vitals: Vitals = UNKNOWN) -> tuple[int, HealthBody]:
-    """Return the HTTP status and the body.
+def health(
+    view: View, vitals: Vitals = UNKNOWN, own: Sequence[Condition] | None = None
+) -> tuple[int, HealthBody]:
+    """Return the HTTP status and the body. `own` is as in `conditions`.
 
     Messages and notes can contain output of tasks, so only callers who may read get them.
     """
-    found = conditions(view, vitals)
+    found = conditions(view, vitals, own)
     code, status, message = state_of(view, found)
     listed = conditions_body(view.service.name, with_service(view.service.name, found))
     texts = (each["text"] for each in listed["conditions"] if each["severity"] != "info")
@@ -79,8 +81,7 @@ def state_of(view: View, found: Sequence[Condition]) -> State:
     if refused := text(Code.DEFINITION_REFUSED):
         return 500, "error", refused
     if view.uninstalling is not None and view.uninstalling.done:
-        left = "the deploy plan names what is left" if view.uninstalling.left else "nothing is left"
-        return 200, "uninstalled", f"{left}; this scheduler can be stopped"
+        return 200, "uninstalled", f"{what_is_left(view)}; this scheduler can be stopped"
     if not view.connected:
         return 503, "disconnected", text(Code.MESOS_DISCONNECTED)
     if view.uninstalling is not None:

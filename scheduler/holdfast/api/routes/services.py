@@ -23,6 +23,7 @@ from holdfast.api.routes.uninstall import UninstallBody, uninstall_body
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
 from holdfast.core.backups.choice import first_sources, maker_of
+from holdfast.core.conditions.summary import of_service
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.errors import CannotRestore
 from holdfast.core.framework.view import FrameworkView
@@ -206,8 +207,9 @@ async def show_health(context: Current) -> Response:
 
     While the framework is uninstalled, the code of its plan.
     """
-    vitals = context.vitals()
-    bodies = [health(view, vitals) for view in context.views.values()]
+    vitals, views = context.vitals(), context.views.values()
+    own = {view.service.name: of_service(view, vitals) for view in views}
+    bodies = [health(view, vitals, own[view.service.name]) for view in views]
     code = 200
     ending = context.source.view.uninstall
     if any(code >= 500 and body["status"] == "error" for code, body in bodies):
@@ -219,7 +221,7 @@ async def show_health(context: Current) -> Response:
     elif any(each != 200 for each, _ in bodies):
         code = 202
     services = [body for _, body in bodies]
-    listed = conditions_body(context.framework.name, of_request(context))
+    listed = conditions_body(context.framework.name, of_request(context, own))
     if not may_read.get():
         listed["conditions"], listed["counts"] = [], {}
     connected = context.source.view.connected

@@ -72,6 +72,8 @@ class BackupStatusBody(TypedDict):
     """Times are in seconds since the epoch, or null. `last_backup` is when the oldest of the last
     good backups of the instances began; null while one has none. `last_test_restore` is the oldest,
     too, or the one that failed. `next_backup` is null without a schedule, or if that is suspended.
+    `coverage` says which instances have a backup: `all`, `some`, `none` yet, or `lost` if there
+    were backups and none is left.
     """
 
     name: Annotated[str, Example("nightly")]
@@ -80,6 +82,7 @@ class BackupStatusBody(TypedDict):
     repository: Annotated[str, Example("archive")]
     schedule: Annotated[str, Example("0 3 * * *")]
     last_backup: Annotated[float | None, Example(1800000000.0)]
+    coverage: Annotated[str, Example("all")]
     next_backup: Annotated[float | None, Example(1800086400.0)]
     last_test_restore: Annotated[float | None, Example(1800000600.0)]
     test_restore_passed: Annotated[bool | None, Example(True)]
@@ -241,7 +244,8 @@ def _backup(view: View, plan: str) -> BackupStatusBody:
     record, log = view.backups.get(plan), view.runs.get(plan)
     names = [f"{pod.type}-{index}" for index in range(pod.count)]
     owners = [""] if backup.member else names
-    made = min((last_made(backup, record, name) for name in owners), default=0.0) if record else 0.0
+    made = [last_made(backup, record, name) for name in owners] if record else []
+    had_one = record is not None and any(backup.member or name in names for name in record.made)
     trials = [record.trials[name] for name in names if name in record.trials] if record else []
     trials.sort(key=lambda each: each.at)
     trials = trials[-1:] if backup.member else trials
@@ -253,7 +257,12 @@ def _backup(view: View, plan: str) -> BackupStatusBody:
         "plan": plan,
         "repository": backup.repository,
         "schedule": backup.schedule,
-        "last_backup": made or None,
+        "last_backup": min(made, default=0.0) or None,
+        "coverage": ("all" if all(made) else "some")
+        if any(made)
+        else "lost"
+        if had_one
+        else "none",
         "next_backup": next_time(backup.schedule, view.at) if is_scheduled else None,
         "last_test_restore": trial.at if trial else None,
         "test_restore_passed": trial.fault is None if trial else None,

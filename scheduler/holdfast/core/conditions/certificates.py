@@ -41,7 +41,9 @@ def of_certificates(view: View) -> Iterator[Condition]:
         command = "holdfast certificates rotate"
         if signer.stage is None:
             text, command = f"{text}. Change --tls-ca-certificate, and restart the scheduler", ""
-        since = signer.ends - AUTHORITY_SECONDS
+        launches = (task.launched for pod in view.pods.values() for task in pod.tasks)
+        used = min(view.begun, min(filter(None, launches), default=view.begun))
+        since = max(signer.ends - AUTHORITY_SECONDS, used)
         yield condition(Code.AUTHORITY_EXPIRING, SERVICE, since, text, command, _severity(left))
     for name, pod in view.pods.items():
         known = (certificate_expiry(view.configs, pod.type, t) for t in pod.tasks if t.live)
@@ -50,10 +52,11 @@ def of_certificates(view: View) -> Iterator[Condition]:
             continue
         if signer is not None and signer.ends - ends < DAY:
             continue  # a restart would gain nothing: the authority's condition has the remedy
+        launched = min(task.launched for task in pod.tasks if task.live)
         yield condition(
             Code.CERTIFICATE_EXPIRING,
             instance(name),
-            ends - CERTIFICATE_SECONDS,
+            max(ends - CERTIFICATE_SECONDS, launched),
             f"the certificate of {name} {expiry_in_words(left)}. A restart gives it a new one",
             f"holdfast pod restart {name}",
             _severity(left),
@@ -66,14 +69,14 @@ def _none_serves(view: View, spec: PodSpec) -> bool:
     return not runs and any(task.goal is Goal.RUNNING for task in spec.tasks)
 
 
-def of_api_certificate(ends: float | None, now: float) -> Iterator[Condition]:
+def of_api_certificate(ends: float | None, begun: float, now: float) -> Iterator[Condition]:
     """Yield a condition if the certificate of the API expires."""
     if ends is not None and (left := ends - now) < CERTIFICATE_SECONDS:
         text = (
             f"the certificate of the scheduler's API {expiry_in_words(left)}. Give the scheduler"
             " another one, and restart it: tasks keep running"
         )
-        since = ends - CERTIFICATE_SECONDS
+        since = max(ends - CERTIFICATE_SECONDS, begun)
         yield condition(Code.API_CERTIFICATE_EXPIRING, SCHEDULER, since, text, "", _severity(left))
 
 

@@ -57,6 +57,9 @@ def _failing(view: View, name: str, task: Task) -> Iterator[Condition]:
     if task.ready and (check := failing.get(READINESS)) and check.counts(view.at):
         text = f"{name}: {task.name} runs, but is no longer ready: its readiness check fails"
         text += _output(check)
+        reports = EVIDENCE in release_of(view.pods[name].executor).features
+        if reports and not check.output and task.id not in view.evidence.checked:
+            text += ". The next report tells why, and since when"
         yield condition(Code.READINESS_LOST, instance(name), check.since, text, command)
     if (check := failing.get(HEALTH)) and check.counts(view.at):
         text = f"{name}: {task.name} is killed if its health check keeps failing{_output(check)}"

@@ -14,13 +14,13 @@ INVALID_SECONDS = 30.0
 """A file may be invalid for a moment while it is written."""
 
 
-def of_credentials(vitals: Vitals, now: float) -> Iterator[Condition]:
+def of_credentials(vitals: Vitals, begun: float, now: float) -> Iterator[Condition]:
     """Yield these conditions."""
     tokens = vitals.tokens.items()
     if due := sorted((ends, name) for name, ends in tokens if abs(ends - now) < TOKEN_SECONDS):
         told = "; ".join(f"token {name} {expiry_in_words(ends - now)}" for ends, name in due)
         text = f"{told}. Replace or remove that in the file of --api-credentials"
-        since = due[0][0] - TOKEN_SECONDS
+        since = max(due[0][0] - TOKEN_SECONDS, begun)
         yield condition(Code.TOKEN_EXPIRING, SCHEDULER, since, text, "holdfast access token")
     invalid = vitals.credentials_invalid
     if invalid is not None and now - invalid >= INVALID_SECONDS:

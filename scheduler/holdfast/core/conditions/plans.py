@@ -134,19 +134,33 @@ def _resume(plan: Plan) -> str:
     return shlex.join(["holdfast", "plan", "resume", plan.name, *phase])
 
 
+def what_is_left(view: View) -> str:
+    """Return what an uninstall that is done has left."""
+    record = view.uninstalling
+    assert record is not None
+    left = "nothing is left on its agents"
+    if record.left or record.forgotten:
+        left = "the deploy plan names what is left on its agents"
+    return f"{left}; its backups are kept" if view.service.backups else left
+
+
 def of_uninstall(view: View) -> Iterator[Condition]:
     """Yield how far the uninstall is."""
     assert view.uninstalling is not None
     subject, since = Subject(About.PLAN, DEPLOY), view.uninstalling.at
     show = f"holdfast plan show {DEPLOY}"
+    if blocked := view.uninstall_blocked:
+        more = f". {len(blocked) - 1} more hosts hold it up" if blocked[1:] else ""
+        text = f"the uninstall cannot end: {blocked[0]}{more}"
+        yield condition(Code.PLAN_STUCK, subject, since, text, show)
+        return
     if not view.uninstalling.done and view.at - since >= STUCK_SECONDS:
         steps = [s for plan in view.plans for s in plan.steps() if s.status is not Status.COMPLETE]
         text = f"the uninstall has not ended after {duration(view.at - since)}{_told(steps)}"
         yield condition(Code.PLAN_STUCK, subject, since, text, show)
         return
     if view.uninstalling.done:
-        left = "the deploy plan names what is left" if view.uninstalling.left else "nothing is left"
-        text = f"the service was uninstalled, and {left}"
+        text = f"the service was uninstalled, and {what_is_left(view)}"
         yield condition(Code.UNINSTALLED, subject, since, text, show)
     else:
         yield condition(Code.UNINSTALLING, subject, since, "the service is being uninstalled", show)

@@ -31,12 +31,17 @@ def of_scheduler(views: Collection[View], connected: bool, vitals: Vitals) -> li
     looked = max((view.at for view in views), default=vitals.now or 0.0)
     now = looked if vitals.now is None else vitals.now
     begun = min((view.begun for view in views), default=now)
-    rules = partial(_of_process, views, connected, vitals, looked, now)
+    rules = partial(_of_process, views, connected, vitals, min(begun, now), looked, now)
     return applied(rules, SCHEDULER, begun, max(now, looked))
 
 
 def _of_process(
-    views: Collection[View], connected: bool, vitals: Vitals, looked: float, now: float
+    views: Collection[View],
+    connected: bool,
+    vitals: Vitals,
+    begun: float,
+    looked: float,
+    now: float,
 ) -> Iterator[Condition]:
     if not connected:
         since = min((view.link.changed for view in views), default=now)
@@ -55,8 +60,8 @@ def _of_process(
             " is that old. Read its log, and restart it if this lasts: tasks keep running"
         )
         yield condition(Code.SCHEDULER_STALLED, SCHEDULER, looked, text, "")
-    yield from of_api_certificate(vitals.api_certificate_ends, now)
-    yield from of_credentials(vitals, now)
+    yield from of_api_certificate(vitals.api_certificate_ends, begun, now)
+    yield from of_credentials(vitals, begun, now)
     yield from _of_routes(vitals, now)
     yield from _of_records_copy(vitals, now)
 

@@ -57,9 +57,13 @@ _WORDS = {
 }
 
 
-def conditions(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
-    """Return all conditions of a service and of its scheduler, the worst first."""
-    return in_order([*of_scheduler([view], view.connected, vitals), *of_service(view, vitals)])
+def conditions(
+    view: View, vitals: Vitals = UNKNOWN, own: Iterable[Condition] | None = None
+) -> list[Condition]:
+    """Return all conditions of a service and of its scheduler, the worst first. `own` is the result
+    of `of_service`, if the caller has it."""
+    own = of_service(view, vitals) if own is None else own
+    return in_order([*of_scheduler([view], view.connected, vitals), *own])
 
 
 def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:

@@ -73,10 +73,13 @@ def checked_by(states: Mapping[str, CheckState], now: float) -> Checked:
 def failing_by(
     before: Mapping[str, Failing], states: Mapping[str, CheckState], now: float
 ) -> dict[str, Failing]:
-    """Return the failing checks after a report, by kind. Its executor has waited long enough."""
+    """Return the failing checks after a report, by kind. Its executor has waited long enough.
+
+    It may know of an earlier begin than a status has told to a new scheduler.
+    """
     return {
         kind: Failing(
-            before[kind].since
+            min(before[kind].since, now - state.failing_for)
             if kind in before and before[kind].counts(now)
             else now - state.failing_for,
             state.output,

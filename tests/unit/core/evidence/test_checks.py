@@ -151,6 +151,12 @@ def test_a_new_scheduler_learns_it_from_mesos_before_the_first_report():
     assert world.told() == []
     assert world.result(1, uuid=None, source="SOURCE_MASTER") == ["warning readiness-lost db-1"]
     assert world.order(Verb.POD_RESTART, "db-0") == 409
+    assert world.conditions()[0].text.endswith("The next report tells why, and since when")
+    fails = {READINESS: CheckState(failing_for=900.0, output=WHY)}
+    world.step(ev.ChecksReported({world.task("db-1", "server").id: fails}))
+    (found,) = world.conditions()
+    assert found.text.endswith(WHY)
+    assert found.since == pytest.approx(world.now - 900.0)
 
 
 def test_executors_of_earlier_releases_tell_it_in_status_updates():

@@ -5,7 +5,7 @@ import { el } from "./dom.js";
 import { card, fold, instanceLink, missing, problem, row, table } from "./layout.js";
 import { backUp, buttons } from "./orders.js";
 import { testRestore, workInProgress } from "./overview.js";
-import { ago, bytes, count, moment, prose, quiet, sentence, state } from "./words.js";
+import { ago, bytes, count, lacking, moment, prose, quiet, sentence, state } from "./words.js";
 
 // Listing a repository is slow, and may cost money.
 const listing = occasional("backups", 600, { seconds: 600 });
@@ -31,7 +31,7 @@ export function show({ runs, suspended }, page) {
       [el("b", one.name), " ", quiet(`of ${one.pod}`)],
       one.repository,
       one.schedule ? [el("code", one.schedule), suspended.includes(one.plan) && " suspended"] : "on command",
-      one.last_backup ? ago(one.last_backup) : "not made yet",
+      one.last_backup ? ago(one.last_backup) : lacking(one),
       [testRestore(one)],
       [buttons([backUp(one)], page), one.next_backup ? moment(one.next_backup) : "not planned"],
     );

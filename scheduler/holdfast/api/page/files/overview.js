@@ -6,7 +6,7 @@ import { el } from "./dom.js";
 import { card, filter, instanceLink, row, table } from "./layout.js";
 import { buttons, replace } from "./orders.js";
 import { bar, cpus, measure, memory, unmeasured, usageOf, volumeUse } from "./usage.js";
-import { age, count, duration, moment, prose, quiet, state } from "./words.js";
+import { age, count, duration, lacking, moment, prose, quiet, state } from "./words.js";
 
 export async function load(_argument, page) {
   measure(page.draw);
@@ -86,12 +86,12 @@ function tiles({ pods, leaders, instances, backups }) {
       const agent = instances.find((one) => one.name === name)?.agent;
       return tile(`Leader of ${endpoints.join(", ")}`, name ? instanceLink(name) : "none", agent && `on ${agent}`);
     }),
-    backups.map((one) => tile(`Backup ${one.name}`, el("a", { href: "#/backups" }, one.last_backup ? `${age(one.last_backup)} ago` : "not made yet"), testRestore(one))),
+    backups.map((one) => tile(`Backup ${one.name}`, el("a", { href: "#/backups" }, one.last_backup ? `${age(one.last_backup)} ago` : lacking(one)), testRestore(one))),
   );
 }
 
-export const testRestore = ({ last_test_restore: at, test_restore_passed: passed }) =>
-  passed === null ? "no test restore yet" : `test restore ${passed ? "passed" : "FAILED"}${at ? ` ${age(at)} ago` : ""}`;
+export const testRestore = ({ last_test_restore: at, test_restore_passed: passed, coverage }) =>
+  coverage === "lost" ? "nothing to restore" : passed === null ? "no test restore yet" : `test restore ${passed ? "passed" : "FAILED"}${at ? ` ${age(at)} ago` : ""}`;
 
 export const workInProgress = (work) => work.length > 0 && card("In progress", el("ul.work", work.map(progress)));
 

@@ -5,7 +5,7 @@ import { command } from "./copy.js";
 import { el } from "./dom.js";
 import { start } from "./frame.js";
 import { card, row, table } from "./layout.js";
-import { age, count, quiet } from "./words.js";
+import { age, count, lacking, quiet } from "./words.js";
 
 async function load(page) {
   page.loaded = new Map((await ask("multi")).map((one) => [one.service, one]));
@@ -55,7 +55,7 @@ const serviceRow = (one) =>
     el("a.name", { href: one.path }, one.service),
     verdict(one.verdict),
     one.pods.map((pod) => el("div.whole", `${pod.ready} of ${pod.count} `, quiet(pod.type))),
-    one.backups.map((backup) => el("div.whole", backup.last_backup ? `${age(backup.last_backup)} ago ` : "not made yet ", quiet(backup.name))),
+    one.backups.map((backup) => el("div.whole", backup.last_backup ? `${age(backup.last_backup)} ago ` : `${lacking(backup)} `, quiet(backup.name))),
     [total(one) || "none", one.held && "; it waits for its turn"],
   );
 

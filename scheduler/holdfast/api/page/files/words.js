@@ -42,3 +42,6 @@ export function moment(seconds) {
 export const age = (seconds) => duration(Date.now() / 1000 - seconds);
 
 export const ago = (seconds) => [moment(seconds), " ", quiet(`${age(seconds)} ago`)];
+
+/** Says why a backup has no `last_backup`. */
+export const lacking = (backup) => ({ lost: "NONE LEFT", some: "only of some instances" })[backup.coverage] ?? "not made yet";
