@@ -79,6 +79,20 @@ def test_a_notification_does_not_call_an_instance_down_that_runs(stage):
     stage.until(lambda: stage.told)
     assert [each.title for each in stage.told] == ["db-0 of sim is no longer ready"]
     assert "too-many-down" in stage.told[0].text
+    worst, cause = stage.conditions()
+    assert (cause.text in worst.text, worst.command) == (True, cause.command)
+    assert "quorum" not in worst.data
+
+
+def test_a_server_that_runs_again_is_down_for_what_it_waits_for_now(stage):
+    stage.install(task=READINESS_CHECK)
+    agent = stage.agent()
+    stage.patch.setattr(agent, "_ready", lambda task: None)
+    agent.end_task(stage.task(), "TASK_FAILED", "the executor died")
+    stage.wait(30.0)
+    (down,) = (each for each in stage.conditions() if each.code is Code.INSTANCE_DOWN)
+    assert "the executor died" in down.text
+    assert "not ready" in down.text
 
 
 @pytest.mark.parametrize(

@@ -48,6 +48,8 @@ STOPPED_SECONDS = 24 * 3600.0
 
 RECOVER = "holdfast recover"
 
+_ALONE = "Its volumes, if any, are kept. No other instance can take its clients."
+
 _FAILS_TO_RUN = (
     Code.INSTANCE_CRASHING,
     Code.INSTANCE_STALLED,
@@ -98,19 +100,25 @@ def too_many_down(view: View, found: Collection[Condition]) -> Iterator[Conditio
         most = max(spec.max_unavailable, 1)
         most = min(most, spec.count - 1) if unready else most  # a warning would say that it serves
         if len(down) > most and (unready or down[0].severity >= ERROR):
-            text = (
-                f"{len(down)} of {spec.count} instances of {spec.type} are"
-                f" {'not ready' if unready else 'down'}, and max-unavailable is"
-                f" {spec.max_unavailable}"
-            )
+            state = "not ready" if unready else "down"
+            text = f"{len(down)} of {spec.count} instances of {spec.type} are {state}"
+            if len(down) > spec.max_unavailable:
+                text += f", and max-unavailable is {spec.max_unavailable}"
             since = sorted(each.since for each in down)[most]
             subject = Subject(About.POD, spec.type)
             whole = condition(Code.TOO_MANY_DOWN, subject, since, text, RECOVER)
+            if spec.count == 1:
+                text = f"the only instance of {spec.type} does not serve: {down[0].text}"
+                whole = replace(whole, text=text, command=down[0].command, other_data=_ALONE)
             yield replace(whole, instances=tuple(each.subject.name for each in down))
 
 
 def _has_served(pod: Pod) -> bool:
     return pod.deployed is not None or pod.replaced is not None
+
+
+def _runs_again(pod: Pod, name: str) -> bool:
+    return any(task.name == name and task.state is TaskState.RUNNING for task in pod.tasks)
 
 
 class _Instance:
@@ -281,7 +289,9 @@ class _Instance:
         failed = (t.failures and not t.stopping and not t.available for _, t in self._tasks())
         if self._decision is not None or any(failed):
             cause = instance_cause(pod)
-            why = f": {cause.task}: {cause.failed}" if cause and not cause.over else self._waits()
+            why = self._waits()  # which has the failure, too, of a task that runs again
+            if cause and not cause.over and not (why and _runs_again(pod, cause.task)):
+                why = f": {cause.task}: {cause.failed}"
             return self._made(Code.INSTANCE_DOWN, f"{name} is down{why}", self._explain)
         lasts = view.at - self._since()
         graces = (each.kill_grace_period for each in view.service.pod(pod.type).tasks)

@@ -29,7 +29,7 @@ def only_copy(spec: PodSpec, others: int) -> str | None:
         return f"svc.yml does not say that other instances of {spec.type} have copies of this data"
     if others < least:
         return (
-            f"{others} other instances of {spec.type} are running, but {least} are needed to be"
+            f"{others} other instances of {spec.type} are ready, but {least} are needed to be"
             " sure of a copy (min-serving-copies)"
         )
     return None

@@ -176,7 +176,7 @@ def test_one_that_is_still_being_filled_has_no_copy() -> None:
     world.settle(5)
     lost(world, "db-0")
     assert not is_given_up(world)
-    assert "1 other instances of db are running, but 2 are needed" in world.answer
+    assert "1 other instances of db are ready, but 2 are needed" in world.answer
 
 
 def test_a_launch_that_never_ran_left_no_data() -> None:
