@@ -68,7 +68,11 @@ def _path_in(folder: os.stat_result, pid: int, path: str) -> list[str]:
 
     The path is that of the process, which may have the volume mounted elsewhere.
     """
-    parts = path.split("/")
+    try:
+        root = os.readlink(f"/proc/{pid}/root").rstrip("/")  # after chroot it is part of each path
+    except OSError:
+        return []
+    parts = (path[len(root) :] if path.startswith(f"{root}/") else path).split("/")
     for depth in range(len(parts) - 1, 0, -1):
         try:
             if os.path.samestat(os.stat("/".join([f"/proc/{pid}/root", *parts[1:depth]])), folder):

@@ -85,7 +85,7 @@ def test_a_lost_zookeeper_explains_a_stalled_scheduler(healthy):
 
 
 def test_an_expired_certificate_says_so(healthy):
-    (found,) = certificates.of_api_certificate(healthy.at - DAY, healthy.begun, healthy.at)
+    (found,) = certificates.of_api_certificate(healthy.at - DAY, 1.0, healthy.at)
     assert (found.severity, found.since) == (ERROR, healthy.at - 31 * DAY)
     assert "expired" in found.text
 

@@ -172,16 +172,18 @@ for path in sys.argv[2:]:
     if sys.argv[1] == "mapped":
         ctypes.CDLL(None).mmap(None, 4096, mmap.PROT_READ, mmap.MAP_SHARED, file, 0)
         os.close(file)
+if sys.argv[1] == "chroot":
+    os.chroot(os.path.commonpath(sys.argv[2:]))
 print(flush=True)
 sys.stdin.read()
 """
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-@pytest.mark.parametrize("how", ["open", "mapped"])
+@pytest.mark.parametrize("how", ["open", "mapped", "chroot"])
 def test_a_deleted_file_counts_once_and_for_its_own_volume_until_it_is_closed(tmp_path, how):
-    if how == "mapped" and os.geteuid():
-        pytest.skip("only root sees mapped files")
+    if how != "open" and os.geteuid():
+        pytest.skip("needs root")
     names = ["real/logs/a", "real/linked", f"real/{meter.COPIES}/a", "real2/a"]
     files = [tmp_path / name for name in names]
     for file in files:
