@@ -16,13 +16,15 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
 from functools import lru_cache
 from pathlib import Path
-from typing import Callable, Dict, Iterator, Mapping, Optional, Sequence
+from typing import Callable, Dict, Iterator, List, Mapping, Optional, Sequence
 
+import damage
 import instance
 import wal
 import wal_rules
@@ -45,6 +47,7 @@ ARCHIVE_SECONDS = 600.0
 CHECK_SECONDS = 60.0  # the whole check has five minutes
 LABEL_BYTES = 2048
 ON_TRIAL = bool(os.environ.get("RESTORE_TRIAL"))
+WITH_WARNINGS = "options='-c client_min_messages=warning -c lc_messages=C'"
 LAST_WRITE = "last completed transaction was at log time"
 LAST_RECORD = "redo done at"
 LOG_ENDS = "recovery ended before configured recovery target was reached"
@@ -55,7 +58,7 @@ def backup() -> None:
     copy = ("--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast")
     version = psql(here(), "SHOW server_version").split()[0]
     with keeping_wal():
-        notes = pass_on((program("pg_basebackup"), *copy, f"--dbname={here()}"))
+        notes = pass_on((program("pg_basebackup"), *copy, f"--dbname={here()} {WITH_WARNINGS}"))
     notes = {"VERSION": version, "SYSTEM_ID": wal.system_of(DATABASE), **notes}
     with open(os.environ["BACKUP_NOTES"], "a") as file:
         file.writelines(f"{name}={value}\n" for name, value in notes.items())
@@ -64,15 +67,39 @@ def backup() -> None:
 
 
 def pass_on(command: Sequence[str]) -> Dict[str, str]:
-    """Copy the output of pg_basebackup, and return the notes on where its WAL begins."""
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as copy:
+    """Copy the output of pg_basebackup, and return the notes on where its WAL begins.
+
+    Damaged data fails the backup, so that another member makes it: each has files of its own.
+    """
+    messages: List[str] = []
+
+    def listen(descriptor: int) -> None:
+        with open(descriptor, errors="replace") as lines:
+            for line in lines:
+                messages.append(line.strip())
+                with suppress(OSError):  # a log that takes nothing must not hide damage
+                    print(line, end="", file=sys.stderr, flush=True)
+
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as copy:
         assert copy.stdout is not None
+        assert copy.stderr is not None
+        # With a file of its own: `copy` could not close one that this thread still reads.
+        own = os.dup(copy.stderr.fileno())
+        listener = threading.Thread(target=listen, args=(own,), daemon=True)
+        listener.start()
         beginning = copy.stdout.read(LABEL_BYTES)
         sys.stdout.buffer.write(beginning)
         shutil.copyfileobj(copy.stdout, sys.stdout.buffer, 1 << 20)
         sys.stdout.buffer.flush()
+        listener.join()
+    if found := damage.in_backup(messages, DATABASE):
+        sys.exit(
+            f"DAMAGED data: {found}. If others are sound, type"
+            f" `holdfast pod replace {instance.NAME}`"
+        )
     if copy.returncode:
-        sys.exit(f"pg_basebackup ended with exit code {copy.returncode}; see above")
+        errors = [line for line in messages if "error: " in line] or messages[-1:]
+        sys.exit(f"pg_basebackup ended with exit code {copy.returncode}: {' '.join(errors)}")
     return wal_rules.notes_of(beginning)
 
 
@@ -203,6 +230,9 @@ def restore(until: str) -> None:
     require_archive(until)
     as_owner()
     read_backup(until)
+    # A real restore goes on: damaged data may be all that is left.
+    if ON_TRIAL and (found := damage.in_copy(program("pg_checksums"), DATABASE)):
+        sys.exit(f"the backup has DAMAGED data: {found}")
     wal.date_restore(DATABASE)
     RESTORED.touch()
     if not ON_TRIAL:

@@ -5,7 +5,7 @@ Usage: python3 member.py create|users|run|ready|watch|replica
 create   hook of a first instance: only the first of all may make a database, the others copy it
 users    called by Patroni in a new database: makes the user for clients
 run      Patroni, which runs PostgreSQL, and `watch`
-ready    readiness check: this member leads, or the leader streams to it
+ready    readiness check: this member leads, or the leader streams to it; and it serves clients
 watch    answers the disruption check, and has metrics of the archive
 replica  succeeds on a standby that is ready: backups are made there
 
@@ -37,6 +37,7 @@ from typing import (
 from urllib.error import HTTPError
 
 import instance
+import serving
 import wal
 from instance import HOST, end_with_parent, in_own_group, say
 from wal_rules import SEGMENT_MB
@@ -53,6 +54,8 @@ RESTORED = Path("data/restored")
 HELD = SETTINGS / "undo.yml"
 """Keeps Patroni from making this member the leader, until undo.py lets it. That removes the file
 when the choice of a leader is over."""
+SAVED_SETTINGS = DATABASE / "patroni.dynamic.json"
+"""Patroni's copy of the settings in ZooKeeper. It uses them if there are none."""
 UNDO = (sys.executable, "undo.py")
 
 PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER = 4, 36
@@ -138,6 +141,8 @@ def run() -> NoReturn:
         wal.drop_reservations(DATABASE)
         if not NEW.exists() and not RESTORED.exists() and subprocess.call((*UNDO, "check")):
             HELD.write_text(json.dumps({"tags": {"nofailover": True}}))
+        if RESTORED.exists() or HELD.exists():
+            forget_pause()
     elif NEW.exists():
         shutil.copy(BOOTSTRAP, SETTINGS)
     else:
@@ -153,11 +158,30 @@ def run() -> NoReturn:
     while True:
         ended, status = os.wait()
         if ended == patroni:
+            if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # `stop` has run
+                stop_postgres()
             sys.exit(1 if status else 0)
         if ended == watching:
             watching = start(sys.executable, __file__, "watch")
         if ended == electing:
             electing = start(*UNDO, "elect", str(patroni)) if status else None
+
+
+def forget_pause() -> None:
+    """Remove a pause that came with restored data. Patroni would not start PostgreSQL, and
+    `patronictl resume` ends only a pause that is in ZooKeeper."""
+    try:
+        settings = json.loads(SAVED_SETTINGS.read_text())
+    except (FileNotFoundError, ValueError):  # Patroni reads no pause from it either
+        return
+    if settings.pop("pause", None):
+        changed = SAVED_SETTINGS.with_suffix(".new")
+        with changed.open("w") as file:
+            json.dump(settings, file)
+            file.flush()
+            os.fsync(file.fileno())
+        changed.replace(SAVED_SETTINGS)
+        say("Patroni was paused when this data was saved. That pause is not restored")
 
 
 def start(*command: str) -> int:
@@ -260,6 +284,19 @@ def stop(patroni: int) -> None:
     os.kill(patroni, signal.SIGTERM)
 
 
+def stop_postgres() -> None:
+    """Shut PostgreSQL down if Patroni has left it running, as it does while it is paused."""
+    try:
+        server = int((DATABASE / "postmaster.pid").read_text().partition("\n")[0])
+        runs = server > 0 and os.waitpid(server, os.WNOHANG)[0] == 0
+    except (FileNotFoundError, ValueError, ChildProcessError):  # none, or that of a former start
+        return
+    if runs:
+        say("Patroni has left PostgreSQL running, which is shut down now")
+        os.kill(server, signal.SIGINT)
+        os.waitpid(server, 0)
+
+
 def ask_patroni(page: str, host: str = HOST) -> Any:
     """Return a page of the API of that member's Patroni. Raises OSError."""
     return instance.get_json(f"https://{host}:{os.environ['PATRONI_PORT']}/{page}", "member.ca")
@@ -279,16 +316,26 @@ def streamed_to(cluster: Mapping[str, Any]) -> Set[str]:
     }
 
 
+def not_ready(why: str, or_else: str = "") -> NoReturn:
+    """End the check. Name a pause, in which Patroni repairs nothing; otherwise add `or_else`."""
+    try:
+        paused = ask_patroni("patroni").get("pause")
+    except OSError:  # `why` is all that is known
+        paused = False
+    resume = "Patroni is paused, and repairs nothing: type `holdfast connect patronictl -- resume`"
+    instance.fail(". ".join(filter(None, (why, resume if paused else or_else))))
+
+
 def require_ready() -> bool:
     """End the program unless this member is ready. Return whether it is a standby."""
     if HELD.exists():
-        instance.fail("the members still choose a leader. `holdfast logs` says what they wait for")
+        not_ready("the members still choose a leader", "`holdfast logs` says what they wait for")
     try:
         is_standby = bool(ask_patroni(f"read-only?lag={MOST_BEHIND}")["role"] == "replica")
         if is_standby and instance.NAME not in streamed_to(ask_patroni("cluster")):
-            instance.fail("does not replicate: no leader streams to it. `holdfast logs` says why")
+            not_ready("does not replicate: no leader streams to it", "`holdfast logs` says why")
     except HTTPError:
-        instance.fail("PostgreSQL is starting or stopped, or it is far behind the leader")
+        not_ready("PostgreSQL is starting or stopped, or it is far behind the leader")
     except OSError as error:
         refused = isinstance(getattr(error, "reason", None), ConnectionRefusedError)
         if refused and not instance.WAS_READY.exists():
@@ -299,6 +346,9 @@ def require_ready() -> bool:
 
 def ready() -> None:
     require_ready()
+    # The first success puts it into the endpoints, which clients need to read or to repair it.
+    if instance.WAS_READY.exists() and (why := serving.ask(psql_command(here()))):
+        not_ready(why)
     instance.WAS_READY.touch()
     NEW.unlink(missing_ok=True)
     RESTORED.unlink(missing_ok=True)

@@ -121,6 +121,14 @@ pods:
             template: backups.py
             dest: backups.py
             render: false
+          damage:
+            template: damage.py
+            dest: damage.py
+            render: false
+          serving:
+            template: serving.py
+            dest: serving.py
+            render: false
           undo:
             template: undo.py
             dest: undo.py
@@ -143,6 +151,7 @@ pods:
           delay: 0
           timeout: 10
         # Ready is the leader, or a standby that it streams to and that has almost all it wrote.
+        # Later it also fails while clients are refused, which changes no endpoint.
         readiness-check:
           cmd: exec python3 ./member.py ready
           interval: 2

@@ -1,0 +1,66 @@
+"""Tells why a running PostgreSQL takes no client or no write. Patroni does not notice that: it
+keeps its connection, and writes nothing.
+
+It needs Python 3.8 or later and nothing else.
+"""
+
+import json
+import subprocess
+from typing import Any, Mapping, Sequence
+
+SECONDS = 4.0
+OLDEST = 2**31 - 40_000_000
+"""At this age of a transaction ID PostgreSQL warns. It refuses writes 37 million IDs later."""
+FULL = "too many clients: {} connections are taken. Close some, or raise MAX_CONNECTIONS"
+
+STATE = """
+SELECT row_to_json(state) FROM (SELECT
+  pg_is_in_recovery() AS standby,
+  (SELECT count(*) FROM pg_stat_activity
+    WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()) AS clients,
+  current_setting('max_connections')::int
+    - current_setting('superuser_reserved_connections')::int
+    - coalesce(current_setting('reserved_connections', true)::int, 0) AS slots,
+  current_setting('default_transaction_read_only')::bool AS read_only,
+  current_setting('synchronous_standby_names') <> '' AS synchronous,
+  ARRAY(SELECT sync_state FROM pg_stat_replication
+    WHERE state = 'streaming' AND application_name ~ '^postgres-[0-9]+$') AS standbys,
+  datname AS oldest_database,
+  greatest(age(datfrozenxid), mxid_age(datminmxid)) AS age
+  FROM pg_database WHERE datconnlimit <> -2 ORDER BY age DESC LIMIT 1) state
+"""
+"""`slots` are the connections for ordinary users. The limit -2 marks a half dropped database."""
+
+
+def ask(psql: Sequence[str]) -> str:
+    """Connect with that command, and return why clients are not served; "" if they are."""
+    try:
+        done = subprocess.run(psql, input=STATE, capture_output=True, text=True, timeout=SECONDS)
+    except subprocess.TimeoutExpired:
+        return f"PostgreSQL does not answer a new client within {SECONDS:g} s"
+    if not done.returncode:
+        return obstacle(json.loads(done.stdout))
+    if "too many clients" in done.stderr:
+        return FULL.format("all")
+    cause = done.stderr.strip().partition("\n")[0].rpartition("failed: ")[2]
+    return f"PostgreSQL does not serve a new client: {cause}"
+
+
+def obstacle(state: Mapping[str, Any]) -> str:
+    """Return why a server in that STATE does not serve clients; "" if it does."""
+    if state["clients"] >= state["slots"]:
+        return FULL.format(f"only superusers get in, as {state['clients']}")
+    if state["standby"]:
+        return ""
+    if state["age"] >= OLDEST:
+        return (
+            "transaction ID wraparound: writes are refused, or will be soon. End old transactions,"
+            f" and run VACUUM in database {state['oldest_database']}"
+        )
+    if state["read_only"]:
+        return "the leader refuses writes: default_transaction_read_only is on"
+    # Without any standby, as in a new service, it is they that are not ready.
+    standbys = set(state["standbys"])
+    if state["synchronous"] and standbys and not standbys & {"sync", "quorum"}:
+        return "writes wait: no standby is synchronous"
+    return ""

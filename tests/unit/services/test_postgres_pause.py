@@ -1,0 +1,62 @@
+"""A pause of Patroni is named, is not restored, and does not hold up a stop."""
+
+import json
+import os
+import sys
+from urllib.error import HTTPError
+
+import pytest
+
+
+@pytest.fixture
+def member(program, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "data/postgres").mkdir(parents=True)
+    (tmp_path / "patroni").mkdir()
+    return program("postgres", "member")
+
+
+@pytest.mark.parametrize("paused", [True, False])
+@pytest.mark.parametrize("state", ["stopped", "alone", "held"])
+def test_a_member_that_is_not_ready_names_the_pause(member, monkeypatch, capsys, state, paused):
+    def ask(page):
+        if page.startswith("read-only") and state == "stopped":
+            raise HTTPError(page, 503, "Service Unavailable", None, None)
+        return {"role": "replica", "members": [], **({"pause": True} if paused else {})}
+
+    monkeypatch.setattr(member, "ask_patroni", ask)
+    if state == "held":
+        member.HELD.touch()
+    with pytest.raises(SystemExit):
+        member.ready()
+    assert ("`holdfast connect patronictl -- resume`" in capsys.readouterr().err) is paused
+
+
+@pytest.mark.parametrize(
+    ("restored", "records_fit", "stays"),
+    [(True, False, False), (False, False, False), (False, True, True)],
+)
+def test_a_pause_ends_with_its_records(member, monkeypatch, restored, records_fit, stays):
+    (member.DATABASE / "PG_VERSION").touch()
+    member.SAVED_SETTINGS.write_text('{"pause": true, "ttl": 20}')
+    if restored:
+        member.RESTORED.touch()
+    for step in ("become_user", "write_settings", "set_max_connections"):
+        monkeypatch.setattr(member, step, lambda: None)
+    monkeypatch.setattr(member.wal, "drop_reservations", lambda _: None)
+    monkeypatch.setattr(member, "UNDO", ("true" if records_fit else "false",))
+    monkeypatch.setattr(member, "PR_SET_CHILD_SUBREAPER", -1)  # not for the process of the tests
+    monkeypatch.setattr(member, "start", lambda *_: sys.exit())
+    with pytest.raises(SystemExit):
+        member.run()
+    left = json.loads(member.SAVED_SETTINGS.read_text())
+    assert left == ({"pause": True, "ttl": 20} if stays else {"ttl": 20})
+
+
+def test_a_server_that_patroni_has_left_is_stopped(member):
+    server = os.posix_spawnp("sleep", ["sleep", "30"], os.environ, setsigdef=[member.signal.SIGINT])
+    (member.DATABASE / "postmaster.pid").write_text(f"{server}\ndata\n")
+    member.stop_postgres()
+    with pytest.raises(ChildProcessError):
+        os.waitpid(server, os.WNOHANG)
+    member.stop_postgres()  # the file of a former start
