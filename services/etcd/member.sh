@@ -1,12 +1,13 @@
 #!/bin/sh
-# One etcd member, on the volume ./data. Usage: sh member.sh create|replace|restore|run|alive|ready
+# One etcd member, on the volume ./data. Usage: sh member.sh COMMAND
 #
 #   create   hook of a first instance: etcd-0 starts the cluster, every other one joins its peers
 #   replace  hook of an instance that takes over from a lost one: always joins, never starts a
 #            cluster, so that an unreachable cluster is not mistaken for one that has no data
+#   backup   writes a snapshot
 #   restore  reads a snapshot: its data becomes that of a new cluster, which the others then join
 #   run      the member itself
-#   alive    health check; ready: readiness check
+#   alive    health check; ready: readiness check. Neither needs a user
 #
 # A new member joins as a learner and votes once it has caught up (etcd 3.4, "Learner"), so that
 # adding one never costs the cluster its quorum, whatever becomes of the new member.
@@ -27,13 +28,65 @@ VOTED=data/voted     # this store belongs to a voting member
 SERVED=served        # in the sandbox: etcd has answered since it was started
 JOIN_WAIT_S=${JOIN_WAIT_S:-120}
 START_WAIT_S=${START_WAIT_S:-20}
+REFUSED=77           # status of `admin`: etcd wants a login that this service does not have
 
 say() { echo "member.sh: $NAME: $*" >&2; }
 fail() { say "$*"; exit 1; }
 ctl() {
     endpoint=$1
     shift
-    etcdctl --command-timeout=5s --dial-timeout=3s --endpoints="$endpoint" "$@"
+    # A snapshot takes as long as it takes.
+    [ "$1" = snapshot ] || set -- --command-timeout=5s "$@"
+    etcdctl --dial-timeout=3s --endpoints="$endpoint" "$@"
+}
+anonymous() (
+    unset ETCDCTL_USER ETCDCTL_PASSWORD
+    ctl "$@"
+)
+as_root() (
+    export ETCDCTL_USER=root ETCDCTL_PASSWORD="$ROOT_PASSWORD"
+    ctl "$@"
+)
+
+# The words with which etcd has refused a login, if the output of etcdctl in $1 has any.
+refusal() {
+    echo "$1" | grep -oE '(etcdserver|auth): (user name is empty|permission denied|authentication failed)' |
+        sed -n '$s/.*: //p'
+}
+
+# Like ctl, but logs in as root if etcd asks for a user.
+admin() {
+    { errors=$(ctl "$@" 2>&1 >&3); } 3>&1 && return
+    if [ -n "$(refusal "$errors")" ] && [ -n "${ROOT_PASSWORD:-}" ]; then
+        { errors=$(as_root "$@" 2>&1 >&3); } 3>&1 && return
+    fi
+    if [ -z "$(refusal "$errors")" ]; then
+        echo "$errors" >&2
+        return 1
+    elif [ -n "${ROOT_PASSWORD:-}" ]; then
+        remedy="Put the password of etcd's user root into the secret of PASSWORD_SECRET, and restart the pods."
+    elif [ -n "${ETCDCTL_CERT:-}" ]; then
+        remedy="Give the role root to a user with the common name of $ETCDCTL_CERT."
+    else
+        remedy="Set PASSWORD_SECRET to a secret with the password of etcd's user root, and update the service."
+    fi
+    say "etcd has authentication enabled, and refuses '$2 $3': $(refusal "$errors"). $remedy"
+    return $REFUSED
+}
+
+# Succeeds if the member at $1 votes, reaches a quorum and knows of no alarm. Otherwise prints why not.
+serves() {
+    told=$(anonymous "$1" endpoint health 2>&1) && return
+    told=$(echo "$told" | sed -n 's/.* is unhealthy: //p')
+    case $told in
+    # etcd asks a quorum first, and only then looks at the user. etcdctl has not come to the alarms.
+    *"user name is empty"*)
+        told=$(admin "$1" alarm list 2>/dev/null)
+        case $? in 0 | "$REFUSED") [ -n "$told" ] || return 0 ;; *) told="no list of alarms" ;; esac
+        ;;
+    esac
+    echo "$told"
+    return 1
 }
 
 # The addresses of the other instances, one a line.
@@ -42,7 +95,7 @@ peer_hosts() { echo "${POD_PEERS:-}" | tr ',' '\n' | sed -n 's/^[^=]*=\(..*\)$/\
 # The client URL of a member that reaches a quorum, of those in $*. A learner is never one.
 with_quorum() {
     for url in "$@"; do
-        if ctl "$url" endpoint health >/dev/null 2>&1; then
+        if serves "$url" >/dev/null; then
             echo "$url"
             return 0
         fi
@@ -53,6 +106,12 @@ with_quorum() {
 peer_with_quorum() {
     # shellcheck disable=SC2046  # one word for each peer
     with_quorum $(peer_hosts | sed "s|.*|$SCHEME://&:$CLIENT_PORT|")
+}
+
+# The client URL of the leader, by the member at $1 and the list of members in $2.
+leader_url() {
+    leader=$(admin "$1" endpoint status --write-out=json | sed -n 's/.*"leader":\([0-9]*\).*/\1/p')
+    echo "$2" | awk -F', ' -v id="$(printf %x "${leader:-0}")" '$1 "" == id { sub(/,.*/, "", $5); print $5 }' | grep .
 }
 
 # Ids of earlier members of this name or address, whose store is lost since ours is empty.
@@ -89,13 +148,13 @@ write_join() {
 
 try_join() {
     via=$(peer_with_quorum) || { say "no peer reaches a quorum (peers: $POD_PEERS)"; return 1; }
-    members=$(ctl "$via" member list) || return 1
+    members=$(admin "$via" member list) || return
     find_abandoned "$members"
     for id in $(echo "$members" | former_members) $abandoned; do
         say "taking out member $id, whose data is gone"
-        ctl "$via" member remove "$id" || return 1
+        admin "$via" member remove "$id" || return
     done
-    added=$(ctl "$via" member add "$NAME" --learner --peer-urls="$PEER_URL") || return 1
+    added=$(admin "$via" member add "$NAME" --learner --peer-urls="$PEER_URL") || return
     cluster=$(echo "$added" | sed -n 's/^ETCD_INITIAL_CLUSTER="\(.*\)"$/\1/p')
     [ -n "$cluster" ] || { say "etcdctl member add said: $added"; return 1; }
     write_join existing "$cluster" || return 1
@@ -105,9 +164,11 @@ try_join() {
 join() {
     deadline=$(($(date +%s) + JOIN_WAIT_S))
     until try_join; do
+        [ $? != $REFUSED ] || exit 1
         [ "$(date +%s)" -lt "$deadline" ] || fail "could not join within $JOIN_WAIT_S s." \
-            "Nothing was started and no data was touched. Bring members back until a majority" \
-            "runs, then restart this pod."
+            "Nothing was started and no data was touched. etcd adds a member only while all" \
+            "other voters run: bring them back, or take out those that are gone for good with" \
+            "'etcdctl member remove'. Then restart this pod."
         sleep 1
     done
 }
@@ -131,6 +192,10 @@ replace() {
     join
 }
 
+backup() {
+    admin "$CLIENT_URL" snapshot save copy >&2 && cat copy && rm copy
+}
+
 restore() {
     rm -rf "$STORE" "$JOIN" "$VOTED" # what an interrupted run has left
     { cat >data/snapshot && sync data/snapshot; } || fail "cannot write to the volume"
@@ -152,7 +217,7 @@ restore() {
 settle() {
     while sleep 1 && kill -0 "$1" 2>/dev/null; do
         via=$(with_quorum "$CLIENT_URL") || via=$(peer_with_quorum) || continue
-        members=$(ctl "$via" member list 2>/dev/null) || continue
+        members=$(admin "$via" member list 2>/dev/null) || continue
         mine=$(echo "$members" |
             awk -F', ' -v name="$NAME" -v url="$PEER_URL" '$3 == name || ($3 == "" && $4 == url)')
         id=$(echo "$mine" | awk -F', ' '{ print $1 }')
@@ -161,10 +226,13 @@ settle() {
                 "If its place is still wanted, replace the pod."
             return
         elif [ "$(echo "$mine" | awk -F', ' '{ print $4 }')" != "$PEER_URL" ]; then
-            ctl "$via" member update "$id" --peer-urls="$PEER_URL"
+            admin "$via" member update "$id" --peer-urls="$PEER_URL"
         elif [ "$(echo "$mine" | awk -F', ' '{ print $6 }')" = true ]; then
-            # Refused until the learner has caught up; that is no fault.
-            ctl "$via" member promote "$id" 2>/dev/null && say "votes from now on"
+            # A follower would pass the request on to the leader without its user.
+            at=$(leader_url "$via" "$members" 2>/dev/null) || at=$via
+            # It fails until the learner has caught up; that is no fault.
+            told=$(admin "$at" member promote "$id" 2>&1)
+            case $? in 0) say "votes from now on" ;; "$REFUSED") echo "$told" >&2 ;; esac
         else
             : >"$VOTED"
             return
@@ -198,22 +266,23 @@ run() {
 }
 
 # A read from the own store needs no quorum. etcd answers nobody before it has met one after a
-# start, so until its first answer it counts as alive.
+# start, so until its first answer it counts as alive. A refusal is an answer, too.
 alive() {
-    if ctl "$CLIENT_URL" get --consistency=s alive >/dev/null; then
+    if told=$(anonymous "$CLIENT_URL" get --consistency=s alive 2>&1) ||
+        echo "$told" | grep -qE '(etcdserver|auth): '; then
         : >"$SERVED"
     elif [ -f "$SERVED" ]; then
-        fail "etcd does not answer"
+        fail "etcd does not answer: $(echo "$told" | sed -n '$p')"
     fi
 }
 
 ready() {
-    told=$(ctl "$CLIENT_URL" endpoint health 2>&1) && return
+    why=$(serves "$CLIENT_URL") && return
     [ -f "$SERVED" ] || fail "etcd is still starting, or waits for a quorum"
-    fail "etcd has no vote or no quorum, or an alarm: $(echo "$told" | sed -n 's/.* is unhealthy: //p')"
+    fail "etcd has no vote or no quorum, or an alarm: $why"
 }
 
 case "${1:-}" in
-create | replace | restore | run | alive | ready) "$1" ;;
-*) fail "usage: sh member.sh create|replace|restore|run|alive|ready" ;;
+create | replace | backup | restore | run | alive | ready) "$1" ;;
+*) fail "usage: sh member.sh create|replace|backup|restore|run|alive|ready" ;;
 esac

@@ -3,7 +3,8 @@
 # Settings, all optional, are variables of the scheduler's environment:
 #   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
 #   NODE_COUNT (3), NODE_CPUS (0.5), NODE_MEM (512 MB), NODE_DISK (1024 MB; half is etcd's quota)
-#   CLIENT_PORT (2379), PEER_PORT (2380)
+#   CLIENT_PORT (2379), PEER_PORT (2380), WATCH_PORT (any free one; for the disruption check)
+#   PASSWORD_SECRET: path of the secret with the password of etcd's user root, for `etcdctl auth enable`
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
 #   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
@@ -26,6 +27,15 @@ pods:
     # Every member has all data, and a new one gets it from a quorum of the others.
     min-serving-copies: majority
     placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    # No member is stopped on purpose if etcd needs it for its quorum, which counts all its voters.
+    disruption-check:
+      url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop'
+    {{#PASSWORD_SECRET}}
+    secrets:
+      password:
+        secret: {{{PASSWORD_SECRET}}}
+        env-key: ROOT_PASSWORD
+    {{/PASSWORD_SECRET}}
     hooks:
       create:
         cmd: exec sh ./member.sh create
@@ -36,7 +46,7 @@ pods:
     tasks:
       member:
         goal: RUNNING
-        cmd: exec sh ./member.sh run
+        cmd: python3 watch.py $$ & exec sh ./member.sh run
         cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}0.5{{/NODE_CPUS}}
         memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
         kill-grace-period: 30
@@ -51,6 +61,9 @@ pods:
             port: {{#PEER_PORT}}{{PEER_PORT}}{{/PEER_PORT}}{{^PEER_PORT}}2380{{/PEER_PORT}}
             env-key: PEER_PORT
             advertise: true
+          watch:
+            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}0{{/WATCH_PORT}}
+            env-key: WATCH_PORT
         volume:
           path: data
           type: ROOT
@@ -59,6 +72,8 @@ pods:
           member:
             template: member.sh
             dest: member.sh
+          watch: {template: watch.py, dest: watch.py, render: false}
+          instance: {template: ../shared/instance.py, dest: instance.py, render: false}
         # Alive is this process alone: without a quorum a member must be left running, not killed.
         health-check:
           cmd: exec sh ./member.sh alive
@@ -77,7 +92,12 @@ clients:
   etcdctl:
     pod: etcd
     # Every member passes writes on to the leader.
-    cmd: exec env ETCDCTL_API=3 etcdctl --endpoints "http://$MESOS_CONTAINER_IP:$CLIENT_PORT" "$@"
+    cmd: |
+      case " $* " in
+      *" --user"*) ;;
+      *) [ -z "${ROOT_PASSWORD:-}" ] || export ETCDCTL_USER=root ETCDCTL_PASSWORD="$ROOT_PASSWORD" ;;
+      esac
+      exec env ETCDCTL_API=3 etcdctl --endpoints "http://$MESOS_CONTAINER_IP:$CLIENT_PORT" "$@"
 endpoints:
   connect: {template: connect.txt}
 plans:
@@ -97,9 +117,7 @@ backups:
     # Every member has all data, so one backup does for all.
     member: exec sh ./member.sh ready
     before: echo "VERSION=$(etcd --version | sed -n 1p)" >>"$BACKUP_NOTES"
-    command: >-
-      etcdctl --endpoints "http://$MESOS_CONTAINER_IP:$CLIENT_PORT" snapshot save copy >&2 &&
-      cat copy && rm copy
+    command: exec sh ./member.sh backup
     restore: exec sh ./member.sh restore
     verify: {every: 7d}
     # Restoring always makes a new cluster, with new ids and one member.

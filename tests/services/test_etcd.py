@@ -12,13 +12,16 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+import requests
 
+from holdfast.engine.disruption_url import MOST_OF_A_REASON
 from holdfast.service.load import load
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import task_environment
 
 SERVICE = Path(__file__).parents[2] / "services/etcd/svc.yml"
-CLIENT_PORT, PEER_PORT = 2379, 2380
+CLIENT_PORT, PEER_PORT, WATCH_PORT = 2379, 2380, 2381
+PASSWORD = "a: secret"
 
 pytestmark = pytest.mark.skipif(
     shutil.which("etcd") is None or shutil.which("etcdctl") is None, reason="etcd is not installed"
@@ -31,7 +34,7 @@ def free_network() -> str:
         prefix = f"127.77.{number % 250 + 1}"
         try:
             for last in range(1, 7):
-                for port in (CLIENT_PORT, PEER_PORT):
+                for port in (CLIENT_PORT, PEER_PORT, WATCH_PORT):
                     with socket.socket() as probe:
                         probe.bind((f"{prefix}.{last}", port))
         except OSError:
@@ -66,6 +69,7 @@ class Executor:
     service: ServiceSpec
     placed: dict[str, Instance] = field(default_factory=dict)
     started: list[subprocess.Popen[bytes]] = field(default_factory=list)
+    secrets: dict[str, str] = field(default_factory=dict)
 
     @property
     def pod(self) -> PodSpec:
@@ -87,7 +91,7 @@ class Executor:
             self.pod,
             int(instance.name.rpartition("-")[2]),
             self.pod.tasks[0],
-            ports={"client": CLIENT_PORT, "peer": PEER_PORT},
+            ports={"client": CLIENT_PORT, "peer": PEER_PORT, "watch": WATCH_PORT},
             region=None,
             zone=None,
             scheduler_host="127.0.0.1",
@@ -97,6 +101,7 @@ class Executor:
             ),
         )
         path = os.environ["PATH"]
+        env = {**env, **self.secrets}
         return {"PATH": path, **env, "MESOS_CONTAINER_IP": instance.ip, **(extra or {})}
 
     def run(self, instance: Instance, cmd: str, **extra: str) -> subprocess.CompletedProcess[str]:
@@ -163,6 +168,19 @@ class Executor:
         )
         assert done.returncode == 0, done.stderr
         return done.stdout
+
+    def refusal(self, asked: Instance, to_stop: Instance) -> str:
+        """The reason why the disruption check at `asked` says no; "" for a yes."""
+        question = {"pod": to_stop.name, "action": "restart"}
+        url = f"http://{asked.ip}:{WATCH_PORT}/may-stop"
+        answer = requests.post(url, json=question, timeout=10).json()
+        assert answer["allow"] == (not answer["reason"])
+        return str(answer["reason"])
+
+    def enable_auth(self, instance: Instance) -> None:
+        self.ctl(instance, "user", "add", "root", f"--new-user-password={PASSWORD}")
+        self.ctl(instance, "user", "grant-role", "root", "root")
+        self.ctl(instance, "auth", "enable")
 
     def members(self, instance: Instance) -> dict[str, tuple[str, str]]:
         """Name, then the host of its peer URL and whether it is a learner, as the cluster says."""
@@ -355,3 +373,94 @@ def test_a_voter_whose_data_vanished_is_not_started_empty(executor: Executor) ->
     done = executor.run(first, executor.pod.tasks[0].cmd)
     assert done.returncode == 1
     assert "Replace the pod" in done.stderr
+
+
+@pytest.mark.slow
+def test_checks_need_no_user(executor: Executor) -> None:
+    first, second = (executor.deploy(index, index + 1) for index in range(2))
+    assert executor.alive(first)
+    executor.enable_auth(first)
+    for secrets in ({}, {"ROOT_PASSWORD": "wrong"}, {"ETCDCTL_USER": "root:wrong"}):
+        executor.secrets = secrets
+        assert executor.alive(first)
+        assert executor.ready(first)
+    executor.secrets = {}
+
+    url = f"http://{first.ip}:{CLIENT_PORT}/v3"
+    login = {"name": "root", "password": PASSWORD}
+    token = requests.post(f"{url}/auth/authenticate", json=login, timeout=10).json()["token"]
+    for action, ready in (("ACTIVATE", False), ("DEACTIVATE", True)):
+        alarm = {"action": action, "memberID": "1", "alarm": "NOSPACE"}
+        requests.post(
+            f"{url}/maintenance/alarm", json=alarm, headers={"Authorization": token}, timeout=10
+        ).raise_for_status()
+        assert executor.ready(first) == ready
+
+    executor.stop(second)
+    assert not executor.ready(first), "a refusal alone is no quorum"
+    assert executor.alive(first)
+    executor.stop(first)
+    assert not executor.alive(first)
+
+
+@pytest.mark.slow
+def test_backup_restore_and_join_log_in_or_name_the_remedy(executor: Executor) -> None:
+    former = executor.deploy(0, 1)
+    executor.ctl(former, "put", "kept", "yes")
+    saved = executor.folder / "saved"
+    backup = f"sh ./member.sh backup >{saved}"
+    assert executor.run(former, backup, ROOT_PASSWORD=PASSWORD).returncode == 0, "before it is on"
+    executor.enable_auth(former)
+    new = executor.place(1, 2)
+    for password, remedy in (("", "Set PASSWORD_SECRET"), ("wrong", "Put the password")):
+        for instance, cmd in ((former, backup), (new, "sh ./member.sh replace")):
+            done = executor.run(instance, cmd, ROOT_PASSWORD=password)
+            assert done.returncode != 0
+            assert "has authentication enabled" in done.stderr.splitlines()[-1]
+            assert remedy in done.stderr.splitlines()[-1]
+    executor.secrets = {"ROOT_PASSWORD": PASSWORD}
+    assert executor.run(former, backup).returncode == 0
+    executor.stop(former)
+
+    executor.placed = {}
+    first = executor.place(0, 2)
+    assert executor.run(first, f"sh ./member.sh restore <{saved}").returncode == 0
+    executor.start(first)
+    wait_for(lambda: executor.ready(first), "ready member")
+    second = executor.deploy(1, 3, "replace")
+    executor.placed = {second.name: second, first.name: first}  # the next one asks a follower
+    third = executor.deploy(2, 4, "replace")
+    executor.stop(third)
+    third = executor.deploy(2, 5, "replace")
+    read = ("get", "--print-value-only", "kept")
+    assert executor.ctl(third, "--user=root", f"--password={PASSWORD}", *read) == "yes\n"
+    assert executor.refusal(first, third) == ""
+    executor.stop(second)
+    wait_for(lambda: "etcd-1 is down" in executor.refusal(first, third), "refusal")
+
+
+@pytest.mark.slow
+def test_stops_are_decided_by_the_quorum_of_all_voters(executor: Executor) -> None:
+    first = executor.deploy(0, 1)
+    second = executor.deploy(1, 2)
+    assert executor.refusal(first, second) == "", "one of two can never be spared"
+    third, foreign = executor.deploy(2, 3), executor.deploy(9, 4)
+    assert executor.refusal(first, third) == ""
+
+    listed = executor.ctl(first, "member", "list").splitlines()
+    (dead,) = (line.split(",")[0] for line in listed if foreign.name in line)
+    executor.stop(foreign)
+    wait_for(lambda: f"member remove {dead}`" in executor.refusal(first, third), "refusal")
+    reason = executor.refusal(first, second)
+    assert "3 of its 4 voters, and 2 would be left. etcd-9 is down" in reason
+    assert len(reason) <= MOST_OF_A_REASON
+    assert executor.ready(first)
+    assert executor.refusal(first, foreign) == "", "it is down already"
+
+    executor.stop(third)
+    assert executor.refusal(first, second) == "", "the quorum is lost already"
+    executor.start(third)
+    wait_for(lambda: executor.ready(third), "quorum")
+    remove = f"etcdctl --endpoints={first.ip}:{CLIENT_PORT} member remove {dead}"
+    wait_for(lambda: executor.run(first, remove).returncode == 0, "removal")
+    wait_for(lambda: executor.refusal(first, third) == "", "yes")

@@ -325,6 +325,7 @@ def test_settings_of_the_ready_made_etcd() -> None:
         "NODE_DISK": "4096",
         "CLIENT_PORT": "1",
         "PEER_PORT": "2",
+        "WATCH_PORT": "3",
         "PLACEMENT_CONSTRAINT": '[["hostname", "UNIQUE"]]',
     }
     spec = load(SERVICES / "etcd/svc.yml", settings)
@@ -332,7 +333,7 @@ def test_settings_of_the_ready_made_etcd() -> None:
     task = pod.task("member")
     assert (spec.name, spec.user, spec.zookeeper, pod.count) == ("/prod/kv", "etcd", "zk:2181", 5)
     assert (task.cpus, task.memory_mb, task.env) == (2, 1024, {"DISK_MB": "4096"})
-    assert [port.port for port in task.ports] == [1, 2]
+    assert [port.port for port in task.ports] == [1, 2, 3]
     assert task.volumes == (VolumeSpec("data", 4096),)
     assert pod.placement == (Constraint("hostname", Operator.UNIQUE),)
 

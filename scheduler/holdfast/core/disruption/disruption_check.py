@@ -23,7 +23,8 @@ from holdfast.netloc import url_host
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.disruption_section import PEER, POD_INSTANCE
 from holdfast.service.instance_names import type_of
-from holdfast.service.task_env import Domains
+from holdfast.service.model import PodSpec
+from holdfast.service.task_env import Domains, env_name
 
 VALID_SECONDS = 30.0
 """For so long after it was asked for a yes counts: what it was said of may change."""
@@ -90,6 +91,12 @@ class _Turn:
     answered: bool = False
 
 
+def _peer_ports(spec: PodSpec) -> set[str]:
+    """Return the variables of a URL that name a port of such a peer."""
+    ports = (port for task in spec.tasks for port in spec.resources(task).ports)
+    return {f"{PEER}_PORT_{env_name(port.name)}" for port in ports}
+
+
 class DisruptionChecks:
     """Asks, and remembers the answers for a short time."""
 
@@ -122,8 +129,8 @@ class DisruptionChecks:
         without means that the answer is awaited. Of each pod type one question is open at a time,
         except for those that do not wait for their turn.
         """
-        check = self._check(pod)
         wanted = Disruption(pod.name, action, tuple(tasks), reason)
+        check = self._check(pod, wanted)
         if check is None or not wanted.tasks:
             return None
         known = self._known.get(wanted)
@@ -197,12 +204,28 @@ class DisruptionChecks:
                 self._drop(old)
         return names
 
-    def _check(self, pod: Pod) -> DisruptionCheck | None:
+    def _check(self, pod: Pod, wanted: Disruption) -> DisruptionCheck | None:
         """That of the type as it is asked for; if nobody asks for it now, as it was launched."""
         for spec in self._ledger.service.pods:
             if spec.type == pod.type:
-                return spec.disruption_check
+                return self._answerable(spec, wanted)
         return self._ledger.spec_of(pod).disruption_check if pod.tasks else None
+
+    def _answerable(self, spec: PodSpec, wanted: Disruption) -> DisruptionCheck | None:
+        """Return the check of `spec`, or the peer's earlier one if it lacks the port to be asked.
+
+        Only an update gives it that port, so the update could never begin.
+        """
+        check = spec.disruption_check
+        if check is None or f"{PEER}_PORT_" not in check.url:
+            return check
+        peer = self._ledger.pods.get(self._peer(wanted))
+        if peer is None or not peer.tasks:
+            return check
+        launched = self._ledger.spec_of(peer)
+        added = _peer_ports(spec) - _peer_ports(launched)
+        asks_added = added.intersection(Template(check.url).get_identifiers())
+        return launched.disruption_check if asks_added else check
 
     def _asking(self, pod_type: str, now: float) -> Disruption | None:
         """Return what of the type is being asked about."""

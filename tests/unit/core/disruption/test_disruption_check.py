@@ -17,7 +17,7 @@ from holdfast.core.records.plan import Status
 from holdfast.mesos.messages import InverseOffer, TaskState, Unavailability
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import ReplacementPolicy
-from holdfast.service.model import Goal, ServiceSpec, Strategy
+from holdfast.service.model import Goal, PortSpec, ServiceSpec, Strategy
 from tests.commands import command_for, status_of
 from tests.unit.core.recovery.test_policy import host, is_replaced
 from tests.unit.core.test_plan_engine import DATA, build, changed, plan, task, with_pod
@@ -478,3 +478,18 @@ def test_the_only_instance_that_serves_answers_for_itself() -> None:
     peer = DisruptionCheck("http://${PEER_IP}/may-go?${POD_INSTANCE}")
     world = updating(guarded(count=1, disruption_check=peer))
     assert world.asked[0].check.url.endswith("/may-go?db-0")
+
+
+@pytest.mark.parametrize("earlier", [None, CHECK])
+def test_an_update_that_brings_the_port_of_its_check_can_begin(earlier) -> None:
+    world = world_of(guarded(disruption_check=earlier))
+    check = DisruptionCheck("http://${PEER_IP}:${PEER_PORT_WATCH}/may-go?${POD_INSTANCE}")
+    world.start(changed(guarded(disruption_check=check), ports=(PortSpec("watch", 0, "WATCH"),)))
+    world.settle(4)
+    if earlier:
+        assert world.killed == []
+        assert world.tell(True).check.url == "http://10.9.8.7/may-go?db-0"
+    world.settle(12)
+    assert world.killed == ["db-0-node"]
+    (question,) = world.asked
+    assert question.check.url.startswith("http://10.0.0.1:"), "the updated instance is asked"
