@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Iterable
 
 PAGE, SECTOR = 8192, 512  # bytes
+UPPER = slice(14, 16)  # `pd_upper` in the header of a page: 0 marks a new one
 WRITE_SECONDS = 1.0  # the write of a page takes less
 RELATION = r"\d+(_[a-z]+)?(\.\d+)?"
 """The name of a file of a table or an index."""
@@ -61,6 +62,16 @@ def has_unused_end(file: Path) -> bool:
     return bool(end) and len(end) % SECTOR == 0 and not any(end)
 
 
+def without_header(file: Path) -> str:
+    """Return the first page that has data, but is marked as new; "" if there is none. No checksum
+    is compared for it, and PostgreSQL refuses to read it."""
+    with file.open("rb") as pages:
+        for block, page in enumerate(iter(lambda: pages.read(PAGE), b"")):
+            if page[UPPER] == bytes(2) and page.strip(b"\0"):
+                return f"block {block} of {file} has lost its header"
+    return ""
+
+
 def in_copy(pg_checksums: str, database: Path) -> str:
     """Read all pages of a test restore. Return the first damage; "" if there is none.
 
@@ -69,6 +80,9 @@ def in_copy(pg_checksums: str, database: Path) -> str:
     for file in (*database.glob("base/*/*"), *database.glob("global/*")):
         if re.fullmatch(RELATION, file.name) and has_unused_end(file):
             os.truncate(file, file.stat().st_size // PAGE * PAGE)  # pg_checksums would fail
+        is_table = re.fullmatch(r"\d+(\.\d+)?", file.name)  # PostgreSQL mends its maps by itself
+        if is_table and (found := without_header(file)):
+            return found
     command, first = (pg_checksums, "--check", "--pgdata", str(database)), ""
     english = {**os.environ, "LC_ALL": "C"}
     with subprocess.Popen(

@@ -56,8 +56,9 @@ def test_a_skipped_file(tmp_path, path, is_damage):
         (8189, b"Hello!", "ends within a page", "checksum verification failed"),
         (8000, b"Hello!", "has a wrong checksum", "checksum verification failed"),
         (0, b"Hello!", "", "checksum verification failed"),
+        (0, bytes(512), "", "has lost its header"),
     ],
-    ids=["unused end", "across the end", "in the page", "in the header"],
+    ids=["unused end", "across the end", "in the page", "in the header", "first sector"],
 )
 def test_with_postgresql(
     program, monkeypatch, capfdbinary, offset, written, of_backup, of_test_restore
