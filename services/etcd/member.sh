@@ -4,7 +4,7 @@
 #   create   hook of a first instance: etcd-0 starts the cluster, every other one joins its peers
 #   replace  hook of an instance that takes over from a lost one: always joins, never starts a
 #            cluster, so that an unreachable cluster is not mistaken for one that has no data
-#   backup   writes a snapshot
+#   backup   writes a snapshot; sound: succeeds in a member that should make it
 #   restore  reads a snapshot: its data becomes that of a new cluster, which the others then join
 #   run      the member itself
 #   alive    health check; ready: readiness check. Neither needs a user
@@ -26,6 +26,8 @@ STORE=data/etcd      # etcd's own files
 JOIN=data/join       # how to start on an empty store: written by a hook, read by run
 VOTED=data/voted     # this store belongs to a voting member
 SERVED=served        # in the sandbox: etcd has answered since it was started
+QUOTA=data/quota     # the quota of the last start, in bytes
+GROWN=grown          # in the sandbox: etcd was started with a larger quota than before
 JOIN_WAIT_S=${JOIN_WAIT_S:-120}
 START_WAIT_S=${START_WAIT_S:-20}
 REFUSED=77           # status of `admin`: etcd wants a login that this service does not have
@@ -74,19 +76,50 @@ admin() {
     return $REFUSED
 }
 
-# Succeeds if the member at $1 votes, reaches a quorum and knows of no alarm. Otherwise prints why not.
+# Succeeds if the member at $1 votes and reaches a quorum, whatever its alarms. Otherwise prints why not.
 serves() {
     told=$(anonymous "$1" endpoint health 2>&1) && return
     told=$(echo "$told" | sed -n 's/.* is unhealthy: //p')
-    case $told in
-    # etcd asks a quorum first, and only then looks at the user. etcdctl has not come to the alarms.
-    *"user name is empty"*)
-        told=$(admin "$1" alarm list 2>/dev/null)
-        case $? in 0 | "$REFUSED") [ -n "$told" ] || return 0 ;; *) told="no list of alarms" ;; esac
-        ;;
-    esac
+    # etcd asks a quorum first. Only then it looks at the user, and etcdctl from 3.5 on at the alarms.
+    case $told in *"user name is empty"* | *"Active Alarm"*) return 0 ;; esac
     echo "$told"
     return 1
+}
+
+quota() { echo $((${DISK_MB:?} * 1024 * 1024 / 2)); }
+
+# Succeeds if a database of $1 bytes has room for etcd's largest request.
+fits() { [ "$(($1 + 2 * 1024 * 1024))" -lt "$(quota)" ]; }
+
+# This member's id, the size of its database and the alarms, as JSON. It needs no quorum.
+own_status() { admin "$CLIENT_URL" endpoint status --write-out=json; }
+
+# The number with the key $1 in the JSON $2.
+number() { echo "$2" | sed -n "s/.*\"$1\": *\([0-9][0-9]*\).*/\1/p" | grep .; }
+
+# Fails if the alarms in $1 have CORRUPT. etcd does not always name the right member, so any counts.
+refuse_corrupt() {
+    case $1 in *CORRUPT*) ;; *) return 0 ;; esac
+    fail "etcd has the alarm CORRUPT: the data of its members differ. It refuses writes, and no backup" \
+        "is made. Replace the damaged member and disarm, or restore: see 'Alarms' in etcd's README."
+}
+
+# NOSPACE outlasts a larger quota, and comes with a snapshot. A member that is still full raises it again.
+disarm_if_room() {
+    alarms=$(admin "$CLIENT_URL" alarm list) || return
+    # etcdctl can only disarm all alarms at once.
+    case $alarms in *CORRUPT*) return 0 ;; *NOSPACE*) ;; *) return 0 ;; esac
+    size=$(number dbSize "$(own_status)") || return
+    fits "$size" || return 0
+    disarmed=$(admin "$CLIENT_URL" alarm disarm) || return
+    say "the database fits the quota ($size of $(quota) bytes). Disarmed: $disarmed"
+}
+
+# Succeeds if this member got a larger quota, and the alarms in $1 are those of others that wait for theirs.
+has_outgrown() {
+    [ -f "$GROWN" ] && status=$(own_status 2>/dev/null) || return
+    id=$(number member_id "$status") && size=$(number dbSize "$status") || return
+    fits "$size" && ! echo "$1" | grep -qw "memberID:$id"
 }
 
 # The addresses of the other instances, one a line.
@@ -166,8 +199,8 @@ join() {
     until try_join; do
         [ $? != $REFUSED ] || exit 1
         [ "$(date +%s)" -lt "$deadline" ] || fail "could not join within $JOIN_WAIT_S s." \
-            "Nothing was started and no data was touched. etcd adds a member only while all" \
-            "other voters run: bring them back, or take out those that are gone for good with" \
+            "Nothing was started and no data was touched. etcd may refuse a new member while" \
+            "another voter is down: bring it back, or if it is gone for good, take it out with" \
             "'etcdctl member remove'. Then restart this pod."
         sleep 1
     done
@@ -192,8 +225,22 @@ replace() {
     join
 }
 
+no_corruption() {
+    status=$(own_status) || exit 1
+    refuse_corrupt "$status"
+}
+
+sound() {
+    why=$(serves "$CLIENT_URL") || fail "etcd has no vote or no quorum: $why"
+    no_corruption
+}
+
 backup() {
-    admin "$CLIENT_URL" snapshot save copy >&2 && cat copy && rm copy
+    no_corruption
+    admin "$CLIENT_URL" snapshot save copy >&2 || return
+    trap 'rm -f copy' EXIT
+    no_corruption # the alarm may have come meanwhile
+    cat copy
 }
 
 restore() {
@@ -210,10 +257,13 @@ restore() {
     [ -d "$STORE/member" ] ||
         fail "$tool has restored nothing. From etcd 3.6 on, agents need etcdutl in PATH."
     rm data/snapshot
+    # A snapshot has the free pages of the database, too, and they count for the quota.
+    fits "$(wc -c <"$STORE/member/snap/db")" || "$tool" defrag --data-dir "$STORE" >&2 ||
+        fail "$tool cannot defragment the restored data, which fills the quota. Restore to a larger volume."
     write_join new "$NAME=$PEER_URL"
 }
 
-# Until this member is a voter at its present address. $1: process id of etcd.
+# Until this member is a voter at its present address, and has looked at the alarms. $1: process id of etcd.
 settle() {
     while sleep 1 && kill -0 "$1" 2>/dev/null; do
         via=$(with_quorum "$CLIENT_URL") || via=$(peer_with_quorum) || continue
@@ -235,7 +285,7 @@ settle() {
             case $? in 0) say "votes from now on" ;; "$REFUSED") echo "$told" >&2 ;; esac
         else
             : >"$VOTED"
-            return
+            disarm_if_room && return
         fi
     done
 }
@@ -246,6 +296,9 @@ run() {
     [ ! -f "$VOTED" ] || [ -d "$STORE/member" ] ||
         fail "the data of this member is gone from the volume. Replace the pod."
     rm -f "$SERVED"
+    former=$(cat "$QUOTA" 2>/dev/null)
+    if [ -f "$VOTED" ] && [ "${former:-0}" -lt "$(quota)" ]; then : >"$GROWN"; fi
+    [ "$former" = "$(quota)" ] || quota >"$QUOTA"
     (settle $$ &)
     exec etcd \
         --name "$NAME" \
@@ -261,7 +314,7 @@ run() {
         --election-timeout 2500 \
         --pre-vote=true \
         --auto-compaction-retention 1 \
-        --quota-backend-bytes "$((${DISK_MB:?} * 1024 * 1024 / 2))" \
+        --quota-backend-bytes "$(quota)" \
         --logger zap
 }
 
@@ -277,12 +330,25 @@ alive() {
 }
 
 ready() {
-    why=$(serves "$CLIENT_URL") && return
-    [ -f "$SERVED" ] || fail "etcd is still starting, or waits for a quorum"
-    fail "etcd has no vote or no quorum, or an alarm: $why"
+    if ! why=$(serves "$CLIENT_URL"); then
+        [ -f "$SERVED" ] || fail "etcd is still starting, or waits for a quorum"
+        fail "etcd has no vote or no quorum: $why"
+    fi
+    alarms=$(admin "$CLIENT_URL" alarm list 2>/dev/null)
+    case $? in 0 | "$REFUSED") ;; *) fail "etcd does not list its alarms" ;; esac
+    refuse_corrupt "$alarms"
+    case $alarms in
+    "") ;;
+    *NOSPACE*)
+        # An update goes on to the members that are still full only if this one is ready.
+        has_outgrown "$alarms" || fail "etcd has the alarm NOSPACE: its quota is full, and it refuses" \
+            "writes. Compact, defrag and disarm, or increase NODE_DISK: see 'Alarms' in etcd's README."
+        ;;
+    *) fail "etcd has an alarm: $alarms" ;;
+    esac
 }
 
 case "${1:-}" in
-create | replace | backup | restore | run | alive | ready) "$1" ;;
-*) fail "usage: sh member.sh create|replace|backup|restore|run|alive|ready" ;;
+create | replace | sound | backup | restore | run | alive | ready) "$1" ;;
+*) fail "usage: sh member.sh create|replace|sound|backup|restore|run|alive|ready" ;;
 esac

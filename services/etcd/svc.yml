@@ -82,7 +82,7 @@ pods:
           max-consecutive-failures: 3
           delay: 0
           timeout: 10
-        # Ready is a vote in a cluster with a quorum; only then does the next member follow.
+        # Ready is a vote in a cluster with a quorum and no alarm; only then does the next member follow.
         readiness-check:
           cmd: exec sh ./member.sh ready
           interval: 2
@@ -115,7 +115,7 @@ backups:
     to: {{{BACKUP_REPOSITORY}}}
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     # Every member has all data, so one backup does for all.
-    member: exec sh ./member.sh ready
+    member: exec sh ./member.sh sound
     before: echo "VERSION=$(etcd --version | sed -n 1p)" >>"$BACKUP_NOTES"
     command: exec sh ./member.sh backup
     restore: exec sh ./member.sh restore

@@ -1,5 +1,6 @@
 """The scripts of services/etcd with the real etcd, run as an executor runs them, without Mesos."""
 
+import json
 import os
 import shutil
 import signal
@@ -181,6 +182,24 @@ class Executor:
         self.ctl(instance, "user", "add", "root", f"--new-user-password={PASSWORD}")
         self.ctl(instance, "user", "grant-role", "root", "root")
         self.ctl(instance, "auth", "enable")
+
+    def complaint(self, instance: Instance) -> str:
+        """What the readiness check says."""
+        check = self.pod.tasks[0].readiness_check
+        assert check
+        return self.run(instance, check.cmd).stderr
+
+    def put(self, instance: Instance, size: int = 1) -> bool:
+        write = f"head -c {size} /dev/zero | etcdctl --endpoints={instance.ip}:{CLIENT_PORT} put k"
+        return self.run(instance, write).returncode == 0
+
+    def fill(self, instance: Instance) -> None:
+        wait_for(lambda: not self.put(instance, 1_400_000), "full quota")
+        wait_for(lambda: "NOSPACE" in self.ctl(instance, "alarm", "list"), "alarm")
+
+    def compact(self, instance: Instance) -> None:
+        (status,) = json.loads(self.ctl(instance, "endpoint", "status", "--write-out=json"))
+        self.ctl(instance, "compact", "--physical", str(status["Status"]["header"]["revision"]))
 
     def members(self, instance: Instance) -> dict[str, tuple[str, str]]:
         """Name, then the host of its peer URL and whether it is a learner, as the cluster says."""
@@ -464,3 +483,74 @@ def test_stops_are_decided_by_the_quorum_of_all_voters(executor: Executor) -> No
     remove = f"etcdctl --endpoints={first.ip}:{CLIENT_PORT} member remove {dead}"
     wait_for(lambda: executor.run(first, remove).returncode == 0, "removal")
     wait_for(lambda: executor.refusal(first, third) == "", "yes")
+
+
+@pytest.mark.slow
+def test_a_full_quota_is_named_and_ends_by_making_room_or_a_restore(executor: Executor) -> None:
+    executor.service = load(SERVICE, {"NODE_DISK": "16"})
+    former = executor.deploy(0, 1)
+    executor.ctl(former, "put", "kept", "yes")
+    executor.fill(former)
+    assert not executor.ready(former)
+    assert "NOSPACE: its quota is full" in executor.complaint(former)
+    executor.compact(former)
+    saved = executor.folder / "saved"
+    done = executor.run(former, f"sh ./member.sh sound && sh ./member.sh backup >{saved}")
+    assert done.returncode == 0, done.stderr
+    executor.ctl(former, "defrag", "--cluster", "--command-timeout=5m")
+    assert not executor.ready(former)
+    executor.ctl(former, "alarm", "disarm")
+    assert executor.ready(former)
+    assert executor.put(former)
+    executor.stop(former)
+
+    executor.placed = {}
+    first = executor.place(0, 2)
+    done = executor.run(first, f"sh ./member.sh restore <{saved}")
+    assert done.returncode == 0, done.stderr
+    executor.start(first)
+    wait_for(lambda: executor.ready(first), "ready member")
+    assert executor.put(first)
+    assert executor.ctl(first, "get", "--print-value-only", "kept") == "yes\n"
+
+
+@pytest.mark.slow
+def test_with_a_full_quota_a_member_joins_and_each_that_grows_is_ready(executor: Executor) -> None:
+    executor.service = load(SERVICE, {"NODE_DISK": "16"})
+    first = executor.deploy(0, 1)
+    executor.fill(first)
+    second = executor.place(1, 2)
+    executor.hook(second, "create")
+    executor.start(second)
+    wait_for((second.sandbox / "data/voted").exists, "vote")
+
+    executor.service = load(SERVICE, {"NODE_DISK": "64"})
+    for member in (first, second):
+        executor.stop(member)
+        executor.start(member)
+        wait_for(partial(executor.ready, member), f"ready {member.name}")
+        if member is first:
+            executor.fill(second)
+            assert executor.ready(first), "or the update would not go on"
+            assert "NOSPACE" in executor.complaint(second)
+    assert executor.put(first)
+    assert executor.put(second)
+
+
+@pytest.mark.slow
+def test_corruption_is_named_stops_backups_and_outlasts_a_restart(executor: Executor) -> None:
+    first = executor.deploy(0, 1)
+    for kind in ("NOSPACE", "CORRUPT"):
+        alarm = {"action": "ACTIVATE", "memberID": "1", "alarm": kind}
+        url = f"http://{first.ip}:{CLIENT_PORT}/v3/maintenance/alarm"
+        requests.post(url, json=alarm, timeout=10).raise_for_status()
+    executor.stop(first)
+    (first.sandbox / "data/voted").unlink(missing_ok=True)
+    executor.start(first)
+    wait_for((first.sandbox / "data/voted").exists, "vote")
+    for command in ("ready", "sound", "backup") * 2:
+        done = executor.run(first, f"sh ./member.sh {command}")
+        assert (done.returncode, done.stdout) == (1, "")
+        assert "alarm CORRUPT" in done.stderr
+    executor.ctl(first, "alarm", "disarm")
+    assert executor.ready(first)
