@@ -138,6 +138,7 @@ backups:
     member: exec python3 server.py replica
     before: echo "VERSION=$(redis-server --version)" >>"$BACKUP_NOTES"
     command: exec python3 server.py backup
+    after: rm -f backup.rdb
     # Redis reads no RDB file of a later format. An empty one of the backup's format tells.
     restore-check: |
       format=$(echo "$RESTORE_NOTES" | sed -n 's/.*"FORMAT": "\([A-Z0-9]*\)".*/\1/p')

@@ -83,7 +83,8 @@ backups:
     before: echo "VERSION=$(redis-server --version)" >>"$BACKUP_NOTES"
     command: >-
       redis-cli -h "$MESOS_CONTAINER_IP" -p "$REDIS_PORT" --no-auth-warning --rdb copy >&2 &&
-      echo "FORMAT=$(head -c 9 copy)" >>"$BACKUP_NOTES" && cat copy && rm copy
+      echo "FORMAT=$(head -c 9 copy)" >>"$BACKUP_NOTES" && cat copy
+    after: rm -f copy
     # Redis reads no RDB file of a later format. An empty one of the backup's format tells.
     restore-check: |
       format=$(echo "$RESTORE_NOTES" | sed -n 's/.*"FORMAT": "\([A-Z0-9]*\)".*/\1/p')

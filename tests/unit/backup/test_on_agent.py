@@ -7,6 +7,7 @@ import inspect
 import json
 import os
 import shlex
+import shutil
 import signal
 import socket
 import subprocess
@@ -170,6 +171,23 @@ def test_a_restore_leaves_room_on_the_disk_of_the_agent(archive):
             assert not list(disk.rglob("rows"))
             assert half_restored.mark_of(str(disk / "data")) is not None
         assert archive.restore("cat >data/rows") == ""
+    finally:
+        subprocess.run(["umount", "--lazy", disk], check=True)
+
+
+@pytest.mark.slow
+@needs_root
+def test_a_backup_leaves_room_on_the_disk_of_the_agent_and_is_made_on_a_full_one(archive):
+    archive.sandbox = disk = archive.folder / "disk"
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=120m", "tmpfs", disk], check=True)
+    try:
+        (disk / "data").mkdir()
+        grows = "while :; do head -c 1M /dev/zero >>copy; sleep 0.02; done"
+        assert "before it filled the agent's disk" in archive.run(grows, after="rm copy")
+        assert not (disk / "copy").exists()
+        (disk / "other").write_bytes(bytes(shutil.disk_usage(disk).free - (8 << 20)))
+        assert archive.run("echo rows") == ""
     finally:
         subprocess.run(["umount", "--lazy", disk], check=True)
 

@@ -1,4 +1,4 @@
-"""Keeps a restore from filling the agent's own disk. A Mesos agent that cannot write there exits.
+"""Keeps the work from filling the agent's own disk. A Mesos agent that cannot write there exits.
 
 Part of the program on agents: Python 3.8 and the standard library are all it has.
 """
@@ -17,6 +17,9 @@ from holdfast.core.repository.trouble import Failed, Trouble
 KEPT_BYTES, KEPT_FILES = 16 * MB, 256
 """What is left to the agent."""
 
+LENT_BYTES = 4 * MB
+"""A backup may always take so much: the data on a disk that is nearly full needs one most."""
+
 
 def is_full(folders: Sequence[str]) -> bool:
     """Return whether one of the folders is on the agent's disk, and that has no room to spare."""
@@ -24,12 +27,14 @@ def is_full(folders: Sequence[str]) -> bool:
 
 
 @contextmanager
-def guarded(folders: Sequence[str], trouble: Trouble) -> Iterator[None]:
-    """End the work before what the block writes to the folders has filled the agent's disk."""
+def guarded(folders: Sequence[str], trouble: Trouble, lent: int = 0) -> Iterator[None]:
+    """End the work before what the block writes to the folders has filled the agent's disk, but
+    not before so many bytes were taken."""
     over, top = Event(), _top()
+    least = min(0, _room(top) - lent) if lent else 0
 
     def watch() -> None:
-        while (room := _room(top)) > 0:
+        while (room := _room(top) - least) > 0:
             if over.wait(min(max(room / FASTEST, SHORTEST_PAUSE), LONGEST_PAUSE)):
                 return
         why = f"it was ended before it filled the agent's disk. Make room in {top}"

@@ -108,6 +108,7 @@ class OnAgent:
         with alone(self._work.name) as lock, ExitStack() as later:
             remove(self._notes)
             open(self._notes, "x").close()
+            later.enter_context(disk.guarded([FOLDER], Trouble.OTHER, disk.LENT_BYTES))
             watched = self._lines.watching("before", commands.before)
             hooks, states = (commands.before, commands.after), self._states()
             with watched as trap, around(*hooks, environment, lock, trap, self._told):
