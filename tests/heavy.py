@@ -65,7 +65,13 @@ GROUPS = (
     ),
     service("rabbitmq", "test_ready_nodes_replicate_also_after_a_restart", 11, 2.3),
     service("redis", "test_a_restart_ends_it_cleanly_and_keeps_everything", 1.5, 0.3),
-    service("redis-sentinel", "test_ready_servers_replicate_and_the_leader_hands_over", 5, 1.5),
+    service(
+        "redis-sentinel",
+        "test_ready_servers_replicate_and_the_leader_hands_over",
+        7,
+        1.5,
+        ["redis_sentinel", "redis_sentinel_processes"],
+    ),
     service("seaweedfs", "test_ready_instances_replicate", 12, 1),
     service("zookeeper", "test_ready_servers_vote_and_replicate", 4, 0.7),
     Group(

@@ -6,8 +6,8 @@ create    hook of a first instance: only the first of all may lead without askin
 replace   hook of an instance that takes over from a lost one: lets the Sentinels forget that
 sentinel  runs the Sentinel, which chooses the leader together with the others
 run       runs the server, as the leader or as a replica of it
-ready     readiness check: the server leads, or has all that the leader has
-watch     answers the disruption check, and has metrics
+ready     readiness check: the server leads, or has all that the leader has; else says why not
+watch     answers the disruption check, has metrics, and tells how recent the data is
 replica   succeeds on a replica: backups are made there
 backup    writes the data to the output
 restore   reads it into an empty volume, whose server then leads first
@@ -22,8 +22,10 @@ import shutil
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Dict, Iterator, List, Mapping, NamedTuple, NoReturn, Sequence
+from urllib.error import HTTPError
 
 import instance
 
@@ -32,6 +34,8 @@ GROUP = "redis"
 FILES = Path("data/appendonlydir")  # Redis' own
 SERVED = Path("data/served")  # this volume has served clients
 HAD_QUORUM = Path("had-quorum")  # in the sandbox: since its start its Sentinel has had one
+WAITING = Path("waiting")  # in the sandbox: why the server is not started yet
+LAST_WRITE = Path("last-write")  # in the sandbox: when FILES were last written before its start
 NO_LINK = "does not replicate: its link to the leader is down"
 FIRST = Path("data/first")  # of the instance that led first
 STATE = Path("data/sentinel.conf")
@@ -41,16 +45,41 @@ HAND_OVER_SECONDS = 30.0
 PROMOTABLE, NEVER = "100", "0"  # values of replica-priority
 
 
+class PasswordRefused(ConnectionError):
+    """A server or Sentinel has another password than this task."""
+
+
+class Silent(ConnectionError):
+    """A server or Sentinel takes no connections, or does not answer."""
+
+
 def ask(host: str, port: str, *words: str) -> List[str]:
     """Send a command to a server, and return the lines of its answer. Raises OSError."""
     command = (*client(host, port), *words)
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=instance.SECONDS)
     except subprocess.TimeoutExpired:
-        raise ConnectionError(f"{host} does not answer") from None
+        raise Silent(f"{host} does not answer") from None
     if done.returncode:
-        raise ConnectionError(f"{host}: {(done.stderr or done.stdout).strip()}")
+        why = (done.stderr or done.stdout).strip()
+        if "WRONGPASS" in why:
+            raise PasswordRefused(refusal([host]))
+        raise (Silent if why.startswith("Could not connect") else ConnectionError)(f"{host}: {why}")
     return done.stdout.splitlines()
+
+
+def name_of(host: str) -> str:
+    """Return the instance at that address, or the address if it was placed after this one."""
+    names = {at: name for name, at in instance.peers().items()}
+    return instance.NAME if host == instance.HOST else names.get(host, host)
+
+
+def refusal(hosts: Sequence[str]) -> str:
+    return (
+        f"its password is refused by {', '.join(map(name_of, hosts))}. If the secret was changed,"
+        f" put the former value back and type `holdfast pod restart {instance.NAME}`, or see"
+        ' "Changing the password" in the README'
+    )
 
 
 def client(host: str, port: str) -> Sequence[str]:
@@ -91,15 +120,38 @@ def leader_by(host: str) -> Leader:
     return Leader(int(found["config-epoch"]), found["ip"], host, sentinels)
 
 
-def leaders(hosts: Sequence[str]) -> List[Leader]:
-    """Return what those Sentinels that answer take for the leader."""
-    found = []
+class Answers(NamedTuple):
+    """What Sentinels take for the leader, and the addresses of those that do not tell."""
+
+    found: List[Leader]
+    refusing: List[str]
+    silent: List[str]
+
+    def obstacle(self) -> str:
+        """Return why these answers are not enough to know the leader; "" if they are."""
+        if are_most(self.found):
+            return ""
+        if self.refusing:
+            return refusal(self.refusing)
+        silent = ", ".join(map(name_of, self.silent)) or "those that were placed later"
+        return f"needs most Sentinels to learn who leads, and has no answer from {silent}"
+
+
+def ask_sentinels(hosts: Sequence[str]) -> Answers:
+    answers = Answers([], [], [])
     for host in hosts:
         try:
-            found.append(leader_by(host))
+            answers.found.append(leader_by(host))
+        except PasswordRefused:
+            answers.refusing.append(host)
         except OSError:
-            continue
-    return found
+            answers.silent.append(host)
+    return answers
+
+
+def leaders(hosts: Sequence[str]) -> List[Leader]:
+    """Return what those Sentinels that answer take for the leader."""
+    return ask_sentinels(hosts).found
 
 
 def are_most(found: Sequence[Leader]) -> bool:
@@ -128,16 +180,19 @@ def known_server() -> str:
     Another service may get its address, and they would make that a replica.
     """
     others = list(instance.peers().values())
-    found = leaders(others)
-    if not are_most(found):
-        return "Most Sentinels do not answer."
+    answers = ask_sentinels(others)
+    if why := answers.obstacle():
+        return f"{why}."
+    found = answers.found
     leader = max(found).host
     if leader not in others:
         # Replicas that have not met their leader since their start are not chosen: it may have
         # more. This one was given up by name.
-        for host in others:
+        chosen = most_recent([each.told_by for each in found])
+        for host in chosen:
             server(host, "config", "set", "replica-priority", PROMOTABLE)
-        return f"The lost server {leader} led, and no other one does yet."
+        names = " or ".join(map(name_of, chosen))
+        return f"The lost server {leader} led, and no other one does yet. {names} may take over."
     server(leader, "ping")
     for host in (each.told_by for each in found):
         if STATE.with_name(f"forgot-{host}").exists():
@@ -152,6 +207,21 @@ def known_server() -> str:
                 return f"The Sentinel of {host} does not find the others."
             time.sleep(1)
     return ""
+
+
+def most_recent(hosts: Sequence[str]) -> Sequence[str]:
+    """Return the replicas that were written last. Raises OSError, also while one loads its data.
+
+    Redis forgets its offset of replication when it restarts, so Sentinel would take any of them.
+    """
+    try:
+        port = os.environ["WATCH_PORT"]
+        written = {host: int(instance.get(f"http://{host}:{port}/last-write")) for host in hosts}
+    except HTTPError as error:
+        if error.code != 404:
+            raise ConnectionError(error.read().decode().strip()) from None
+        return hosts  # one runs the program of an earlier release, which does not tell
+    return [host for host in hosts if written[host] == max(written.values())]
 
 
 # sentinel -----------------------------------------------------------------------------------
@@ -223,11 +293,16 @@ def run() -> NoReturn:
     found: List[Leader] = []
 
     def unknown() -> str:
-        hosts = [instance.HOST, *instance.peers().values()]
-        found[:] = leaders(hosts)
-        return "" if are_most(found) else f"{len(found)} of {len(hosts)} Sentinels answer."
+        answers = ask_sentinels([instance.HOST, *instance.peers().values()])
+        found[:] = answers.found
+        why = answers.obstacle()
+        note(WAITING, why)
+        return why
 
+    # Before Redis starts: it cuts half a command off the end of its files.
+    note(LAST_WRITE, str(files_written()))
     instance.wait_until_allowed(unknown, float("inf"))
+    WAITING.unlink()
     leader = max(found).host
     lines = [*own_settings()]
     if leader != instance.HOST:
@@ -238,6 +313,19 @@ def run() -> NoReturn:
     own.touch(0o600)
     own.write_text("".join(f"{line}\n" for line in lines))
     instance.supervise(["redis-server", "./own.conf"], hand_over)
+
+
+def note(file: Path, text: str) -> None:
+    """Write a file that other tasks of the instance may read at any time."""
+    new = file.with_suffix(".new")
+    new.write_text(text)
+    new.replace(file)
+
+
+def files_written() -> int:
+    """Return when Redis last wrote data to the volume, in nanoseconds; 0 if it never has."""
+    files = (file for kind in ("aof", "rdb") for file in FILES.glob(f"appendonly.*.{kind}"))
+    return max((file.stat().st_mtime_ns for file in files), default=0)
 
 
 def own_settings() -> Iterator[str]:
@@ -313,17 +401,49 @@ def replicas_have_all(told: Mapping[str, str]) -> bool:
 
 
 def ready() -> None:
+    with suppress(FileNotFoundError):
+        instance.fail(WAITING.read_text() or "the server is starting")
+    try:
+        require_ready()
+    except PasswordRefused:  # only its own server and Sentinel are left to refuse it
+        instance.fail(
+            "its tasks were started with different passwords. Give the secret the value that the"
+            f" other instances have, and type `holdfast pod restart {instance.NAME}`"
+        )
+    instance.WAS_READY.touch()
+    SERVED.touch()
+
+
+def require_ready() -> None:
     found = replication(instance.HOST)
     if found["role"] == "slave":
         if found["master_link_status"] != "up":
-            lost = instance.WAS_READY.exists()
-            instance.fail(NO_LINK if lost else "has not all data of the leader yet")
+            instance.fail(why_no_link(found))
         server(instance.HOST, "config", "set", "replica-priority", PROMOTABLE)
     if instance.HOST not in known_healthy(instance.HOST):
         instance.fail("its Sentinel does not see it as healthy")
     require_quorum()
-    instance.WAS_READY.touch()
-    SERVED.touch()
+
+
+def why_no_link(told: Mapping[str, str]) -> str:
+    """Return why a replica does not follow its leader, and what to type."""
+    leader = name_of(told["master_host"])
+    try:
+        replication(told["master_host"])
+    except PasswordRefused as error:
+        return str(error)
+    except ConnectionError as error:
+        if isinstance(error, Silent) and told["slave_priority"] == NEVER:
+            pod = leader if leader in instance.peers() else "POD"
+            return (
+                f"waits for the former leader {leader}, which does not answer and may have later"
+                f" writes. If it is lost for good, type `holdfast pod replace {pod}`: the replica"
+                " with the latest data then leads, and keeps it"
+            )
+        return f"{NO_LINK}: {error}"
+    return (
+        NO_LINK if instance.WAS_READY.exists() else f"has not all data of the leader {leader} yet"
+    )
 
 
 def require_quorum() -> None:
@@ -357,6 +477,14 @@ def may_stop(question: instance.Question) -> str:
     healthy = known_healthy(instance.HOST)
     late = [name for name, host in question.others.items() if host not in healthy]
     return f"{', '.join(late)} does not follow the leader" if late else ""
+
+
+def last_write() -> str:
+    """Return when this server last received data, in nanoseconds. Raises OSError while it loads."""
+    if server(instance.HOST, "dbsize") == ["0"] and not SERVED.exists():
+        return "0"  # its files are recent, but it has never had the data
+    has_met_leader = replication(instance.HOST).get("master_link_down_since_seconds") != "-1"
+    return str(files_written()) if has_met_leader else LAST_WRITE.read_text()
 
 
 def metrics() -> str:
@@ -399,11 +527,12 @@ def restore() -> None:
 
 if __name__ == "__main__":
     os.environ["REDISCLI_AUTH"] = os.environ.get("PASSWORD", "")
+    pages = {"/metrics": metrics, "/last-write": last_write}
     instance.run_command(
         "server.py",
         {
             **{"create": create, "replace": replace, "sentinel": run_sentinel, "run": run},
-            **{"ready": ready, "watch": lambda: instance.watch(may_stop, {"/metrics": metrics})},
+            **{"ready": ready, "watch": lambda: instance.watch(may_stop, pages)},
             **{"replica": replica, "backup": backup, "restore": restore},
         },
     )

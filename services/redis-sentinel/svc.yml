@@ -58,6 +58,7 @@ pods:
           MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
           REDIS_PORT: {{#REDIS_PORT}}{{REDIS_PORT}}{{/REDIS_PORT}}{{^REDIS_PORT}}6379{{/REDIS_PORT}}
           SENTINEL_PORT: {{#SENTINEL_PORT}}{{SENTINEL_PORT}}{{/SENTINEL_PORT}}{{^SENTINEL_PORT}}26379{{/SENTINEL_PORT}}
+          WATCH_PORT: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}6380{{/WATCH_PORT}}
           DOWN_AFTER_MS: {{#DOWN_AFTER_MS}}{{DOWN_AFTER_MS}}{{/DOWN_AFTER_MS}}{{^DOWN_AFTER_MS}}5000{{/DOWN_AFTER_MS}}
           SETTINGS: '{{#SETTINGS}}{{{SETTINGS}}}{{/SETTINGS}}'
         transport-encryption: &certificate
@@ -103,7 +104,6 @@ pods:
         ports:
           watch:
             port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}6380{{/WATCH_PORT}}
-            env-key: WATCH_PORT
             advertise: true
         configs: *files
         readiness-check: *ready

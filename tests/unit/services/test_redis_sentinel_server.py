@@ -1,7 +1,9 @@
 """Decisions of services/redis-sentinel/server.py when servers are stopped or lost."""
 
+import io
 from types import ModuleType
 from unittest.mock import Mock
+from urllib.error import HTTPError
 
 import pytest
 
@@ -35,12 +37,49 @@ def test_an_empty_server_waits_until_another_one_leads(
     asked: list[tuple[str, ...]] = []
     monkeypatch.setattr(server, "server", lambda *words: asked.append(words))
     told = [server.Leader(3, "10.0.0.9", host, 3) for host in ("10.0.0.5", "10.0.0.7")]
-    monkeypatch.setattr(server, "leaders", lambda _hosts: told)
+    monkeypatch.setattr(server, "ask_sentinels", lambda _: server.Answers(told, [], ["10.0.0.7"]))
+    monkeypatch.setenv("WATCH_PORT", "6380")
+    monkeypatch.setattr(server.instance, "get", lambda url: "20" if "10.0.0.7" in url else "3")
     assert "10.0.0.9 led, and no other one does" in server.known_server()
-    assert {words[0] for words in asked} == {"10.0.0.5", "10.0.0.7"}, "those may lead now"
+    assert {words[0] for words in asked} == {"10.0.0.7"}, "the one with the latest data may lead"
 
     told = told[:1]
-    assert "Most Sentinels do not answer" in server.known_server()
+    assert "has no answer from node-2" in server.known_server()
+
+
+def test_no_replica_is_chosen_while_one_cannot_tell_how_recent_its_data_is(server, monkeypatch):
+    def answers(status):
+        error = HTTPError("", status, "", {}, io.BytesIO(b"node-2 has no answer: LOADING"))
+        monkeypatch.setattr(server.instance, "get", Mock(side_effect=["5", error]))
+
+    monkeypatch.setenv("WATCH_PORT", "6380")
+    answers(503)
+    with pytest.raises(ConnectionError, match="LOADING"):
+        server.most_recent(["a", "b"])
+    answers(404)
+    assert server.most_recent(["a", "b"]) == ["a", "b"], "an earlier release never tells"
+
+
+def test_a_replica_that_never_had_the_data_is_the_least_recent(server, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    server.FILES.mkdir(parents=True)
+    (server.FILES / "appendonly.aof.1.incr.aof").touch()
+    monkeypatch.setattr(server, "server", lambda *_: ["0"])
+    assert server.last_write() == "0"
+    server.SERVED.touch()  # clients have deleted all keys
+    assert int(server.last_write()) == server.files_written() > 0
+
+
+@pytest.mark.parametrize(("answers", "priority"), [(True, "0"), (False, "100")])
+def test_a_replacement_is_advised_only_if_nothing_else_helps(
+    server, monkeypatch, answers, priority
+):
+    """A leader that answers is not lost, and a replica that may lead needs no operator."""
+    error = None if answers else server.Silent("10.0.0.5 does not answer")
+    monkeypatch.setattr(server, "replication", Mock(side_effect=error))
+    said = server.why_no_link({"master_host": "10.0.0.5", "slave_priority": priority})
+    assert "leader" in said
+    assert "replace" not in said
 
 
 def test_a_leader_is_believed_if_most_sentinels_that_it_knows_of_answer(

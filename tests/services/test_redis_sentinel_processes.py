@@ -1,0 +1,177 @@
+"""services/redis-sentinel/server.py with real Redis servers and Sentinels, without a cluster."""
+
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from redis import Redis
+
+from holdfast_executor.output import LONGEST_LINE
+from tests.cluster.running_service import wait_until
+
+SERVICES = Path(__file__).parents[2] / "services"
+HOSTS = [f"127.0.0.{number}" for number in (11, 12, 13, 14)]
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.timeout(300),
+    pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server"),
+]
+
+
+class Servers:
+    """Three instances, each with a folder as its sandbox."""
+
+    def __init__(self, folder):
+        self.folder, self.hosts, self.passwords = folder, HOSTS[:3], ["first"] * 3
+        self.running = {0: [], 1: [], 2: []}
+        with socket.socket() as a, socket.socket() as b, socket.socket() as c:
+            for each in (a, b, c):
+                each.bind((HOSTS[0], 0))
+            self.ports = [each.getsockname()[1] for each in (a, b, c)]
+        names = ",".join(f"IP:{host}" for host in HOSTS)
+        make = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=redis -keyout key -out crt"
+        command = [*make.split(), "-addext", f"subjectAltName={names}"]
+        subprocess.run(command, cwd=folder, check=True, capture_output=True)
+
+    def sandbox(self, index):
+        sandbox = self.folder / self.hosts[index]
+        if not sandbox.exists():
+            (sandbox / "data").mkdir(parents=True)
+            for source, name in (("key", "key"), ("crt", "crt"), ("crt", "ca")):
+                shutil.copy(self.folder / source, sandbox / f"server.{name}")
+            shutil.copy(SERVICES / "redis-sentinel/server.py", sandbox)
+            shutil.copy(SERVICES / "shared/instance.py", sandbox)
+            lines = (SERVICES / "redis/redis.conf").read_text().splitlines()
+            plain = (line for line in lines if "{{" not in line)
+            bind = (f"bind {self.hosts[index]}", "repl-diskless-sync-delay 0")
+            (sandbox / "redis.conf").write_text("\n".join((*plain, *bind)))
+        return sandbox
+
+    def spawn(self, index, command, **options):
+        peers = (f"redis-{n}={host}" for n, host in enumerate(self.hosts) if n != index)
+        variables = {
+            **dict(
+                zip(
+                    ("REDIS_PORT", "SENTINEL_PORT", "WATCH_PORT"), map(str, self.ports), strict=True
+                )
+            ),
+            **{"POD_INSTANCE": f"redis-{index}", "POD_INSTANCE_INDEX": str(index)},
+            **{"MESOS_CONTAINER_IP": self.hosts[index], "POD_PEERS": ",".join(peers)},
+            **{"FRAMEWORK_NAME": "redis", "PASSWORD": self.passwords[index], "SETTINGS": ""},
+            **{"PATH": os.environ["PATH"], "MEMORY_MB": "64", "DOWN_AFTER_MS": "3000"},
+        }
+        process = subprocess.Popen(
+            [sys.executable, "server.py", command],
+            cwd=self.sandbox(index),
+            env=variables,
+            text=True,
+            **options,
+        )
+        self.running[index].append(process)
+        return process
+
+    def start(self, *indexes):
+        for index in indexes:
+            for task in ("sentinel", "run", "watch"):
+                self.spawn(index, task)
+
+    def kill(self, *indexes):
+        processes = [each for index in indexes for each in self.running[index]]
+        for process in processes:
+            process.send_signal(signal.SIGKILL)
+        for process in processes:
+            process.wait()
+
+    def check(self, index):
+        """Return what the readiness check says, or "ready"."""
+        check = self.spawn(index, "ready", stderr=subprocess.PIPE)
+        said = check.communicate()[1].strip()
+        return said if check.returncode else "ready"
+
+    def says(self, index, words):
+        def found():
+            said = self.check(index)
+            return said if words in said and (words != "ready" or said == words) else ""
+
+        return wait_until(f"the check of redis-{index} says {words}", found, 100, 0.5)
+
+    def ask(self, index, *words, port=0):
+        access = {"password": self.passwords[index], "ssl_ca_certs": str(self.folder / "crt")}
+        with Redis(self.hosts[index], self.ports[port], ssl=True, **access) as client:
+            return client.execute_command(*words)
+
+
+@pytest.fixture
+def servers(tmp_path):
+    servers = Servers(tmp_path)
+    try:
+        (servers.sandbox(0) / "data/first").touch()
+        for index in range(3):
+            servers.start(index)
+            servers.says(index, "ready")
+
+        def have_met():
+            told = (servers.ask(n, "sentinel", "sentinels", "redis", port=1) for n in range(3))
+            return all(len(each) == 2 for each in told)
+
+        wait_until("the Sentinels have met", have_met)
+        yield servers
+    finally:
+        servers.kill(0, 1, 2)
+
+
+def write(servers, key, copies):
+    servers.ask(0, "set", key, "kept")
+    for index in copies:
+        wait_until("the replica has it", lambda index=index: servers.ask(index, "get", key))
+
+
+def test_the_replica_with_the_latest_data_follows_a_leader_that_never_returns(servers):
+    write(servers, "early", [1, 2])
+    servers.kill(1)
+    write(servers, "late", [2])
+    servers.kill(0, 2)
+    # Half a command, which Redis cuts off at its start: that is no write.
+    file = max((servers.sandbox(1) / "data/appendonlydir").glob("*.incr.aof"))
+    before = file.stat()
+    file.write_bytes(file.read_bytes() + b"*3\r\n$3\r\nse")
+    os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
+    servers.start(1)
+    servers.says(1, "has no answer from redis-0, redis-2")
+    servers.start(2)
+    for index in (1, 2):
+        said = servers.says(index, "waits for the former leader redis-0")
+        assert "`holdfast pod replace redis-0`" in said
+        assert len(said) <= LONGEST_LINE
+
+    servers.hosts[0] = HOSTS[3]
+    assert servers.spawn(0, "replace").wait() == 0
+    servers.start(0)
+    for index in range(3):
+        servers.says(index, "ready")
+        assert servers.ask(index, "mget", "early", "late") == [b"kept", b"kept"]
+
+
+def test_a_server_with_another_password_says_so_until_all_have_it(servers):
+    write(servers, "early", [1, 2])
+    for index, refusing in ((2, "redis-0, redis-1"), (1, "redis-0")):
+        servers.kill(index)
+        servers.passwords[index] = "second"
+        servers.start(index)
+        said = servers.says(index, f"its password is refused by {refusing}.")
+        assert f"`holdfast pod restart redis-{index}`" in said
+        assert len(said) <= LONGEST_LINE
+
+    servers.passwords[0] = "second"
+    servers.says(0, "its tasks were started with different passwords")
+    servers.kill(0)
+    servers.start(0)
+    for index in range(3):
+        servers.says(index, "ready")
+        assert servers.ask(index, "get", "early") == b"kept"
