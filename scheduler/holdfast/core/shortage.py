@@ -1,9 +1,9 @@
-"""Which secrets and certificates cannot be delivered, and who signs certificates."""
+"""Which secrets and certificates cannot be delivered, which secrets changed, and who signs."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Self
+from typing import NamedTuple, Self
 
 from holdfast.service.model import PodSpec, SecretSpec
 from holdfast_executor.contract.confidential import Secret
@@ -26,6 +26,18 @@ class PodSecrets:
         return tuple(
             Secret(each.secret, each.env_key or "", each.file or "") for each in self.secrets
         )
+
+
+class Version(NamedTuple):
+    """A value that launches got of a secret `since` that time. Equal values have one `number`."""
+
+    since: float
+    number: int
+
+
+def number_at(versions: Sequence[Version], launched: float) -> int | None:
+    """Return the number of the value that a launch got; None if it was before all `versions`."""
+    return next((each.number for each in reversed(versions) if each.since <= launched), None)
 
 
 class Stage(StrEnum):
@@ -54,12 +66,14 @@ class Shortage:
     """What cannot be delivered now.
 
     `secrets` has the reason for each pod that cannot have its own, `certificates` why none can be
-    made, "" if they can; `signer` makes them.
+    made, "" if they can; `signer` makes them. `versions` has the secrets that this scheduler has
+    seen change, by path.
     """
 
     secrets: Mapping[PodSecrets, str] = field(default_factory=dict)
     certificates: str = ""
     signer: Signer | None = None
+    versions: Mapping[str, tuple[Version, ...]] = field(default_factory=dict)
 
     def of(self, spec: PodSpec, tasks: Iterable[str]) -> str | None:
         """Return why those tasks of the pod cannot be launched now; None when nothing is short."""

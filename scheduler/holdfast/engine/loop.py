@@ -241,8 +241,8 @@ class Engine:
         return self._began + self._steady()
 
     def _look_for_secrets(self) -> Iterable[ev.Event]:
-        """Tell the core if the list of missing secrets has changed."""
-        shortage = self._delivery.shortage(needs(self.view.configs.values()))
+        """Tell the core if a secret, or the list of missing ones, has changed."""
+        shortage = self._delivery.shortage(needs(self.view.configs.values()), self.now())
         if shortage != self._shortage:
             self._shortage = shortage
             yield ev.ShortageChanged(shortage)

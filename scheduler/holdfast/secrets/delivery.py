@@ -12,6 +12,7 @@ from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.parse import parse_labels
 from holdfast.secrets import forms
 from holdfast.secrets.authority import Authority, to_pem
+from holdfast.secrets.history import History
 from holdfast.secrets.own import OwnAuthority
 from holdfast.secrets.store import SecretStore, Unavailable
 from holdfast.service.name_limits import LONGEST_TEXT
@@ -86,6 +87,7 @@ class Delivery:
         self._clock = clock
         self._repositories = repositories
         self._looked_at: dict[PodSecrets, _Looked] = {}
+        self._history = History(store) if store else None
         self._mask = Mask()
         for access in repositories.values():
             self._mask.add_repository(access.environment)
@@ -114,15 +116,18 @@ class Delivery:
         store(advanced.to_record())
         self._own = advanced
 
-    def shortage(self, needs: Needs) -> Shortage:
-        """Return what is missing at the moment."""
+    def shortage(self, needs: Needs, now: float) -> Shortage:
+        """Return what is missing, and which secrets have changed. `now` is the core's time."""
         known = self._looked_at
         self._looked_at = {each: self._look(each, known.get(each)) for each in needs.secrets}
         lacking = {each: looked.why for each, looked in self._looked_at.items() if looked.why}
+        if self._history and self._looked_at != known:
+            self._history.look({each.secret for pod in needs.secrets for each in pod.secrets}, now)
+        versions = self._history.changed if self._history else {}
         if not needs.certificates:
-            return Shortage(lacking)
-        authority = self._authority
-        return Shortage(lacking, self._no_certificates(), authority.signer if authority else None)
+            return Shortage(lacking, versions=versions)
+        signer = self._authority.signer if self._authority else None
+        return Shortage(lacking, self._no_certificates(), signer, versions)
 
     def _look(self, wanted: PodSecrets, known: "_Looked | None") -> "_Looked":
         """Build the secrets of a pod as for a launch, unless nothing changed since `known`."""

@@ -92,6 +92,14 @@ class SecretStore:
             raise Unavailable(f"{found} cannot be read: {error.strerror}") from error
         return now.st_dev, now.st_ino, now.st_size, now.st_mtime_ns, now.st_ctime_ns
 
+    def unchanged_since(self, path: str) -> float | None:
+        """Return when the file of a secret last changed; None of a variable. Raises Unavailable."""
+        found = self.find(path)
+        try:
+            return None if isinstance(found, str) else found.stat().st_ctime
+        except OSError as error:
+            raise Unavailable(f"{found} cannot be read: {error.strerror}") from error
+
     def read(self, path: str) -> bytes:
         """Return the content of the file or the variable. Raises Unavailable."""
         found = self.find(path)

@@ -107,18 +107,23 @@ def test_what_is_short(tmp_path: Path) -> None:
     one, both = (PodSecrets(tuple(SecretSpec(n, n) for n in names), False) for names in ("a", "ab"))
     needs = Needs(frozenset({one, both}), True)
     (tmp_path / "a").touch()
-    found = Delivery(SecretStore(tmp_path, {}), None).shortage(needs)
+    found = Delivery(SecretStore(tmp_path, {}), None).shortage(needs, 0.0)
     assert set(found.secrets) == {both}
     assert found.certificates == NO_AUTHORITY
     signer = authority.create("demo", NOW)
-    assert Delivery(None, signer, lambda: NOW).shortage(needs) == Shortage(signer=signer.signer)
+    assert Delivery(None, signer, lambda: NOW).shortage(needs, 0.0) == Shortage(
+        signer=signer.signer
+    )
     later = NOW + authority.LIFETIME
-    assert "expired on 2039-" in Delivery(None, signer, lambda: later).shortage(needs).certificates
+    assert (
+        "expired on 2039-"
+        in Delivery(None, signer, lambda: later).shortage(needs, 0.0).certificates
+    )
 
 
 def test_not_valid_yet() -> None:
     early = Delivery(None, authority.create("demo", NOW), lambda: NOW - authority.LIFETIME)
-    found = early.shortage(Needs(certificates=True)).certificates
+    found = early.shortage(Needs(certificates=True), 0.0).certificates
     assert "is not valid before 2029-12-31 00:00 UTC" in found
 
 
@@ -153,7 +158,7 @@ def test_a_value_is_looked_at_as_it_is_used(
     pod = PodSecrets((wanted,), image)
     needs = Needs(frozenset({pod}))
     task = TaskLaunch("run", {}, secrets=pod.handed(), container={} if image else None)
-    found = delivery.shortage(needs).secrets.get(pod, "")
+    found = delivery.shortage(needs, 0.0).secrets.get(pod, "")
     assert fault in found
     assert bool(found) == bool(fault)
     if fault:
@@ -161,14 +166,14 @@ def test_a_value_is_looked_at_as_it_is_used(
             delivery.filled(launch(task))
         assert str(caught.value) == found
         (tmp_path / "a").write_bytes(b"good")
-        assert delivery.shortage(needs) == Shortage()
+        assert not delivery.shortage(needs, 0.0).secrets
     delivery.filled(launch(task))
 
 
 def test_the_variables_of_a_pod_together(tmp_path: Path) -> None:
     (tmp_path / "a").write_bytes(b"x" * 130_000)
     pod = PodSecrets(tuple(replace(VARIABLE, env_key=f"A{n}") for n in range(8)), False)
-    found = Delivery(SecretStore(tmp_path, {}), None).shortage(Needs(frozenset({pod})))
+    found = Delivery(SecretStore(tmp_path, {}), None).shortage(Needs(frozenset({pod})), 0.0)
     assert "the variables of one pod have 1040016 bytes" in found.secrets[pod]
 
 
@@ -178,14 +183,14 @@ def test_what_has_not_changed_is_not_read_again(
     (tmp_path / "a").write_bytes(b"a\0b")
     store = SecretStore(tmp_path, {})
     delivery, needs = Delivery(store, None), Needs(frozenset({PodSecrets((VARIABLE,), False)}))
-    before = delivery.shortage(needs)
+    before = delivery.shortage(needs, 0.0)
     assert before.secrets
     with monkeypatch.context() as patch:
         patch.setattr(SecretStore, "read", None)
-        assert delivery.shortage(needs) == before
+        assert delivery.shortage(needs, 0.0) == before
     (tmp_path / "new").write_bytes(b"a b")
     (tmp_path / "new").rename(tmp_path / "a")
-    assert delivery.shortage(needs) == Shortage()
+    assert not delivery.shortage(needs, 0.0).secrets
 
 
 class SameLaunch:

@@ -94,7 +94,7 @@ def test_what_is_damaged_or_of_another_key_is_told(steps: list[OwnAuthority]) ->
 def test_it_is_stored_before_it_is_used_and_once_only(steps: list[OwnAuthority]) -> None:
     delivery = Delivery(None, steps[0], lambda: NOW)
     needs = Needs(frozenset(), True)
-    first = delivery.shortage(needs).signer
+    first = delivery.shortage(needs, 0.0).signer
     assert first is not None
 
     def fail(record: Mapping[str, Any]) -> None:
@@ -102,12 +102,12 @@ def test_it_is_stored_before_it_is_used_and_once_only(steps: list[OwnAuthority])
 
     with pytest.raises(OSError, match="no store"):
         delivery.rotate(first.id, fail)
-    assert delivery.shortage(needs).signer == first
+    assert delivery.shortage(needs, 0.0).signer == first
     stored: list[Mapping[str, Any]] = []
     delivery.rotate(first.id, stored.append)
     delivery.rotate(first.id, stored.append)  # given twice, carried out once
     assert len(stored) == 1
-    second = delivery.shortage(needs).signer
+    second = delivery.shortage(needs, 0.0).signer
     assert second is not None
     assert second.stage is Stage.COMING
     again, _ = OwnAuthority.from_record("demo", stored[0], [KEY])

@@ -17,6 +17,7 @@ from holdfast.core.conditions.guard import applied
 from holdfast.core.conditions.instances import of_instances, too_many_down
 from holdfast.core.conditions.plans import of_definition, of_plans, of_uninstall
 from holdfast.core.conditions.scheduler import of_scheduler
+from holdfast.core.conditions.secret_values import with_changed_secrets
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.conditions.volumes import beside_vanished, of_volumes
 from holdfast.core.view import View
@@ -78,7 +79,7 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     found += _applied(partial(of_endpoints, vitals=vitals, planned=planned), view)
     for rules in (of_definition, of_cluster, of_certificates, of_volumes, of_backups):
         found += _applied(rules, view)
-    return beside_vanished(found)
+    return beside_vanished(list(with_changed_secrets(view, found)))
 
 
 def _applied(rules: Callable[[View], Iterable[Condition]], view: View) -> list[Condition]:
