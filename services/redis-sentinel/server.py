@@ -185,6 +185,10 @@ def known_server() -> str:
         return f"{why}."
     found = answers.found
     leader = max(found).host
+    if any(each.host != leader for each in found):
+        # The Sentinel that runs a failover names the former leader until the end. After a reset it
+        # would do so for ever.
+        return "The Sentinels do not agree on the leader yet."
     if leader not in others:
         # Replicas that have not met their leader since their start are not chosen: it may have
         # more. This one was given up by name.
@@ -437,8 +441,8 @@ def why_no_link(told: Mapping[str, str]) -> str:
             pod = leader if leader in instance.peers() else "POD"
             return (
                 f"waits for the former leader {leader}, which does not answer and may have later"
-                f" writes. If it is lost for good, type `holdfast pod replace {pod}`: the replica"
-                " with the latest data then leads, and keeps it"
+                f" writes. If it is lost for good, type `holdfast pod replace {pod} --force`: the"
+                " replica with the latest data then leads, and keeps it"
             )
         return f"{NO_LINK}: {error}"
     return (

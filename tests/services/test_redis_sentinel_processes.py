@@ -49,8 +49,7 @@ class Servers:
             shutil.copy(SERVICES / "shared/instance.py", sandbox)
             lines = (SERVICES / "redis/redis.conf").read_text().splitlines()
             plain = (line for line in lines if "{{" not in line)
-            bind = (f"bind {self.hosts[index]}", "repl-diskless-sync-delay 0")
-            (sandbox / "redis.conf").write_text("\n".join((*plain, *bind)))
+            (sandbox / "redis.conf").write_text("\n".join((*plain, f"bind {self.hosts[index]}")))
         return sandbox
 
     def spawn(self, index, command, **options):
@@ -99,7 +98,7 @@ class Servers:
             said = self.check(index)
             return said if words in said and (words != "ready" or said == words) else ""
 
-        return wait_until(f"the check of redis-{index} says {words}", found, 100, 0.5)
+        return wait_until(f"the check of redis-{index} says {words}", found, 60, 0.5)
 
     def ask(self, index, *words, port=0):
         access = {"password": self.passwords[index], "ssl_ca_certs": str(self.folder / "crt")}
@@ -147,7 +146,7 @@ def test_the_replica_with_the_latest_data_follows_a_leader_that_never_returns(se
     servers.start(2)
     for index in (1, 2):
         said = servers.says(index, "waits for the former leader redis-0")
-        assert "`holdfast pod replace redis-0`" in said
+        assert "`holdfast pod replace redis-0 --force`" in said
         assert len(said) <= LONGEST_LINE
 
     servers.hosts[0] = HOSTS[3]
@@ -156,6 +155,8 @@ def test_the_replica_with_the_latest_data_follows_a_leader_that_never_returns(se
     for index in range(3):
         servers.says(index, "ready")
         assert servers.ask(index, "mget", "early", "late") == [b"kept", b"kept"]
+        told = servers.ask(index, "sentinel", "get-master-addr-by-name", "redis", port=1)
+        assert told[0].decode() == HOSTS[2], "no Sentinel was reset during its failover"
 
 
 def test_a_server_with_another_password_says_so_until_all_have_it(servers):

@@ -47,6 +47,16 @@ def test_an_empty_server_waits_until_another_one_leads(
     assert "has no answer from node-2" in server.known_server()
 
 
+def test_no_sentinel_is_reset_during_a_failover(server, monkeypatch):
+    told = [
+        server.Leader(4, "10.0.0.1", "10.0.0.5", 3),
+        server.Leader(4, "10.0.0.7", "10.0.0.7", 3),
+    ]
+    monkeypatch.setattr(server, "ask_sentinels", lambda _: server.Answers(told, [], []))
+    monkeypatch.setattr(server, "ask", Mock(side_effect=AssertionError))
+    assert "do not agree" in server.known_server()
+
+
 def test_no_replica_is_chosen_while_one_cannot_tell_how_recent_its_data_is(server, monkeypatch):
     def answers(status):
         error = HTTPError("", status, "", {}, io.BytesIO(b"node-2 has no answer: LOADING"))
