@@ -22,7 +22,7 @@ from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
 from functools import lru_cache
 from pathlib import Path
-from typing import Callable, Dict, Iterator, List, Mapping, Optional, Sequence
+from typing import Callable, Dict, Iterator, List, Mapping, Optional, Sequence, Tuple
 
 import damage
 import instance
@@ -51,6 +51,7 @@ WITH_WARNINGS = "options='-c client_min_messages=warning -c lc_messages=C'"
 LAST_WRITE = "last completed transaction was at log time"
 LAST_RECORD = "redo done at"
 LOG_ENDS = "recovery ended before configured recovery target was reached"
+TOO_EARLY = "requested recovery stop point is before consistent recovery point"
 
 
 def backup() -> None:
@@ -250,30 +251,60 @@ def read_backup(until: str) -> None:
     if until:
         repeat_log(until)
         return
-    try:  # PostgreSQL would want a way from the backup to the newest timeline
-        recover(recovery_target="immediate", recovery_target_timeline="current")
+    finish_backup("current")  # PostgreSQL would want a way from the backup to the newest timeline
+
+
+def finish_backup(timeline: str) -> Tuple[Optional[datetime], str]:
+    """Repeat the log only up to the end of the backup. Return the same as `recover`."""
+    try:
+        return recover(recovery_target="immediate", recovery_target_timeline=timeline)
     except LogEnds as error:
         # It sees that target only at the next record, which a standby's backup may lack. It still
         # refuses to stop before the end of the backup.
         if not error.position:
             sys.exit("nothing was restored: the backup lacks its WAL")
-        recover(recovery_target_lsn=error.position, recovery_target_timeline="current")
+        return recover(recovery_target_lsn=error.position, recovery_target_timeline=timeline)
 
 
 def repeat_log(until: str) -> None:
-    """Repeat what the archive has up to that time."""
+    """Repeat what the archive has, and end right after the last commit up to that time.
+
+    With recovery_target_time PostgreSQL would go on to just before the next commit. If that is the
+    one of DROP DATABASE, the files are gone by then.
+    """
     wanted = datetime.fromisoformat(until)
-    first = int(wal_rules.notes_of((DATABASE / "backup_label").read_bytes())["TIMELINE"])
+    notes = wal_rules.notes_of((DATABASE / "backup_label").read_bytes())
+    start = wal_rules.offset(notes["FIRST_POSITION"])
     with archive_of(os.environ["RESTORE_FROM"], wal.system_of(DATABASE)) as archive:
-        timeline = str(archive.timeline_at(first, wanted))
-    say(f"the database was on timeline {timeline} at {until}")
-    try:
-        recover(recovery_target_timeline=timeline, recovery_target_time=until)
-    except LogEnds as error:
-        if error.last != wanted:
+        timeline = archive.timeline_at(int(notes["TIMELINE"]), wanted)
+        say(f"the database was on timeline {timeline} at {until}")
+        begins = wal_rules.beginnings(timeline, archive.history(timeline))
+        segments = wal_rules.unbroken(start, begins, wal_rules.whole_segments(archive.files()))
+        commits = lru_cache(maxsize=8)(archive.commits)
+        stop = wal_rules.stop_for(wanted, start, segments, commits, archive.records)
+    if stop.reached is None or stop.reached < wanted:
+        sys.exit(str(LogEnds(stop.reached, "")))
+    if stop.last is not None:
+        target = wal_rules.lsn(stop.last)
+        try:
+            recover(recovery_target_timeline=str(timeline), recovery_target_lsn=target)
+        except TooEarly:
+            say("the last commit up to that time is within the backup, so recovery goes to its end")
+        except LogEnds as error:
             sys.exit(str(error))
-        # To the end, which is the wanted write. Without a target it would look like a failover.
-        recover(recovery_target_timeline=timeline, recovery_target_lsn=error.position)
+        else:
+            return
+    last, position = finish_backup(str(timeline))
+    is_past = stop.later is not None and wal_rules.offset(position) > stop.later
+    if is_past or (last is not None and last > wanted):
+        sys.exit(
+            "nothing was restored: the backup has changes from after that time. Use an earlier"
+            " backup, or leave out --time"
+        )
+
+
+class TooEarly(Exception):
+    """The target is before the end of the backup. Recovery can be repeated with a later one."""
 
 
 class LogEnds(Exception):
@@ -291,8 +322,12 @@ class LogEnds(Exception):
         )
 
 
-def recover(**settings: str) -> None:
-    """Have PostgreSQL repeat the log up to a target, set the password, and end. Raises LogEnds."""
+def recover(**settings: str) -> Tuple[Optional[datetime], str]:
+    """Have PostgreSQL repeat the log up to a target, set the password, and end.
+
+    Return the time of the last write, and the position of the last record that it has read.
+    Raises LogEnds and TooEarly.
+    """
     # On trial there is no network. Otherwise the archive tells which timelines there are, too.
     archived = bool(wal.ARCHIVE) and not ON_TRIAL
     usual = {
@@ -314,7 +349,7 @@ def recover(**settings: str) -> None:
     ]
     command = (program("postgres"), "--single", "-D", str(DATABASE), *options, "postgres")
     password = os.environ["SUPERUSER_PASSWORD"].replace("'", "''")
-    pipe, last, position, ends = subprocess.PIPE, None, "", False
+    pipe, last, position, ends, is_early = subprocess.PIPE, None, "", False, False
     with subprocess.Popen(
         command, stdin=pipe, stdout=subprocess.DEVNULL, stderr=pipe, text=True
     ) as server:
@@ -330,10 +365,14 @@ def recover(**settings: str) -> None:
             if LAST_RECORD in line:
                 position = line.partition(LAST_RECORD)[2].split()[0]
             ends = ends or LOG_ENDS in line
+            is_early = is_early or TOO_EARLY in line
     if ends:
         raise LogEnds(last, position)
+    if is_early:
+        raise TooEarly
     if server.returncode:
         sys.exit("nothing was restored: PostgreSQL tells why")
+    return last, position
 
 
 def main(*words: str) -> None:

@@ -21,9 +21,21 @@ import zlib
 from datetime import datetime, timezone
 from pathlib import Path
 from shlex import quote
-from typing import Callable, Dict, List, NamedTuple, Optional, Sequence, Set, Tuple
+from typing import Callable, Dict, Iterator, List, NamedTuple, Optional, Sequence, Set, Tuple
 
-from wal_rules import Refused, Segment, adds_to, continues, number_at, timeline_at
+from wal_rules import (
+    PAGE,
+    Record,
+    Refused,
+    Segment,
+    adds_to,
+    continues,
+    is_all_one_record,
+    lsn,
+    number_at,
+    offset,
+    timeline_at,
+)
 
 ARCHIVE = os.environ.get("WAL_ARCHIVE", "")
 OPTIONS = os.environ.get("WAL_ARCHIVE_OPTIONS", "")
@@ -53,6 +65,9 @@ followed by a write: so it is known that nothing is missing before."""
 TIME = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)(?:\.(\d+))?(?: UTC|\+00)")
 ENDED = re.compile(r"desc: (COMMIT|ABORT)")
 """The records at which recovery can stop for a time, as pg_waldump prints them."""
+RECORD = re.compile(
+    r"rmgr: [^:]+:[^:]+: +\d+, lsn: (\S+), prev (\S+), desc: (COMMIT|ABORT|PREPARE )?"
+)
 
 
 def archive_command(service: str) -> str:
@@ -329,13 +344,33 @@ class Archive(NamedTuple):
         """Return the times of the transactions that end in a segment."""
         return self._times(segment, ENDED, "--rmgr=Transaction")
 
+    def records(self, segments: Sequence[Segment]) -> Iterator[Record]:
+        """Yield the records of segments that follow each other, as far as they can be read."""
+        files: List[Path] = []
+        for index, segment in enumerate(segments):
+            # A record can end in a later segment. pg_waldump wants one timeline in all names.
+            while len(files) < 2 or is_all_one_record(_first_page(files[-1])):
+                following = segments[index + len(files) :]
+                file = self._fetch(following[0].name) if following else None
+                if file is None:
+                    break
+                files.append(file.replace(file.with_name(Segment(1, following[0].number).name)))
+            if not files:
+                return
+            for line in _dump(str(files[0]), str(files[-1])):
+                found = RECORD.match(line)
+                if found and number_at(offset(found[1])) == segment.number:
+                    time = read_time(line) if found[3] else None
+                    yield Record(offset(found[1]), offset(found[2]), time, found[3] == "PREPARE ")
+            files.pop(0).unlink()
+
     @property
     def _folder(self) -> str:
         return f"{self.service}-{self.system}"
 
     def _began(self, timeline: int, position: int) -> Optional[datetime]:
         """Return the first time on a timeline that begins at that position."""
-        start = "--start={:X}/{:X}".format(*divmod(position, 1 << 32))
+        start = f"--start={lsn(position)}"
         return next(iter(self._times(Segment(timeline, number_at(position)), TIME, start)), None)
 
     def _times(self, segment: Segment, kind: "re.Pattern[str]", option: str) -> List[datetime]:
@@ -343,13 +378,7 @@ class Archive(NamedTuple):
         file = self._fetch(segment.name)
         if file is None:
             return []
-        command = (f"{os.environ['POSTGRES_BIN']}/pg_waldump", option, str(file))
-        # Its exit code tells nothing: it fails at a record that goes on in the next segment.
-        with subprocess.Popen(
-            command, stdout=subprocess.PIPE, errors="replace", env={**os.environ, "TZ": "UTC"}
-        ) as dump:
-            assert dump.stdout is not None
-            times = [read_time(line) for line in dump.stdout if kind.search(line)]
+        times = [read_time(line) for line in _dump(option, str(file)) if kind.search(line)]
         file.unlink()
         return [each for each in times if each]
 
@@ -370,6 +399,22 @@ class Archive(NamedTuple):
         program = str(Path(__file__).with_name("wal_store.py"))
         command = (*python, program, action, *shlex.split(OPTIONS), ARCHIVE, self._folder)
         return _run(command, text, seconds, (0,)).stdout
+
+
+def _dump(*words: str) -> Iterator[str]:
+    """Yield the lines of pg_waldump. Its exit code tells nothing: it fails at a record that goes on
+    in the next segment."""
+    command = (f"{os.environ['POSTGRES_BIN']}/pg_waldump", *words)
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, errors="replace", env={**os.environ, "TZ": "UTC"}
+    ) as dump:
+        assert dump.stdout is not None
+        yield from dump.stdout
+
+
+def _first_page(file: Path) -> bytes:
+    with file.open("rb") as segment:
+        return segment.read(PAGE)
 
 
 def _has_bytes(file: Path) -> bool:

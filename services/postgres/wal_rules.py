@@ -8,7 +8,18 @@ import re
 import struct
 from datetime import datetime, timedelta
 from functools import partial
-from typing import Any, Callable, Collection, Dict, List, Mapping, NamedTuple, Optional, Sequence
+from typing import (
+    Any,
+    Callable,
+    Collection,
+    Dict,
+    Iterable,
+    List,
+    Mapping,
+    NamedTuple,
+    Optional,
+    Sequence,
+)
 
 SEGMENT_MB = 16
 PER_LOG = (1 << 32) // (SEGMENT_MB << 20)
@@ -47,6 +58,24 @@ Commits = Callable[[Segment], Sequence[datetime]]
 """Returns the times of the transactions that end in a segment of the archive."""
 
 
+class Record(NamedTuple):
+    """A record of WAL. It has a `time` if it ends a transaction, or `prepares` one."""
+
+    position: int
+    previous: int
+    time: Optional[datetime] = None
+    prepares: bool = False
+
+
+class Stop(NamedTuple):
+    """The positions of the `last` commit up to a time, and of the first `later` one, if there are
+    such. `reached` is the latest time of the commits up to these."""
+
+    last: Optional[int]
+    later: Optional[int]
+    reached: Optional[datetime]
+
+
 class Switch(NamedTuple):
     """A line of a history file: where a timeline was left, and why."""
 
@@ -67,6 +96,17 @@ def offset(position: str) -> int:
     """Return the bytes before a position in the log, such as 0/3000028."""
     high, low = (int(half, 16) for half in position.split("/"))
     return (high << 32) + low
+
+
+def lsn(position: int) -> str:
+    """Return a position as PostgreSQL writes it."""
+    return "{:X}/{:X}".format(*divmod(position, 1 << 32))
+
+
+def is_all_one_record(beginning: bytes) -> bool:
+    """Return whether a record from before the segment with that beginning goes on after it."""
+    room = (SEGMENT_MB << 20) // PAGE * (PAGE - SHORT_HEADER) - (LONG_HEADER - SHORT_HEADER)
+    return len(beginning) >= PAGE_BEGINS.size and PAGE_BEGINS.unpack_from(beginning)[4] > room
 
 
 def number_at(position: int) -> int:
@@ -267,11 +307,9 @@ def require_reached(
         )
 
     read_by_recovery = partial(_in_history, begins)
-    present, first = set(archived), number_at(position)
-    end = first
-    while read_by_recovery(end) in present:
-        end += 1
-    last = _last_commit([read_by_recovery(number) for number in range(first, end)], commits)
+    present, segments = set(archived), unbroken(position, begins, archived)
+    end = number_at(position) + len(segments)
+    last = _last_commit(segments, commits)
     if last is not None and last >= wanted:
         return
     way = f"Use --time {last.isoformat()} or earlier" if last else "Leave out --time"
@@ -284,6 +322,62 @@ def require_reached(
         f"the WAL archive does not reach that time. {way}, or wait until the leader has archived"
         " more: its `holdfast logs` tell what hinders it"
     )
+
+
+def unbroken(
+    position: int, begins: Mapping[int, int], archived: Collection[Segment]
+) -> List[Segment]:
+    """Return the segments that recovery reads from that position, up to the first missing one."""
+    present, found = set(archived), []
+    number = number_at(position)
+    while (segment := _in_history(begins, number)) in present:
+        found.append(segment)
+        number += 1
+    return found
+
+
+def stop_for(
+    wanted: datetime,
+    position: int,
+    segments: Sequence[Segment],
+    commits: Commits,
+    records: Callable[[Sequence[Segment]], Iterable[Record]],
+) -> Stop:
+    """Return where recovery must end for that time. The backup begins at that `position`.
+
+    `segments` are the `unbroken` ones. Only a few are read: `commits` finds those near the time,
+    but misses a commit that lies across two. `records` returns all records of some segments.
+    The log ends where a record is missing, because that one may be a commit.
+    """
+    low, high = 0, len(segments)
+    while low < high:
+        middle = (low + high) // 2
+        time = _last_commit(segments[low : middle + 1], commits)
+        low, high = (low, middle) if time and time > wanted else (middle + 1, high)
+    first = next((index for index in reversed(range(low)) if commits(segments[index])), 0)
+
+    last: Optional[int] = None
+    previous: Optional[int] = None
+    reached: Optional[datetime] = None
+    for record in records(segments[first:]):
+        if previous is None:
+            is_next = record.position <= position or (
+                first > 0 and number_at(record.position) == segments[first].number
+            )
+        else:
+            is_next = record.previous == previous
+        if not is_next:
+            break
+        previous = record.position
+        if record.time is None or record.position < position:
+            continue
+        if record.time <= wanted:
+            last = record.position
+        if not record.prepares:
+            reached = max(record.time, reached or record.time)
+            if record.time > wanted:
+                return Stop(last, record.position, reached)
+    return Stop(last, None, reached)
 
 
 def written_at(began: datetime, archived: Sequence[Segment], commits: Commits) -> Segment:

@@ -40,13 +40,7 @@ class Database:
         self.variables: dict[str, str] = {}
         self.data.mkdir(parents=True)
         self.archive.mkdir()
-        for program in (
-            "member.py",
-            "backups.py",
-            "wal.py",
-            "wal_rules.py",
-            "../shared/instance.py",
-        ):
+        for program in (*SERVICE.glob("*.py"), "../shared/instance.py"):
             shutil.copy(SERVICE / program, self.sandbox)
         if USER:
             subprocess.run(("chown", "--recursive", USER, folder), check=True)
@@ -218,6 +212,85 @@ def test_a_log_that_ends_too_early_is_told_and_not_taken_for_all(database: Datab
     assert f"lacks segment {middle}" in database.refusal(words[-1])
     with pytest.raises(RuntimeError, match="nothing after that time"):
         database.restore(words[-1])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("commit", ["none", "plain", "across segments"])
+def test_a_time_before_drop_database_has_that_database(database: Database, commit: str) -> None:
+    """DROP DATABASE removes the files before it commits."""
+    database.restore()
+    database.sql("CREATE DATABASE shop")
+    shop = (BIN / "psql", "-XAtq", "-h", database.sandbox, "-U", "postgres", "shop", "-c")
+    database.run(*shop, "CREATE TABLE t AS SELECT 1 n")
+    former = database.backup, database.began, database.notes
+    database.backup = database.backup.with_name("shop.tar")
+    try:
+        database.back_up()
+        if commit == "plain":
+            database.run(*shop, "INSERT INTO t VALUES (2)")
+        if commit == "across segments":
+            left = "(16777216 - (pg_current_wal_insert_lsn() - '0/0') % 16777216)::int"
+            fill = f"pg_logical_emit_message(true, '', repeat('x', {left} / 2 - 50))"
+            database.run(
+                *shop,
+                # Subtransactions make the commit longer than what is left of the segment.
+                "DO $$ BEGIN INSERT INTO t VALUES (2); FOR i IN 1..100 LOOP BEGIN"
+                " UPDATE t SET n = t.n WHERE t.n = 2; EXCEPTION WHEN OTHERS THEN RAISE; END;"
+                f" END LOOP; WHILE {left} > 200 LOOP PERFORM {fill}; END LOOP; END $$",
+            )
+            assert int(database.sql(f"SELECT {left}")) > 15 << 20
+        before = database.sql("SELECT to_json(clock_timestamp())").strip('"')
+        database.sql("DROP DATABASE shop")
+        database.restore(before)
+        assert database.run(*shop, "TABLE t").split() == (["1"] if commit == "none" else ["1", "2"])
+    finally:
+        database.backup, database.began, database.notes = former
+
+
+@pytest.mark.slow
+def test_a_backup_of_a_standby_has_the_times_from_its_end(database: Database) -> None:
+    """Its WAL begins at an earlier checkpoint, so that commits lie within it."""
+    database.restore()
+    standby, own = database.sandbox / "second", ("-h", database.sandbox, "-U", "postgres")
+    database.run(BIN / "pg_basebackup", *own, "-D", standby, "-R", "-c", "fast", "--no-sync")
+    database.run(BIN / "pg_ctl", "start", "-w", "-D", standby, "-o", "-p 5433", "-l", "log2")
+    former, database.backup = database.backup, database.backup.with_name("second.tar")
+    try:
+        early = database.write("early")
+        database.write("late")
+        end = database.sql("SELECT pg_create_restore_point('after the last commit')")
+        database.sql("SELECT pg_switch_wal()")
+        replayed = f"SELECT pg_last_wal_replay_lsn() > '{end}'"
+        ask = (BIN / "psql", *own, "-p", "5433", "-XAtc", replayed)
+        wait_until("the standby has all", lambda: database.run(*ask) == "t\n")
+        database.run(BIN / "pg_ctl", "restart", "-w", "-D", standby, "-l", "log2")
+        with database.backup.open("wb") as copy:
+            options = ("-p", "5433", "-D", "-", "-Ft", "-X", "fetch", "-c", "fast")
+            database.run(BIN / "pg_basebackup", *own, *options, stdout=copy)
+        after = database.sql("SELECT to_json(clock_timestamp())").strip('"')
+        database.run(BIN / "pg_ctl", "stop", "-w", "-D", standby)
+        with pytest.raises(RuntimeError, match="the backup has changes from after that time"):
+            database.restore(early)
+        assert database.restore(after) == "early late"
+    finally:
+        database.backup = former
+        if (standby / "postmaster.pid").exists():
+            database.run(BIN / "pg_ctl", "stop", "-w", "-m", "immediate", "-D", standby)
+
+
+@pytest.mark.slow
+def test_the_last_commit_can_be_before_a_failover(database: Database) -> None:
+    database.restore()
+    database.write("old")
+    database.stop()
+    database.run("touch", database.data / "standby.signal")
+    database.start()
+    database.run(BIN / "pg_ctl", "promote", "-w", "-D", database.data)
+    idle = database.sql("SELECT to_json(clock_timestamp())").strip('"')
+    database.write("new")
+
+    assert database.restore(idle) == "old"
+    assert database.restore(database.write("again")) == "old again"
 
 
 @pytest.mark.slow

@@ -150,3 +150,22 @@ def test_nothing_goes_while_a_copy_and_its_original_share_the_archive():
 def test_what_a_restore_has_taken_back_is_no_other_database():
     minutes = {(1, 4): 1, (1, 5): 2, (1, 6): 40, (2, 5): 45, (3, 5): 50, (3, 6): 55}
     assert sharing(minutes, 3, "1\t0/5000100\tbefore\n") == ""
+
+
+@pytest.mark.parametrize(
+    ("minute", "unread", "last", "later"),
+    [(0, 0, None, 1), (5, 0, 5, 6), (9, 0, 9, None), (5, 5, 4, None), (1, 1, None, None)],
+)
+def test_recovery_stops_at_the_last_commit_and_passes_no_unread_record(minute, unread, last, later):
+    """Each segment has a commit at the minute of its number. Those of odd ones end in the next."""
+
+    def commits(segment):
+        return [] if segment.number % 2 else [at(segment.number)]
+
+    def records(segments):
+        numbers = (each.number for each in segments if each.number != unread)
+        return (wal_rules.Record(n << 24, (n - 1) << 24, at(n)) for n in numbers)
+
+    segments = [Segment(1, number) for number in range(1, 10)]
+    stop = wal_rules.stop_for(at(minute), 1 << 24, segments, commits, records)
+    assert (stop.last, stop.later) == (last and last << 24, later and later << 24)
