@@ -1,12 +1,11 @@
 """`holdfast backup list`, `show` and `delete`: what the repositories have."""
 
-import time
 from collections.abc import Iterator
 from typing import Any
 
 import click
 
-from holdfast_cli import output
+from holdfast_cli import clock, output
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import EXIT_TROUBLE, Failure, NotFound, Trouble
 from holdfast_cli.output import Shown
@@ -51,7 +50,7 @@ def _show_list(found: dict[str, Any]) -> None:
 
 
 def _show_table(backups: list[dict[str, Any]]) -> None:
-    now = time.time()
+    now = clock.now()
     headings = ("id", "backup", "run", "pod", "began", "age", "restorable", "repository")
     output.show_table(
         (*headings, "size", "method", "last"),
@@ -177,7 +176,7 @@ def delete_backup(api: Connection, id: str, yes_delete: str | None, yes_last: st
         raise click.UsageError(f"--yes-delete names {yes_delete!r}; nothing was deleted")
     if yes_delete is None and yes_last is None:
         found = listed_backup(api, id)
-        age = output.age(time.time() - found["at"])
+        age = output.age(clock.now() - found["at"])
         text = f"Backup {id} of {found['instance']} from {age} ago will be deleted for good."
         question = "To delete it, type its id"
         output.confirm_by_name(text, question, "id", id, f"--yes-delete {id}")

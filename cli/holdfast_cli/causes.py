@@ -1,11 +1,10 @@
 """Puts the causes of failures into words."""
 
-import time
 from typing import Any
 
 import click
 
-from holdfast_cli import output
+from holdfast_cli import clock, output
 
 RECENT_SECONDS = 24 * 3600.0
 """After so long a failure that is over is told only of an instance asked about by name."""
@@ -13,7 +12,7 @@ RECENT_SECONDS = 24 * 3600.0
 
 def told(cause: dict[str, Any]) -> str:
     """Return which task failed, when, how often, and why."""
-    now = time.time()
+    now = clock.now()
     ago = output.age(now - cause["at"])
     if cause["kind"] == "not_ready":
         return f"{cause['task']} has not been ready for {ago}: {cause['text']}"
@@ -37,6 +36,6 @@ def show(instance: dict[str, Any]) -> None:
 def in_one_line(instance: dict[str, Any]) -> str:
     """Return why an instance does not run as it should, or did not within the last day."""
     reason, cause = instance["reason"], instance.get("cause")
-    if reason or not cause or time.time() - cause["at"] > RECENT_SECONDS:
+    if reason or not cause or clock.now() - cause["at"] > RECENT_SECONDS:
         return reason or ""
     return f"runs again; {told(cause)}" if cause["over"] else told(cause)

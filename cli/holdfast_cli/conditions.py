@@ -2,14 +2,13 @@
 
 import shlex
 import textwrap
-import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 import click
 
-from holdfast_cli import output
+from holdfast_cli import clock, output
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import EXIT_ATTENTION, EXIT_TROUBLE, NotFound, Trouble
 
@@ -57,7 +56,7 @@ def lines(
         groups.setdefault((each["code"], each["severity"]), []).append(each)
     listed = Counter(each["code"] for each in body.get("conditions", ()))
     mildest = dict(groups.keys())  # the worst are listed first
-    now, width = body.get("at") or time.time(), width or output.console().width
+    now, width = body.get("at") or clock.now(), width or output.console().width
     for (code, severity), group in groups.items():
         shown = group[:most]
         more = len(group) - len(shown)

@@ -14,6 +14,7 @@ from urllib.parse import quote, urlsplit
 import click
 
 from holdfast import __version__
+from holdfast_cli import clock
 from holdfast_cli.errors import (
     Failure,
     ManyServices,
@@ -282,6 +283,7 @@ class Connection:
                     f"No scheduler answers at {self.url} ({_cause(error)}). Is it running?"
                     f"{tls} {self._access.elsewhere} Tasks keep running without it."
                 ) from None
+            clock.note(response.headers.get("Date"))
             yield response
 
     def _silent(self, method: str) -> Failure:

@@ -1,11 +1,10 @@
 """`holdfast maintenance`: prepares machines for planned maintenance."""
 
-import time
 from typing import Any
 
 import click
 
-from holdfast_cli import output
+from holdfast_cli import clock, output
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Failure, NotFound
 
@@ -50,7 +49,7 @@ def _show(body: dict[str, Any]) -> None:
 
 
 def _why(window: dict[str, Any]) -> str:
-    if window["accepted"] and window["end"] is not None and window["end"] < time.time():
+    if window["accepted"] and window["end"] is not None and window["end"] < clock.now():
         return (
             "its window is over; it counts as down until up to 3 min after it is off the schedule"
         )

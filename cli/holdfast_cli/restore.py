@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from holdfast_cli import output, watched
+from holdfast_cli import clock, output, watched
 from holdfast_cli.backup_list import backup_in, listed_backup, own_id
 from holdfast_cli.connection import READ_SECONDS, Connection, Reply
 from holdfast_cli.errors import Failure, Refused
@@ -94,7 +94,7 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     pod, pod_type = found["instance"], found["instance"].rpartition("-")[0]
     pods = api.get("definitions", "target").data["pods"]
     spec: Json = next((each for each in pods if each["type"] == pod_type), {})
-    as_of = f"as of {moment}" if moment else f"from {output.age(time.time() - found['at'])} ago"
+    as_of = f"as of {moment}" if moment else f"from {output.age(clock.now() - found['at'])} ago"
     data = _effect(spec, as_of)
     manifest: Json = found.get("manifest") or {}
     saved = {each["path"] for each in manifest.get("volumes", ())}
