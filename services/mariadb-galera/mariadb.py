@@ -382,6 +382,12 @@ def ready() -> None:
         folder = os.open(FIRST.parent, os.O_RDONLY)
         os.fsync(folder)
         os.close(folder)
+    # A donor or a backup is desynced, too, but ends that by itself and leaves the variable alone.
+    if (
+        not state.synced
+        and ask("SHOW GLOBAL VARIABLES LIKE 'wsrep_desync'")["wsrep_desync"] == "ON"
+    ):
+        instance.fail("is desynced, and may lag. End that there with SET GLOBAL wsrep_desync=OFF")
 
 
 def alive() -> None:
