@@ -96,11 +96,12 @@ def test_long_names_are_shortened_for_galera_and_stay_distinct(server: ModuleTyp
     assert [len(name) for name in names] == [32, 32]
 
 
-def test_a_server_is_not_ready_while_an_operator_has_desynced_it(server, monkeypatch):
+def test_a_server_is_not_ready_while_an_operator_has_desynced_it(server, monkeypatch, capsys):
     told = {"wsrep_desync": "OFF"}
     monkeypatch.setattr(server, "own_state", lambda: server.State(0, CLUSTER, serves=True))
     monkeypatch.setattr(server, "ask", lambda statement: told)
     server.ready()  # a donor
     told["wsrep_desync"] = "ON"
-    with pytest.raises(SystemExit, match="SET GLOBAL wsrep_desync=OFF"):
+    with pytest.raises(SystemExit):
         server.ready()
+    assert "SET GLOBAL wsrep_desync=OFF" in capsys.readouterr().err
