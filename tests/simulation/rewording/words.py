@@ -29,6 +29,7 @@ NOT_MESSAGES = {
     "_START_OF_0_1_0": "the shell command of a released executor",
     "_START_OF_0_2_0": "the shell command of a released executor",
     "exit 1": "the readiness check of a paused task",
+    "of ": "a part of the stored label of an incident's subject",
     "Not Found": "the text of Starlette",
 }
 """Names of constants, and literals, that look like sentences, each with what it is instead."""

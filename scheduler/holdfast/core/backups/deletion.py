@@ -18,9 +18,6 @@ from holdfast.service.model import backup_task
 DELETING_SECONDS = 900.0
 """So long after its deletion began, a listing may still have a backup."""
 
-FROM = " is being deleted from "
-"""In the journal, the repository follows these words. Releases before 0.6.0 named none."""
-
 
 def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
     """Return the text for the journal; the API deletes the backup after that is stored. If that
@@ -43,17 +40,15 @@ def delete_backup(ledger: Ledger, command: DeleteBackup) -> str:
     known = ledger.results.get((backup_task(backup.name), backup.instance))
     if known and known.good and known.good.run == backup.run:  # so that nobody misses it
         ledger.put_results(replace(known, good=replace(known.good, backup_id="")))
-    return f"Backup {backup.id} of {backup.instance}{FROM}{backup.repository}"
+    return f"Backup {backup.id} of {backup.instance} is being deleted from {backup.repository}"
 
 
-def being_deleted(ledger: Ledger, backups: Iterable[tuple[str | None, str]], now: float) -> str:
-    """Return why one of these backups cannot be used; "" if all can. Each is a repository, or None
-    for any, and an id."""
-    for repository, id_ in backups:
+def being_deleted(ledger: Ledger, ids: Iterable[str], now: float) -> str:
+    """Return why one of these backups cannot be used; "" if all can. The journal has the id of a
+    command, but not its repository: so a copy with that id counts, too."""
+    for id_ in ids:
         for entry in reversed(_deletions(ledger, id_)):
-            of = entry.text.partition(FROM)[2]
-            is_meant = not of or repository in (None, of)
-            if is_meant and abs(now - entry.at) < DELETING_SECONDS:  # clocks may differ
+            if abs(now - entry.at) < DELETING_SECONDS:  # clocks may differ
                 minutes = ceil((entry.at + DELETING_SECONDS - now) / 60)
                 return (
                     f"backup {id_} is being deleted. Choose another one from `holdfast backup"
@@ -65,13 +60,13 @@ def being_deleted(ledger: Ledger, backups: Iterable[tuple[str | None, str]], now
 
 def _deletions(ledger: Ledger, id_: str) -> list[Entry]:
     """Return the accepted commands to delete the backup that have not failed, the oldest first."""
-    subject = " ".join(DeleteBackup(id_).subject())
+    subject = " ".join(DeleteBackup(id_).subject()).split()
     failure = " ".join(DeleteBackup(id_, failure="any").words())
     accepted: list[Entry] = []
     for entry in ledger.journal.entries:
         if entry.what == failure:
             del accepted[-1:]  # an earlier one may be what holds the lock
-        elif entry.what.partition(" with ")[0] == subject:
+        elif entry.what.split()[: len(subject)] == subject:
             accepted += [entry] if entry.status == STORED_STATUS[Outcome.DONE] else []
     return accepted
 

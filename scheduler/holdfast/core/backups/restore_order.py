@@ -70,8 +70,7 @@ class RestoreOrders:
         choice = in_place(
             ledger.service, first, found, command.time, command.force, ledger.framework.all, now
         )
-        chosen = [(each.repository, each.id) for each in choice.backups.values()]
-        if why := being_deleted(ledger, chosen, now):
+        if why := being_deleted(ledger, (each.id for each in choice.backups.values()), now):
             raise CannotRestore(why)
         spec = choice.pod
         if command.all != (spec.type if spec.min_serving_copies is not None else ""):

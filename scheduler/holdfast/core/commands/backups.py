@@ -72,7 +72,7 @@ def verify_backup(ledger: Ledger, command: ev.VerifyBackup, now: float) -> str:
             f"svc.yml has no backup {backup} of {name}, so no instance can test it. Nothing was"
             " changed"
         )
-    if why := being_deleted(ledger, [(ledger.service.backups[task][1].repository, snapshot)], now):
+    if why := being_deleted(ledger, [snapshot], now):
         raise Conflict(f"Nothing was changed: {why}")
     pod = ledger.pods.get(name)
     known = pod.task(task) if pod is not None else None

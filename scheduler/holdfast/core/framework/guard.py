@@ -52,7 +52,7 @@ def cannot_be_hosted(
 
 def source_is_going(ledgers: Mapping[str, Ledger], order: DefineService, now: float) -> str | None:
     """Return why a new service cannot begin with its backups; None when it can."""
-    ids = [(None, source.snapshot) for source in order.sources.values()]
+    ids = [source.snapshot for source in order.sources.values()]
     why = next(filter(None, (being_deleted(each, ids, now) for each in ledgers.values())), None)
     return why and f"Nothing was changed: {why}"
 

@@ -189,8 +189,7 @@ def test_a_deletion_counts_while_it_can_last_also_if_a_second_one_fails():
     assert "If that still has it in 3 min" in world.answer
 
 
-def test_a_deletion_that_names_no_repository_counts_for_all():
-    """That is how 0.5.0 has journalled it."""
+def test_a_deletion_that_release_0_5_0_has_journalled_counts():
     world = tasks.deployed(tasks.service(count=1))
     what, text = f"backup delete {ID} with instance", f"Backup {ID} of db-0 is being deleted"
     world.core.ledger.journal.entries.append(Entry(99, world.now, "", what, 200, text))
@@ -198,12 +197,11 @@ def test_a_deletion_that_names_no_repository_counts_for_all():
 
 
 @pytest.mark.parametrize("by_former_leader", [False, True])
-@pytest.mark.parametrize("why", ["it failed", "it is long ago", "it was of a copy", "refused"])
+@pytest.mark.parametrize("why", ["it failed", "it is long ago", "refused"])
 def test_a_backup_that_is_there_after_a_deletion_can_be_restored(why, by_former_leader):
     world = tasks.deployed(tasks.service(count=1))
-    deleted = replace(saved(ID), repository="former" if why == "it was of a copy" else "archive")
     last, status = ("", 409) if why == "refused" else ("db-0", 200)
-    assert delete(world, listed(deleted), last) == status
+    assert delete(world, listed(saved(ID)), last) == status
     if why == "it failed":
         world.order(ev.Verb.BACKUP_DELETE, ID, failure="locked")
     if why == "it is long ago":
