@@ -7,6 +7,7 @@ import pytest
 from cryptography import x509
 
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_RECORDS
+from holdfast_cli.errors import EXIT_ATTENTION
 from holdfast_playground.checker.etcd import EtcdStore
 from holdfast_playground.checker.load import PREFIX, Load
 from holdfast_playground.cluster import ClusterSpec, running
@@ -22,6 +23,9 @@ pytestmark = pytest.mark.timeout(900)
 
 CHANGING = {"ACCEPT", "KILL", "SHUTDOWN", "TEARDOWN"}
 """The calls that launch or stop tasks, or change reservations and volumes."""
+
+FIRST_WITH_CONDITIONS = 5
+"""The format of the first release whose `health` has an exit code for warnings."""
 
 
 @pytest.fixture(
@@ -178,7 +182,10 @@ class Upgrade:
         assert service.holdfast("pod", "list", using=old).split() == ["node-0", "node-1"]
         assert "COMPLETE" in service.holdfast("plan", "show", "deploy", using=old)
         assert self.replaced.name in service.holdfast("volumes", "list", using=old)
-        service.holdfast("health", using=old)
+        if self.release.format >= FIRST_WITH_CONDITIONS:  # node-1 was replaced with empty volumes
+            assert "not-restored" in service.holdfast("health", using=old, code=EXIT_ATTENTION)
+        else:
+            service.holdfast("health", using=old)
         assert "node-1" in service.holdfast("pod", "status", using=old)
         if self.backups:
             value = service.holdfast("exec", "node-0", "server", "--", "cat", "data/value")

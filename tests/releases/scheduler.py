@@ -147,7 +147,7 @@ class Service:
         answer.raise_for_status()
         return answer.json()
 
-    def holdfast(self, *words, using=None):
+    def holdfast(self, *words, using=None, code=0):
         """Run the command line of its scheduler's release, or of another; return the output."""
         programs = (using or self.scheduler.installation).bin
         done = subprocess.run(
@@ -159,7 +159,7 @@ class Service:
             text=True,
             timeout=PATIENCE,
         )
-        assert done.returncode == 0, f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
+        assert done.returncode == code, f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
         return done.stdout
 
     def instances(self):
