@@ -141,6 +141,7 @@ def _deploying(user):
         "late-0 was refused a place",
         lambda: user.scheduler.ask("GET", "/v1/explain/late-0").json()["agents"].get("host-4"),
     )
+    user.holdfast("health --json")  # first: after 30 s late-0 is stalled, and that exits with 6
     user.read_api()
     user.read_all(READS, PATHS, tables=False)
     user.holdfast("explain")
