@@ -175,12 +175,7 @@ def forget_pause() -> None:
     except (FileNotFoundError, ValueError):  # Patroni reads no pause from it either
         return
     if settings.pop("pause", None):
-        changed = SAVED_SETTINGS.with_suffix(".new")
-        with changed.open("w") as file:
-            json.dump(settings, file)
-            file.flush()
-            os.fsync(file.fileno())
-        changed.replace(SAVED_SETTINGS)
+        wal.replace_file(SAVED_SETTINGS, json.dumps(settings).encode())
         say("Patroni was paused when this data was saved. That pause is not restored")
 
 

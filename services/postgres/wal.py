@@ -129,7 +129,7 @@ def reserve_timelines(database: Path, source: "Archive") -> None:
     """Have the next promotion skip the timelines of the archive. Raises Unreachable."""
     for timeline in source.histories(own_history(database)[0]):
         if not _history_file(database, timeline).exists():
-            _replace(_history_file(database, timeline), RESERVED)
+            replace_file(_history_file(database, timeline), RESERVED)
 
 
 def drop_reservations(database: Path) -> None:
@@ -144,10 +144,11 @@ def date_restore(database: Path) -> None:
     """Add the time to the reason in the history: two restores of one backup must differ."""
     timeline, text = own_history(database)
     dated = f"{text.rstrip()}, restored at {datetime.now(timezone.utc).isoformat()}\n"
-    _replace(_history_file(database, timeline), dated.encode())
+    replace_file(_history_file(database, timeline), dated.encode())
 
 
-def _replace(file: Path, content: bytes) -> None:
+def replace_file(file: Path, content: bytes) -> None:
+    """Write a file whole or not at all."""
     partial = file.with_name("holdfast.tmp")
     with partial.open("wb") as copy:
         copy.write(content)
