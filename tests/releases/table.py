@@ -28,6 +28,7 @@ RELEASES = (
     Release("0.3.0", "ff40fc4e95c6933137079ada7783057386e4d209", 3),
     Release("0.4.0", "cdc8d040591cce9b32b02cc922a37ab0c1e92362", 4),
     Release("0.5.0", "d7bd96e8154ef4e00ea5eb4ece1def173ec81e9a", 5),
+    Release("0.6.0", "36eb3388b060ea69db28d386eb5a4c58117a2ebf", 5),
 )
 """Oldest first."""
 
