@@ -55,8 +55,18 @@ def test_swap_counts_only_if_the_kernel_would_use_it(monkeypatch, file, text, is
 
 def test_the_threads_of_restic_go_by_the_memory_and_not_by_the_cores(monkeypatch):
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(16))
-    assert [memory.bounds(mb, None)["GOMAXPROCS"] for mb in (64, 256, 1024)] == ["2", "2", "8"]
+    threads = [memory.bounds(mb, mb * MB)["GOMAXPROCS"] for mb in (64, 256, 1024)]
+    assert threads == ["2", "2", "8"]
     assert int(memory.bounds(256, 200 * MB)["GOMEMLIMIT"]) < 200 * MB
+
+
+@pytest.mark.parametrize(
+    ("cores", "room", "threads"),
+    [(2, 383 * MB, "2"), (2, 384 * MB, "4"), (2, None, "4"), (1, None, "2"), (16, 8000 * MB, "4")],
+)
+def test_restic_gets_spare_threads_only_with_ample_memory(monkeypatch, cores, room, threads):
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(cores))
+    assert memory.bounds(256, room)["GOMAXPROCS"] == threads
 
 
 @pytest.fixture

@@ -25,6 +25,10 @@ NO_LIMIT = 1 << 60
 MB_PER_THREAD = 128
 """restic has workers for each thread, and each of them has buffers."""
 
+AMPLE, THREADS_IF_AMPLE = 384 * MB, 4
+"""With so much free memory, restic gets at least so many threads. With only two, its stages wait
+for each other while a core is idle."""
+
 HEAP_SHARE = 0.6
 """The part of the free memory at which restic collects its garbage without a pause."""
 
@@ -101,7 +105,10 @@ def container(proc: str = "/proc/self") -> Container | None:
 
 def bounds(memory_mb: float, room: int | None) -> dict[str, str]:
     """Return the variables that bound restic. By itself it goes by the cores of the machine."""
-    threads = min(len(os.sched_getaffinity(0)), max(2, int(memory_mb // MB_PER_THREAD)))
+    cores = len(os.sched_getaffinity(0))
+    threads = min(cores, max(2, int(memory_mb // MB_PER_THREAD)))
+    if room is None or room >= AMPLE:
+        threads = max(threads, min(2 * cores, THREADS_IF_AMPLE))
     found = {"GOMAXPROCS": str(threads)}
     if room is not None:
         found["GOMEMLIMIT"] = str(max(int(room * HEAP_SHARE), 32 * MB))
