@@ -16,13 +16,15 @@ Json = Mapping[str, Any]
 
 class Reports:
     """`use` and `states` are by volume id. `failing` has the output of failing checks by the name
-    of the task and their kind. The executors of the `silent` pod instances report nothing.
+    of the task and their kind, `warnings` their warnings by the id of the task. The executors of
+    the `silent` pod instances report nothing.
     In the place of the `emptied` volumes there is an empty folder."""
 
     def __init__(self) -> None:
         self.use: dict[str, VolumeUse] = {}
         self.states: dict[str, VolumeState] = {}
         self.failing: dict[tuple[str, str], str] = {}
+        self.warnings: dict[str, str] = {}
         self.emptied: set[str] = set()
         self.silent: set[str] = set()
         self._next = 0.0
@@ -42,7 +44,7 @@ class Reports:
                 volumes |= {id_: self._state(id_) for id_ in ids}
                 kinds = {READINESS: "check", HEALTH: "health_check"}
                 checks[info["task_id"]["value"]] = {
-                    kind: self._check(info["name"], kind) for kind in kinds if kinds[kind] in info
+                    kind: self._check(info, kind) for kind in kinds if kinds[kind] in info
                 }
         return Report(use, volumes, {id_: states for id_, states in checks.items() if states})
 
@@ -51,9 +53,10 @@ class Reports:
         usual = VolumeState(inodes=1000, inodes_free=900, has_files=int(id_ not in self.emptied))
         return self.states.get(id_, usual)._replace(disk=use.disk, free=use.free)
 
-    def _check(self, name: str, kind: str) -> CheckState:
-        output = self.failing.get((name, kind))
-        return CheckState() if output is None else CheckState(failing_for=20.0, output=output)
+    def _check(self, info: Json, kind: str) -> CheckState:
+        output = self.failing.get((info["name"], kind))
+        state = CheckState(warnings=self.warnings.get(info["task_id"]["value"], ""))
+        return state if output is None else state._replace(failing_for=20.0, output=output)
 
     def keep(self, events: Iterable[ev.Event]) -> None:
         """The use that a test has told stays so."""

@@ -23,7 +23,8 @@ class CheckRunner:
 
     None means no exit code: the command did not start, or timed out. `pause` returns the seconds
     until the next run, given those that the last one took. `last` is the time of the last result,
-    and `due` that by which the next one should be there.
+    and `due` that by which the next one should be there. `on_warnings` gets the warnings of each
+    run that has ended by itself.
     """
 
     def __init__(
@@ -32,12 +33,14 @@ class CheckRunner:
         check: CommandCheck,
         run: CheckRun,
         on_result: Callable[[int | None, str], None],
+        on_warnings: Callable[[str], None],
         pause: Callable[[float], float],
     ) -> None:
         self._reactor = reactor
         self._check = check
         self._run = run
         self._on_result = on_result
+        self._on_warnings = on_warnings
         self._pause = pause
         self._began = self.last = reactor.now()
         self.due = self.last + check.delay + (check.timeout or USUAL_TIMEOUT)
@@ -74,6 +77,7 @@ class CheckRunner:
         elif result is not None and result.code is None:
             self._on_result(None, result.explanation)
         elif result is not None:
+            self._on_warnings(result.warnings)
             if result.code and _REFUSED.search(said) and (where := port_users.listening()):
                 said += f"; the instance listens at {where}"
             self._on_result(result.code, f"exit code {result.code}: {said}")

@@ -7,6 +7,7 @@ that has passed slows down. No I/O, no clock.
 
 from __future__ import annotations
 
+import re
 from typing import Any, Mapping, NamedTuple
 
 from holdfast_executor.contract.report import HEALTH, READINESS
@@ -20,6 +21,8 @@ REST = 10
 RAMP = 6
 """A readiness check that has passed once pauses for CALM_SECONDS, or REST times as long as it runs
 up to CALMEST_SECONDS. But never for more than a RAMPth of the time since its result changed."""
+
+_NUMBER = re.compile(r"\d+(\.\d+)?")
 
 
 class CheckError(ValueError):
@@ -155,6 +158,19 @@ def readiness_pause(interval: float, streak: Streak | None, now: float, took: fl
         return interval
     calm = max(CALM_SECONDS, min(REST * took, CALMEST_SECONDS))
     return max(interval, min(calm, (now - streak.began) / RAMP))
+
+
+class Warnings(NamedTuple):
+    """The warnings of the last run of a check, a line each. Each run `since` then has had some."""
+
+    lines: str = ""
+    since: float = 0.0
+
+
+def on_warnings(before: Warnings, now: float, lines: str) -> tuple[Warnings, bool]:
+    """Return the warnings after a run, and whether more than their numbers has changed."""
+    is_news = _NUMBER.sub("0", lines) != _NUMBER.sub("0", before.lines)
+    return Warnings(lines, before.since if before.lines else now), is_news
 
 
 def health_check_of(task: Mapping[str, Any]) -> tuple[CommandCheck, HealthPolicy] | None:

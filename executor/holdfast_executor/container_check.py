@@ -12,11 +12,11 @@ import json
 import os
 from typing import Callable, Mapping
 
+from holdfast_executor.check_output import CheckOutput
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.connection import Post
 from holdfast_executor.nested import wait_for_debug
 from holdfast_executor.operator_api import AGENT_BUSY, Message, OperatorApi, call_of
-from holdfast_executor.output import TAIL_SIZE, telling_line
 from holdfast_executor.runner import CheckResult, Exit
 from holdfast_executor.stream import RecordParser, StreamError
 
@@ -39,7 +39,7 @@ class ContainerCheck:
         self._id: Message = {}
         self._session: Post | None = None
         self._records = RecordParser()
-        self._tail = b""
+        self._output = CheckOutput()
         self._refusal = b""
         self._on_done: Done = lambda result: None
 
@@ -47,7 +47,8 @@ class ContainerCheck:
         self._on_done = on_done
         self._id = {"value": f"check-{os.urandom(8).hex()}", "parent": self._parent}
         self._records = RecordParser()
-        self._tail = self._refusal = b""
+        self._output = CheckOutput()
+        self._refusal = b""
         call = call_of(
             "LAUNCH_NESTED_CONTAINER_SESSION", container_id=self._id, command=self._command
         )
@@ -66,10 +67,10 @@ class ContainerCheck:
             return
         try:
             for record in self._records.feed(body):
-                data = json.loads(record).get("data", {}).get("data", "")
-                self._tail = (self._tail + base64.b64decode(data))[-TAIL_SIZE:]
+                data = json.loads(record).get("data", {})
+                self._output.add(base64.b64decode(data.get("data", "")), data.get("type", ""))
         except (StreamError, ValueError) as error:
-            self._tail = f"cannot read its output: {error}".encode()
+            self._output.add(f"\ncannot read its output: {error}\n".encode())
 
     def _on_end(self, status: int | None, error: str | None) -> None:
         self._session = None
@@ -88,7 +89,7 @@ class ContainerCheck:
         if exited is None or exited.code is None:
             self._on_done(None)
         else:
-            self._on_done(CheckResult(exited.code, telling_line(self._tail)))
+            self._on_done(self._output.result(exited.code))
 
 
 def command_info(

@@ -9,6 +9,7 @@ from typing import Callable
 
 from holdfast_executor import proctree
 from holdfast_executor.attached_process import AttachedProcess
+from holdfast_executor.check_output import CheckOutput
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.contract import ENV_ATTACHED
 from holdfast_executor.contract.causes import OUT_OF_MEMORY
@@ -188,7 +189,8 @@ class _ProcessCheck:
         self._pid: int | None = None
 
     def start(self, on_done: Callable[[CheckResult | None], None]) -> None:
-        pump = Pump(self._reactor, None)
+        output = CheckOutput()
+        pump = Pump(self._reactor, output.add)
         arguments = self._check.arguments or shell(self._check.command)
         environment = {**self._plan.environment, **self._check.environment}
         try:
@@ -198,16 +200,15 @@ class _ProcessCheck:
             return
         self._pid = pid
         self._groups[pid] = self._plan.mark
-        self._reactor.on_exit(pid, lambda status: self._on_exit(pid, pump, status, on_done))
 
-    def _on_exit(
-        self, pid: int, pump: Pump, status: int, on_done: Callable[[CheckResult | None], None]
-    ) -> None:
-        self._pid = None
-        signal_group(pid, signal.SIGKILL)
-        self._groups.pop(pid, None)
-        pump.finish()
-        on_done(CheckResult(exit_code(status), pump.telling_line()))
+        def on_exit(status: int) -> None:
+            self._pid = None
+            signal_group(pid, signal.SIGKILL)
+            self._groups.pop(pid, None)
+            pump.finish()
+            on_done(output.result(exit_code(status)))
+
+        self._reactor.on_exit(pid, on_exit)
 
     def kill(self) -> None:
         """Kill the command with all its descendants, also in other process groups."""

@@ -1,4 +1,4 @@
-"""Tells the scheduler of volumes and checks: once a minute, and when a check's verdict changes."""
+"""Tells the scheduler of volumes and checks: once a minute, and when a check has news."""
 
 from __future__ import annotations
 
@@ -10,6 +10,9 @@ from holdfast_executor.volumes.meter import VolumeMeter, measured_volumes
 
 PATIENCE_SECONDS = 5.0
 """A report waits so long for measurements. Those that take longer are sent when they are over."""
+
+SOON_SECONDS = 5.0
+"""Warnings that keep changing cause one report in so many seconds."""
 
 
 class Reporter:
@@ -29,6 +32,8 @@ class Reporter:
         self._send = send
         self._meters: dict[str, VolumeMeter] = {}
         self._waiting: Timer | None = None
+        self._is_soon_due = False
+        self._next_soon = 0.0
 
     def start(self, sandbox: str, executor: Mapping[str, Any]) -> None:
         """Measure the persistent volumes of an ExecutorInfo from now on."""
@@ -47,6 +52,17 @@ class Reporter:
         )
         if report.volumes or report.checks:
             self._send(encode(report))
+
+    def send_soon(self) -> None:
+        """Send a report at once, or SOON_SECONDS after the last one that was asked for here."""
+        if not self._is_soon_due:
+            self._is_soon_due = True
+            wait = max(0.0, self._next_soon - self._reactor.now())
+            self._reactor.call_later(wait, self._on_soon)
+
+    def _on_soon(self) -> None:
+        self._is_soon_due, self._next_soon = False, self._reactor.now() + SOON_SECONDS
+        self.send()
 
     def _round(self) -> None:
         self._reactor.call_later(EVERY_SECONDS, self._round)

@@ -21,10 +21,14 @@ class Exit(NamedTuple):
 
 
 class CheckResult(NamedTuple):
-    """The result of one check; `code` None means that it did not start or timed out."""
+    """The result of one check; `code` None means that it did not start or timed out.
+
+    `warnings` has a line for each warning in its output.
+    """
 
     code: int | None
     explanation: str
+    warnings: str = ""
 
 
 class CheckRun(Protocol):

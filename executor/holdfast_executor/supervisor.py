@@ -343,11 +343,14 @@ class Supervisor:
     def verdict_changed(self) -> None:
         self._reactor.call_later(0.0, self._reporter.send)
 
+    def warnings_changed(self) -> None:
+        self._reporter.send_soon()
+
     def _checks(self) -> dict[str, dict[str, CheckState]]:
         """Return the state of all checks that run, by task."""
         tasks = {id_: entry.task.check_states() for id_, entry in self._tasks.items() if entry.task}
         return {
-            id_: {kind: each._replace(output=self._shown(each.output)) for kind, each in of.items()}
+            id_: {kind: each.with_texts(self._shown) for kind, each in of.items()}
             for id_, of in tasks.items()
             if of
         }

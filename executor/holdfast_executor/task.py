@@ -55,6 +55,8 @@ class Owner(Protocol):
 
     def verdict_changed(self) -> None: ...
 
+    def warnings_changed(self) -> None: ...
+
     def ended(
         self, task_id: str, state: str, message: str, reason: str | None, causes: Causes
     ) -> None: ...
@@ -83,6 +85,7 @@ class Task:
         self._log = log
         self._checks: dict[str, CheckRunner] = {}
         self._streaks: dict[str, checks.Streak] = {}
+        self._warnings: dict[str, checks.Warnings] = {}
         self._readiness = checks.ReadinessState()
         self._health = checks.HealthState(0.0)
         self._unhealthy = ""
@@ -193,6 +196,10 @@ class Task:
             if streak is not None and streak.failing_since is not None:
                 lasted = round(now - streak.failing_since, 1)
                 state = state._replace(failing_for=lasted, output=streak.output)
+            warnings = self._warnings.get(kind)
+            if warnings is not None and warnings.lines:
+                lasted = round(now - warnings.since, 1)
+                state = state._replace(warnings=warnings.lines, warning_for=lasted)
             states[kind] = state
         return states
 
@@ -251,8 +258,14 @@ class Task:
             now = self._reactor.now()
             return checks.readiness_pause(check.interval, self._streaks.get(kind), now, took)
 
+        def on_warnings(lines: str) -> None:
+            before = self._warnings.get(kind, checks.Warnings())
+            self._warnings[kind], is_news = checks.on_warnings(before, self._reactor.now(), lines)
+            if is_news:
+                self._owner.warnings_changed()
+
         run = self._runner.check_run(check)
-        self._checks[kind] = CheckRunner(self._reactor, check, run, on_result, pause)
+        self._checks[kind] = CheckRunner(self._reactor, check, run, on_result, on_warnings, pause)
 
     def _note(self, kind: str, passed: bool, explanation: str) -> bool:
         """Note a result that counts. Return whether the check begins or ceases to be failing."""

@@ -81,6 +81,15 @@ class Machines:
         for spec in service.pods:
             yield from (Broken(text, WARNING, NEWS_SECONDS) for text in self.misplaced(spec))
 
+    def without_warning(self) -> set[str]:
+        """Return the instances that run, are heard, and have no check that warns."""
+        warnings = self._world.reports.warnings
+        return {
+            name
+            for name, places in self.running().items()
+            if all(a.reachable and warnings.keys().isdisjoint(e.tasks) for a, e in places)
+        } - self._unheard()
+
     def _unheard(self) -> set[str]:
         """Return the instances of which Mesos has news that the scheduler may still lack."""
         now, names, hosts = self._world.clock.now, set(), set()
@@ -131,6 +140,9 @@ class Machines:
                 yield Broken(f"{full_name} runs with another definition")
             elif (full_name, READINESS) in places[0][0].reports.failing:
                 yield Broken(f"{full_name} is no longer ready", WARNING, REPORT_SECONDS)
+        for task in tasks.values():
+            if self._warns(task):
+                yield Broken(f"{task.id} warns", WARNING, REPORT_SECONDS)
         for agent, executor in places:
             sizes = {volume.id: volume.size_mb for volume in held.volumes} if held else {}
             if sizes.keys() != set(executor.volumes):
@@ -141,6 +153,13 @@ class Machines:
                 use = agent.reports.use.get(id_)
                 if use is not None and use.used >= FULL * sizes.get(id_, float("inf")):
                     yield Broken(f"{id_} of {name} is nearly full", INFO, REPORT_SECONDS)
+
+    def _warns(self, task: Task) -> bool:
+        """Return whether a task that is meant to run has a warning that its executor reports."""
+        reports, pod = self._world.reports, self._world.newest.ledger.pods.get(task.pod)
+        if task.id not in reports.warnings or pod is None or not reports.of([task.info]).checks:
+            return False
+        return any(t.id == task.id and not (t.stopping or t.paused) for t in pod.tasks)
 
     def _launched_as(self, task: Task, name: str) -> TaskSpec:
         return self._world.judge._configs[task.config_id].pod(_type(task.pod)).task(name)

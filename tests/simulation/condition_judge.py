@@ -2,13 +2,15 @@
 
 HEALTHY: without a condition every guarantee holds, once Mesos has been able to tell. LASTS: a crash
 loop or an outage has a warning or worse at every moment. OVER: after all has healed, each condition
-has a cause that lasts. NORMAL: without a fault there is nothing but `info`. SOUND: no rule raises,
-`since` is a time in the past, and each command can be typed.
+has a cause that lasts, and a check's warning ends with the next report. NORMAL: without a fault
+there is nothing but `info`. SOUND: no rule raises, `since` is a time in the past, and each command
+can be typed.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
 
 from holdfast.core.conditions import summary
+from holdfast.core.conditions.checks import of_checks
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.launch.executor_release import release_of
@@ -16,7 +18,7 @@ from holdfast.core.view import View
 from holdfast.service.model import ServiceSpec, Strategy
 from holdfast_executor.contract.features import VOLUME_USE
 from tests.command_lines import refusal
-from tests.simulation.broken_guarantees import NEWS_SECONDS, Broken, Machines
+from tests.simulation.broken_guarantees import NEWS_SECONDS, REPORT_SECONDS, Broken, Machines
 from tests.simulation.fault_judge import FaultJudge
 from tests.simulation.lasting_causes import CAUSES, Cause
 from tests.simulation.world import World
@@ -54,6 +56,7 @@ class ConditionJudge:
         self._machines = Machines(world)
         self._faults = FaultJudge(world)
         self._since: dict[str, float] = {}
+        self._calm: dict[str, float] = {}
         self._next, self._looks = 0.0, 0
         self._deaf = 0.0
 
@@ -69,8 +72,19 @@ class ConditionJudge:
         self._next, self._looks = now + LOOK_SECONDS, self._looks + 1
         view = world.newest.view
         broken = self._known(view)
+        self._judge_warnings(view)
         if closely or self._looks % (2 if broken or self.faultless else 10) == 0:
             self._judge(view, broken)
+
+    def _judge_warnings(self, view: View) -> None:
+        now, scheduler = self._world.clock.now, self._world.schedulers[-1]
+        calm = self._machines.without_warning() if view.evidence.warned else ()
+        self._calm = {name: self._calm.get(name, now) for name in calm}
+        heard = max(self._deaf, scheduler.subscribed_at)
+        over = {n for n, since in self._calm.items() if now - max(since, heard) >= REPORT_SECONDS}
+        for each in of_checks(view) if over else ():
+            if each.code is Code.SERVICE_WARNS and each.instance in over:
+                self._violate("OVER", f"no check warns any more, and there is {_told(each)}")
 
     def _is_served(self) -> bool:
         return self._world.newest.alive and not self._world.uninstalling

@@ -32,6 +32,9 @@ which another framework has the same name and role, in which an update is to a v
 in which the records are lost for a time, in which operators change the size of volumes, and in
 which a task crashes until it is updated."""
 
+WARNING = 0.3
+"""The share of runs in which checks warn."""
+
 
 @dataclass(frozen=True, slots=True)
 class Fault:
@@ -56,7 +59,7 @@ def switched_on(seed: int) -> dict[str, float]:
     chance = random.Random(f"switches {seed}")
     share = chance.choice((0.05, 0.15, 0.4, 0.8))
     seldom = {"uninstall", "forget_tasks", "neighbour", "update_badly", "records_lost"}
-    seldom |= {"resize", "wears_out", "restore_backup", *OF_DATA}
+    seldom |= {"resize", "wears_out", "warns", "restore_backup", *OF_DATA}
     usual = sorted(KINDS.keys() - seldom)
     on = [kind for kind in usual if chance.random() < share] or chance.sample(usual, 2)
     return {kind: chance.uniform(0.05, 1.0) for kind in on}
@@ -117,6 +120,13 @@ def plan(seed: int) -> list[Fault]:
     if worn.random() < WORN:
         at = round(worn.uniform(0.5, until), 2)
         faults.append(Fault(at, "wears_out", worn.randrange(10_000)))
+    warning = random.Random(f"warning {seed}")
+    if warning.random() < WARNING:
+        last = max(fault.at for fault in faults)
+        faults += [
+            Fault(round(warning.uniform(0.5, last), 2), "warns", warning.randrange(10_000))
+            for _ in range(3)
+        ]
     return sorted(faults, key=lambda fault: fault.at)
 
 

@@ -128,6 +128,15 @@ def wears_out(world: World, pick: int) -> None:
     world.wear_out(pick)
 
 
+def warns(world: World, pick: int) -> None:
+    """The checks of all tasks on a machine warn for a while, which the next reports tell."""
+    agent = chosen([each for each in world.agents if each.tasks], pick)
+    for id_ in agent.tasks if agent else ():
+        warnings = agent.reports.warnings
+        warnings[id_] = f"it lags by {pick} s"
+        world.clock.quietly(seconds_of(pick, 30.0, 600.0), partial(warnings.pop, id_, None))
+
+
 def executor_crash(world: World, pick: int) -> None:
     found = chosen([(a, e) for a in world.agents for e in a.executors.values()], pick)
     if found is not None:
@@ -181,6 +190,7 @@ MACHINES: dict[str, Callable[[World, int], None]] = {
         gone_while_cut,
         task_crash,
         wears_out,
+        warns,
         executor_crash,
         launch_failure,
         resend,

@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.conditions import backups, cluster, instances, plans, summary
+from holdfast.core.conditions import backups, checks, cluster, instances, plans, summary
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.records.backups import FindingKind
+from holdfast.core.tasks import reports
 from tests.simulation.condition_judge import ConditionJudge
 from tests.simulation.faults import Fault
 from tests.simulation.run import BACKUPS, MANY, report, run
@@ -25,6 +26,7 @@ STORIES = {
     "outage": ("parallel", ((60.0, "cut_long", 996), (160.0, "wait", 0))),
     "forced": ("serial", ((3.0, "plan_force_complete", 0), (60.0, "wait", 0))),
     "helper": ("sidecar", ((60.0, "pod_restart", 0), (90.0, "pod_replace", 0))),
+    "warning": ("checked", ((100.0, "warns", 300), (130.0, "kill", 0), (450.0, "wait", 0))),
     "no backups": (BACKUPS, ((40.0, "backup_stop", 1), (330.0, "wait", 0))),
 }
 
@@ -45,6 +47,15 @@ def overlooks_a_task_that_is_not_essential(patch):
 def overlooks_late_backups(patch):
     for kind in (FindingKind.LATE, FindingKind.SUSPENDED):
         patch.delitem(backups._RULES, kind)
+
+
+def overlooks_a_warning(patch):
+    patch.setattr(checks, "_warns", lambda view, pod: ())
+
+
+def never_ends_a_warning(patch):
+    right = reports.warned_by
+    patch.setattr(reports, "warned_by", lambda before, *report: right(before, *report) or before)
 
 
 def ends_a_crash_loop_with_each_start(patch):
@@ -84,6 +95,8 @@ PLANTED = [
     (believes_a_forced_step, "forced", "HEALTHY"),
     (overlooks_a_task_that_is_not_essential, "helper", "HEALTHY"),
     (overlooks_late_backups, "no backups", "HEALTHY"),
+    (overlooks_a_warning, "warning", "HEALTHY"),
+    (never_ends_a_warning, "warning", "OVER"),
     (ends_a_crash_loop_with_each_start, "crash loop", "HEALTHY"),
     (takes_an_outage_for_planned, "outage", "LASTS"),
     (never_hears_the_end_of_a_reconciliation, "outage", "OVER"),

@@ -411,6 +411,7 @@ class World:
         self._restore_records()
         self.master.drop_operations = 0
         self.coordinator.heal()
+        self.reports.warnings.clear()
         for scheduler in self.schedulers:
             scheduler.faults.crash_in = None
             scheduler.faults.calls.clear()

@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 import math
 from types import MappingProxyType
-from typing import Any, Mapping, NamedTuple
+from typing import Any, Callable, Mapping, NamedTuple
 
 from holdfast_executor.contract import features, framework_message
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
@@ -29,13 +29,22 @@ class CheckState(NamedTuple):
     """The state of a check, with times in seconds before or after the report.
 
     Its last result came `ago`, and the next should be there in `due`. It counts as failing if
-    `failing_for` is not None; `output` is then that of its last failure.
+    `failing_for` is not None; `output` is then that of its last failure. `warnings` has a line
+    for each warning of its last run, and all runs have had some for `warning_for`. Releases before
+    0.7.0 neither send nor read these two.
     """
 
     ago: float = 0.0
     due: float = 60.0
     failing_for: float | None = None
     output: str = ""
+    warnings: str = ""
+    warning_for: float = 0.0
+
+    def with_texts(self, change: Callable[[str], str]) -> CheckState:
+        """Return the state with `change` applied to each line that the check has written."""
+        warnings = "\n".join(map(change, self.warnings.splitlines()))
+        return self._replace(output=self.output and change(self.output), warnings=warnings)
 
 
 class Report(NamedTuple):

@@ -32,10 +32,7 @@ def without_secrets(event: ev.Event, mask: Callable[[str], str]) -> ev.Event:
 
 
 def _masked(states: Mapping[str, CheckState], mask: Callable[[str], str]) -> dict[str, CheckState]:
-    return {
-        kind: state._replace(output=mask(state.output)) if state.output else state
-        for kind, state in states.items()
-    }
+    return {kind: state.with_texts(mask) for kind, state in states.items()}
 
 
 class HostedSecrets:

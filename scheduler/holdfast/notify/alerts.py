@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
 
+from holdfast.core.conditions.checks import awaits_report
 from holdfast.core.conditions.codes import CRITICAL, INFO, Code
 from holdfast.core.conditions.condition import About, Condition
 from holdfast.core.conditions.scheduler import of_scheduler
@@ -106,6 +107,8 @@ def is_unknown(view: FrameworkView, subject: Subject) -> bool:
         pod = of_it.pods.get(subject.owner)
         volumes = pod.reservation.volumes if pod and pod.reservation else ()
         return any(each.id not in of_it.evidence.volumes for each in volumes)
+    if code == Code.SERVICE_WARNS:
+        return awaits_report(of_it, subject.owner)
     if subject.kind is SubjectKind.BACKUP or code in _LOOKED_AT:
         return of_it.repositories_checked == 0
     return False

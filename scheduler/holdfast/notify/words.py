@@ -15,6 +15,7 @@ from holdfast.notify.alerts import Alerts
 from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import Kind, Status
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
+from holdfast.printable import printable
 from holdfast.service.model import ServiceSpec, backup_task, trial_plan
 
 SHOWN = 20
@@ -70,7 +71,8 @@ def text(change: Change, found: Alerts, view: FrameworkView, now: float) -> str:
 def _line(subject: Subject, condition: Condition) -> str:
     is_its_own = subject.label == str(condition.subject)
     name = _name(subject) if is_its_own else subject.service or subject.label
-    return f"{name}: {condition.text.removeprefix(f'{condition.subject}: ')[:LONGEST]}"
+    words = condition.text.removeprefix(f"{condition.subject}: ")
+    return f"{name}: {printable(words, LONGEST)}"
 
 
 def instances(incident: Incident) -> tuple[str, ...]:

@@ -130,6 +130,13 @@ def a_health_check_fails_and_has_not_killed_yet(stage):
     return stage.world.reports.failing.clear
 
 
+@STATES.row(Code.SERVICE_WARNS)
+def a_server_is_ready_and_cannot_archive_its_log(stage):
+    stage.install(task=READINESS_CHECK)
+    stage.world.reports.warnings[stage.task().id] = "the log is not archived. Check the repository"
+    return stage.world.reports.warnings.clear
+
+
 @STATES.row(Code.CHECKS_UNREPORTED)
 def an_executor_with_checks_hangs(stage):
     stage.install(task=READINESS_CHECK)

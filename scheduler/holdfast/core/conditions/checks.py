@@ -18,7 +18,7 @@ from holdfast_executor.contract.report import HEALTH, READINESS
 
 
 def of_checks(view: View) -> Iterator[Condition]:
-    """Yield the instances with a check that fails or has never passed, or that is not heard of."""
+    """Yield the instances with a check that fails, warns, has never passed, or is not heard of."""
     evidence = view.evidence
     for name, pod in view.pods.items():
         # An instance has each condition once: that of its first task.
@@ -29,7 +29,7 @@ def of_checks(view: View) -> Iterator[Condition]:
             not_passed = evidence.health.get(task.id) is Health.NOT_PASSED
             if fresh and task.id not in evidence.failing and not not_passed:
                 continue
-            if task.state is TaskState.RUNNING and not task.stopping and not task.paused:
+            if _is_checked(task):
                 for each in _failing(view, name, task):
                     found.setdefault(each.code, each)
                 if not fresh and (silent := _unreported(view, pod, task)):
@@ -37,6 +37,17 @@ def of_checks(view: View) -> Iterator[Condition]:
                 if not_passed and (waits := _not_passed(view, pod, task)):
                     found.setdefault(waits.code, waits)
         yield from found.values()
+        if evidence.warned:
+            yield from _warns(view, pod)
+
+
+def awaits_report(view: View, name: str) -> bool:
+    """Return whether an instance has a task whose checks this scheduler has yet to hear of."""
+    pod = view.pods.get(name)
+    return pod is not None and any(
+        _is_checked(task) and task.id not in view.evidence.checked and _reports(view, pod, task)
+        for task in pod.tasks
+    )
 
 
 def still_ready(view: View, name: str) -> bool:
@@ -49,6 +60,33 @@ def waits_for_health_check(view: View, pod: Pod) -> bool:
     """Return whether a task that the instance needs has not passed its health check yet."""
     waiting = (t for t in pod.tasks if view.evidence.health.get(t.id) is Health.NOT_PASSED)
     return any(task.name in vital_tasks(view.launched_as(pod, task)) for task in waiting)
+
+
+def _is_checked(task: Task) -> bool:
+    return task.state is TaskState.RUNNING and not task.stopping and not task.paused
+
+
+def _reports(view: View, pod: Pod, task: Task) -> bool:
+    """Return whether the task has checks, and its executor reports them. An older one tells each
+    change of a result in a status, and nothing in between."""
+    spec = next((t for t in view.launched_as(pod, task).tasks if t.name == task.name), None)
+    if spec is None or not (spec.readiness_check or spec.health_check):
+        return False
+    return EVIDENCE in release_of(pod.executor).features
+
+
+def _warns(view: View, pod: Pod) -> Iterator[Condition]:
+    """Yield one condition with the warnings of all tasks of the instance."""
+    known = view.evidence.warned
+    warned = {
+        task.name: known[task.id] for task in pod.tasks if task.id in known and _is_checked(task)
+    }
+    if warned:
+        texts = (f"{task} warns: {' | '.join(each.lines)}" for task, each in warned.items())
+        text = f"{pod.name}: {' | '.join(texts)}"
+        since = min(each.since for each in warned.values())
+        command = f"holdfast logs {pod.name} {next(iter(warned))}"
+        yield condition(Code.SERVICE_WARNS, instance(pod.name), since, text, command)
 
 
 def _failing(view: View, name: str, task: Task) -> Iterator[Condition]:
@@ -92,13 +130,10 @@ def _unreported(view: View, pod: Pod, task: Task) -> Condition | None:
         since = checked.last
     elif severity is not WARNING or listening is None:
         return None  # the status of the task has the last results
-    else:
+    elif _reports(view, pod, task):
         since = max(listening, task.since)
-        spec = next((t for t in view.launched_as(pod, task).tasks if t.name == task.name), None)
-        if spec is None or not (spec.readiness_check or spec.health_check):
-            return None
-        if EVIDENCE not in release_of(pod.executor).features:
-            return None  # it tells each change of a result in a status, and nothing in between
+    else:
+        return None
     text = (
         f"{pod.name}: the checks of {task.name} have had no result for {duration(view.at - since)}:"
         " a check or its executor hangs, or its agent does not pass messages on"

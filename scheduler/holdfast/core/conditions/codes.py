@@ -180,6 +180,12 @@ class Code(StrEnum):
         "fails its health check",
         "Its volumes are kept. If the task is killed, it restarts on them.",
     )
+    SERVICE_WARNS = (
+        "service-warns",
+        WARNING,
+        "warns of a problem",
+        "Its volumes are kept. The warning comes from the service's own check, and stops nothing.",
+    )
     CHECKS_UNREPORTED = (
         "checks-unreported",
         WARNING,

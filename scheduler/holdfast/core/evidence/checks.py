@@ -13,6 +13,9 @@ COUNTS_AFTER_SECONDS, ENDS_AFTER_SECONDS = 20.0, 10.0
 """Without reports, only status updates tell of a check: each one a change of its result. A failure
 counts when it has lasted so long, and is over when a success has."""
 
+LONGEST_WARNINGS = 2000
+"""Characters kept of the warnings of one check. An executor sends fewer, and says what it cuts."""
+
 
 class Health(Enum):
     """What the statuses of a task have told of its health check."""
@@ -87,6 +90,23 @@ def failing_by(
         for kind, state in states.items()
         if state.failing_for is not None
     }
+
+
+class Warned(NamedTuple):
+    """The warnings of a task's checks, which have had some `since` then."""
+
+    since: float
+    lines: tuple[str, ...]
+
+
+def warned_by(before: Warned | None, states: Mapping[str, CheckState], now: float) -> Warned | None:
+    """Return the warnings of a task after a report. Other words do not make them begin again."""
+    warning = [state for state in states.values() if state.warnings]
+    if not warning:
+        return None
+    since = now - max(0.0, *(state.warning_for for state in warning))
+    lines = (line for state in warning for line in state.warnings[:LONGEST_WARNINGS].splitlines())
+    return Warned(min(before.since, since) if before else since, tuple(dict.fromkeys(lines)))
 
 
 def failing_after(

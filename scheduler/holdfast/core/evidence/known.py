@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 
 from immutables import Map
 
-from holdfast.core.evidence.checks import Checked, Failing, Health
+from holdfast.core.evidence.checks import Checked, Failing, Health, Warned
 from holdfast.core.evidence.volumes import Measured
 
 
@@ -15,7 +15,8 @@ class Evidence:
 
     `volumes` are by id. `checked` and `failing` are by task id, and the latter then by kind of
     check. Only tasks with a failing check are in it. `health` is by task id, for running tasks with
-    a health check. `ready` is since when running tasks are ready, by their ids.
+    a health check. `ready` is since when running tasks are ready, by their ids. `warned` has the
+    tasks whose checks warn, by id.
     """
 
     listening: float | None = None
@@ -24,6 +25,7 @@ class Evidence:
     failing: Map[str, Mapping[str, Failing]] = field(default_factory=Map)
     health: Map[str, Health] = field(default_factory=Map)
     ready: Map[str, float] = field(default_factory=Map)
+    warned: Map[str, Warned] = field(default_factory=Map)
 
     def subscribed(self, now: float) -> "Evidence":
         """A new definition has its core subscribe again, although no report was lost."""
@@ -38,8 +40,14 @@ class Evidence:
         changed = self.failing.set(task_id, failing) if failing else self.failing.delete(task_id)
         return replace(self, failing=changed)
 
+    def with_warned(self, task_id: str, warned: Warned | None) -> "Evidence":
+        if warned == self.warned.get(task_id):
+            return self
+        changed = self.warned.set(task_id, warned) if warned else self.warned.delete(task_id)
+        return replace(self, warned=changed)
+
     def without_task(self, task_id: str) -> "Evidence":
-        rest = self.with_failing(task_id, {})
+        rest = self.with_failing(task_id, {}).with_warned(task_id, None)
         if task_id in self.health:
             rest = replace(rest, health=self.health.delete(task_id))
         if task_id in self.ready:

@@ -7,7 +7,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
-from holdfast.core.evidence.checks import checked_by, failing_after, failing_by, health_after
+from holdfast.core.evidence.checks import (
+    checked_by,
+    failing_after,
+    failing_by,
+    health_after,
+    warned_by,
+)
 from holdfast.core.evidence.volumes import measured_after
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
@@ -46,6 +52,7 @@ def note_checks(ledger: Ledger, tasks: Mapping[str, Mapping[str, CheckState]], n
             continue
         short = {kind: each._replace(output=each.output[:LONGEST]) for kind, each in states.items()}
         evidence = evidence.with_failing(id_, failing_by(evidence.failing.get(id_, {}), short, now))
+        evidence = evidence.with_warned(id_, warned_by(evidence.warned.get(id_), states, now))
         evidence = replace(evidence, checked=evidence.checked.set(id_, checked_by(states, now)))
     ledger.evidence = evidence
 
