@@ -4,6 +4,7 @@ Each test takes the view of a real core, and looks at it at other times or with 
 """
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -103,6 +104,31 @@ def test_endpoints_get_half_a_minute(healthy):
     assert around(unasked, Code.LEADER_UNKNOWN, moment) == (INFO, WARNING)
     vitals = Vitals(announcements={(NAME, "primary"): Failing(at, "exit code 1")})
     assert around(healthy, Code.ON_CHANGE_FAILS, moment, vitals) == (None, WARNING)
+
+
+def test_a_role_may_be_unanswered_during_the_update_that_adds_it(healthy):
+    def severity(elected, deployed):
+        role = replace(healthy.roles["primary"], leader=None, elected=elected, since=healthy.at)
+        view = replace(healthy, roles={"primary": role}, deployed=deployed, at=healthy.at + 60)
+        return next(endpoints.of_endpoints(view, UNKNOWN, ())).severity
+
+    assert severity(None, "former") is INFO
+    assert severity("db-0", "former") is ERROR
+    assert severity(None, healthy.target_id) is ERROR
+
+
+def test_a_restore_that_begins_with_a_former_leader_is_no_dispute(healthy):
+    def severity(last, planned=("db-1",), leader=None, withheld=("db-0",)):
+        role = replace(healthy.roles["primary"], leader=leader, withheld=withheld, elected="db-1")
+        view = replace(healthy, roles={"primary": role}, pods={**healthy.pods, "db-1": last})
+        return next(endpoints.of_endpoints(view, UNKNOWN, planned)).severity
+
+    restored = SimpleNamespace(name="db-1", source=None, home="its agent")
+    assert severity(restored) is INFO
+    assert severity(healthy.pods["db-1"]) is CRITICAL, "it only restarts"
+    assert severity(restored, planned=()) is CRITICAL, "its restore fails"
+    assert severity(restored, leader="db-1") is CRITICAL
+    assert severity(restored, withheld=("db-0", "db-2")) is CRITICAL
 
 
 def test_a_pause_is_planned_for_a_day(stage):

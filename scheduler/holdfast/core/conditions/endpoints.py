@@ -49,7 +49,13 @@ def _of_leader(
     view: View, spec: EndpointSpec, role: RoleStatus, planned: Collection[str]
 ) -> Iterator[Condition]:
     subject = Subject(About.ENDPOINT, spec.name)
-    if role.withheld:
+    if _waits_for_restore(view, role, planned):
+        text = (
+            f"{subject}: {role.withheld[0]} gets the clients when {role.elected}, the last leader,"
+            " is restored and follows it"
+        )
+        yield condition(Code.LEADER_MISSING, subject, role.since, text, "", INFO)
+    elif role.withheld:
         command = f"{_show(spec)} --leader INSTANCE"
         found = condition(Code.LEADER_DISPUTED, subject, role.since, role.alarm(spec.name), command)
         yield replace(found, instances=role.withheld)
@@ -57,7 +63,9 @@ def _of_leader(
         names = [f"{spec.pod}-{index}" for index in range(view.service.pod(spec.pod).count)]
         last = f"; {role.elected} was the last" if role.elected else ""
         text = f"{subject}: no instance says that it leads{last}"
-        if all(name in planned for name in names):
+        # An update that adds a role may also add the program that answers it.
+        is_new = role.elected is None and view.deployed != view.target_id
+        if is_new or all(name in planned for name in names):
             yield condition(Code.LEADER_MISSING, subject, role.since, text, "", INFO)
             return
         could = (view.pods.get(name) for name in names if name not in planned)
@@ -65,6 +73,15 @@ def _of_leader(
         severity = INFO if view.at - since < PATIENCE_SECONDS else None
         command = f"holdfast logs {role.elected or f'{spec.pod}-0'}"
         yield condition(Code.LEADER_MISSING, subject, since, text, command, severity)
+
+
+def _waits_for_restore(view: View, role: RoleStatus, planned: Collection[str]) -> bool:
+    """Return whether one instance alone says that it leads, and only waits for the last leader to
+    be restored. A restore may begin with any instance, also with a former leader."""
+    last = view.pods.get(role.elected or "")
+    if last is None or last.name not in planned or role.leader or len(role.withheld) != 1:
+        return False
+    return last.source is not None or last.home is not None
 
 
 def _runs_since(pod: Pod | None) -> float:
