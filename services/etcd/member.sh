@@ -335,7 +335,14 @@ ready() {
         fail "etcd has no vote or no quorum: $why"
     fi
     alarms=$(admin "$CLIENT_URL" alarm list 2>/dev/null)
-    case $? in 0 | "$REFUSED") ;; *) fail "etcd does not list its alarms" ;; esac
+    case $? in
+    0) ;;
+    "$REFUSED")
+        echo "holdfast-warning: etcd refuses the login of this service, so alarms are not seen, backups fail" \
+            "and no member can join. Set PASSWORD_SECRET: see 'Authentication' in etcd's README"
+        ;;
+    *) fail "etcd does not list its alarms" ;;
+    esac
     refuse_corrupt "$alarms"
     case $alarms in
     "") ;;

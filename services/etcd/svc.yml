@@ -3,7 +3,7 @@
 # Settings, all optional, are variables of the scheduler's environment:
 #   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
 #   NODE_COUNT (3), NODE_CPUS (0.5), NODE_MEM (512 MB), NODE_DISK (1024 MB; half is etcd's quota)
-#   CLIENT_PORT (2379), PEER_PORT (2380), WATCH_PORT (any free one; for the disruption check)
+#   CLIENT_PORT (2379), PEER_PORT (2380), WATCH_PORT (any free one; for the disruption check, and to find the leader)
 #   PASSWORD_SECRET: path of the secret with the password of etcd's user root, for `etcdctl auth enable`
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
@@ -73,6 +73,9 @@ pods:
             template: member.sh
             dest: member.sh
           watch: {template: watch.py, dest: watch.py, render: false}
+          members: {template: etcd_members.py, dest: etcd_members.py, render: false}
+          faults: {template: etcd_alerts.py, dest: etcd_alerts.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
         # Alive is this process alone: without a quorum a member must be left running, not killed.
         health-check:
@@ -83,8 +86,9 @@ pods:
           delay: 0
           timeout: 10
         # Ready is a vote in a cluster with a quorum and no alarm; only then does the next member follow.
+        # watch.py writes the warnings.
         readiness-check:
-          cmd: exec sh ./member.sh ready
+          cmd: cat warnings 2>/dev/null; exec sh ./member.sh ready
           interval: 2
           delay: 0
           timeout: 10
@@ -100,6 +104,8 @@ clients:
       exec env ETCDCTL_API=3 etcdctl --endpoints "http://$MESOS_CONTAINER_IP:$CLIENT_PORT" "$@"
 endpoints:
   connect: {template: connect.txt}
+  # For `holdfast status`. Clients need not know it: every member passes writes on.
+  leader: {pod: etcd, port: client, role: {url: 'http://${POD_IP}:${POD_PORT_WATCH}/leader'}}
 plans:
   deploy:
     strategy: serial

@@ -1,79 +1,25 @@
-"""Answers the disruption check from etcd's own list of members. Usage: python3 watch.py PARENT_PID
+"""Answers the disruption check from etcd's own list of members, tells whether this member leads,
+and looks for its faults. Usage: python3 watch.py PARENT_PID
 
-It runs beside the member, and ends with it. Its requests need no user.
-It needs Python 3.8 or later and nothing else.
+It runs beside the member, and ends with it. It needs Python 3.8 or later and nothing else.
 """
 
-import json
 import os
 import sys
 import time
-import urllib.request
-from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
-from typing import List, NamedTuple, Optional, Sequence, Set, Tuple
-from urllib.error import HTTPError
+from typing import Optional
 
+import alerts
 import instance
+from etcd_alerts import Faults
+from etcd_members import known_members, own_metrics, probe
 
 ELECTION_SECONDS = 10.0
 """An election is over after this time. Members that still have no quorum need a repair."""
 
 REMEMBER_SECONDS = 120.0
 """The scheduler repeats a check after a minute at most. An older failure was another one."""
-
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-
-
-class Voter(NamedTuple):
-    """A member that counts for the quorum. Until its first start it has no name or client URL."""
-
-    id: str
-    name: str
-    peer_url: str
-    client_url: str
-
-
-def voters_at(peer_url: str) -> Tuple[str, List[Voter]]:
-    """Return the cluster's id and voters, as that member knows them also without a quorum."""
-    with OPENER.open(f"{peer_url}/members", timeout=instance.SECONDS) as answer:
-        return answer.headers["X-Etcd-Cluster-ID"], [
-            Voter(
-                f"{each['id']:x}",
-                each.get("name", ""),
-                each["peerURLs"][0],
-                (each.get("clientURLs") or [""])[0],
-            )
-            for each in json.load(answer)
-            if not each.get("isLearner")
-        ]
-
-
-def runs(voter: Voter, cluster: str) -> bool:
-    try:
-        return bool(voter.name) and voters_at(voter.peer_url)[0] == cluster
-    except (OSError, HTTPException, ValueError):
-        return False
-
-
-def reaches_quorum(voter: Voter) -> bool:
-    """Try a linearizable read. etcd asks a quorum first, and only then looks at the user."""
-    try:
-        url = f"{voter.client_url}/v3/kv/range"
-        with OPENER.open(url, b'{"key": "aGVhbHRo"}', instance.SECONDS):
-            return True
-    except HTTPError as error:
-        return b"user name is empty" in error.read(4096)
-    except (OSError, HTTPException, ValueError):
-        return False
-
-
-def probe(cluster: str, voters: Sequence[Voter]) -> Tuple[Set[Voter], Set[Voter]]:
-    """Return the voters that run, and those of them that serve."""
-    with ThreadPoolExecutor(2 * len(voters)) as pool:
-        asked = [(v, pool.submit(runs, v, cluster), pool.submit(reaches_quorum, v)) for v in voters]
-    running = {voter for voter, run, _ in asked if run.result()}
-    return running, {voter for voter, _, read in asked if read.result()} & running
 
 
 class Check:
@@ -84,11 +30,12 @@ class Check:
 
     def may_stop(self, question: instance.Question) -> str:
         try:
-            cluster, voters = voters_at(f"http://{instance.HOST}:{os.environ['PEER_PORT']}")
+            cluster, members = known_members()
         except (OSError, HTTPException, ValueError) as error:
             if question.pod == instance.NAME:
                 return ""  # it is down already
             return f"{instance.NAME} does not tell the members of etcd: {error}"
+        voters = [each for each in members if not each.is_learner]
         if len(voters) <= 2:
             return ""  # each is needed for the quorum, so waiting would not help
         running, serving = probe(cluster, voters)
@@ -104,10 +51,9 @@ class Check:
             return f"{why}. It may be electing a leader: try again in {ELECTION_SECONDS:.0f} s"
         # The scheduler shows 200 characters, so name one: first one that is no pod instance.
         down = [each for each in voters if each not in serving and each.name != question.pod]
-        pod_type = question.pod.rpartition("-")[0]
-        first = min(down, key=lambda each: each.name.rpartition("-")[0] == pod_type)
+        first = min(down, key=lambda each: each.is_ours)
         return (
-            f"{why}. {(first.name or first.peer_url)[:30]} is down: start it, or if Holdfast does"
+            f"{why}. {first.label} is down: start it, or if Holdfast does"
             f" not run it, type `holdfast connect -- member remove {first.id}`"
         )
 
@@ -123,7 +69,15 @@ class Check:
         return False
 
 
+def leader() -> str:
+    """Return the name of this member if it leads. Raises OSError if it does not."""
+    if not own_metrics().get("etcd_server_is_leader"):
+        raise ConnectionError("it does not lead")
+    return instance.NAME
+
+
 if __name__ == "__main__":
     instance.end_with_parent()
     if os.getppid() == int(sys.argv[1]):  # otherwise the member has ended already
-        instance.watch(Check().may_stop)
+        alerts.start(Faults())
+        instance.watch(Check().may_stop, {"/leader": leader})

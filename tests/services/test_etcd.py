@@ -19,6 +19,7 @@ from holdfast.engine.disruption_url import MOST_OF_A_REASON
 from holdfast.service.load import load
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import task_environment
+from tests.services import looks
 
 SERVICE = Path(__file__).parents[2] / "services/etcd/svc.yml"
 CLIENT_PORT, PEER_PORT, WATCH_PORT = 2379, 2380, 2381
@@ -188,6 +189,23 @@ class Executor:
         check = self.pod.tasks[0].readiness_check
         assert check
         return self.run(instance, check.cmd).stderr
+
+    def warnings(self, instance: Instance) -> str:
+        """The warnings of the readiness check, which must pass."""
+        check = self.pod.tasks[0].readiness_check
+        assert check
+        done = self.run(instance, check.cmd)
+        assert done.returncode == 0, done.stderr
+        return looks.warnings(done.stdout)
+
+    def faults(self, instance: Instance) -> dict[str, str]:
+        return looks.found(self.run(instance, f"python3 -c '{looks.script('etcd_alerts')}'").stdout)
+
+    def follow(self, instance: Instance, warning: str) -> bool:
+        """Type the command that the warning names, and return whether it succeeds."""
+        words = looks.remedy(warning).removeprefix("connect -- ")
+        client = self.service.clients[0].cmd
+        return self.run(instance, f"set -- {words}\n{client}").returncode == 0
 
     def put(self, instance: Instance, size: int = 1) -> bool:
         write = f"head -c {size} /dev/zero | etcdctl --endpoints={instance.ip}:{CLIENT_PORT} put k"
@@ -554,3 +572,43 @@ def test_corruption_is_named_stops_backups_and_outlasts_a_restart(executor: Exec
         assert "alarm CORRUPT" in done.stderr
     executor.ctl(first, "alarm", "disarm")
     assert executor.ready(first)
+
+
+@pytest.mark.slow
+def test_the_leader_warns_of_members_that_are_not_ours(executor: Executor) -> None:
+    members = [executor.deploy(index, index + 1) for index in range(3)]
+    assert [executor.faults(each) for each in members] == [{}] * 3
+    (leader,) = (
+        each
+        for each in members
+        if requests.get(f"http://{each.ip}:{WATCH_PORT}/leader", timeout=10).ok
+    )
+    assert executor.ctl(leader, "endpoint", "status").split(", ")[4] == "true"
+
+    add = f"etcdctl --endpoints={leader.ip}:{CLIENT_PORT} member add test --peer-urls=http://{executor.prefix}"
+    wait_for(lambda: executor.run(leader, f"{add}.5:2380 --learner").returncode == 0, "learner")
+    (learner,) = executor.faults(leader).values()
+    assert "has not become a voter" in learner
+    assert executor.follow(leader, learner)
+
+    wait_for(lambda: executor.run(leader, f"{add}.6:2380").returncode == 0, "voter")
+    wait_for(lambda: "is not run by Holdfast and does not" in executor.warnings(leader), "warning")
+    assert sum(bool(executor.warnings(each)) for each in members) == 1
+    assert executor.follow(leader, executor.warnings(leader))
+    wait_for(lambda: not executor.warnings(leader), "end of the warning")
+
+
+@pytest.mark.slow
+def test_a_member_warns_before_its_quota_is_full(executor: Executor) -> None:
+    executor.service = load(SERVICE, {"NODE_DISK": "32"})
+    member = executor.deploy(0, 1)
+    wait_for(lambda: executor.put(member, 500_000) and bool(executor.faults(member)), "full store")
+    wait_for(lambda: "over 80% of the quota" in executor.warnings(member), "warning")
+    assert "Delete keys" in executor.warnings(member)
+    executor.compact(member)
+    wait_for(lambda: executor.put(member) and "defrag" in executor.warnings(member), "other remedy")
+    assert executor.follow(member, executor.warnings(member))
+    wait_for(lambda: not executor.warnings(member), "end of the warning")
+
+    executor.enable_auth(member)
+    assert executor.faults(member) == {}, "it needs no user"

@@ -10,7 +10,7 @@ import pytest
 import requests
 
 from tests.cluster.running_service import holdfast
-from tests.services import harness
+from tests.services import harness, looks
 from tests.services.harness import Service, Write, Writes
 
 pytestmark = harness.needs("etcd", "etcdctl", "restic")
@@ -78,6 +78,8 @@ def test_ready_members_vote_and_replicate(service: Service) -> None:
     ask(members(service)[0], "kv/put", key="first", value="write")
     assert [ask(each, "kv/range", key="first")["count"] for each in members(service)] == ["1"] * 3
     assert holdfast(service.url, "connect", "--", "get", "first") == "first\nwrite\n"
+    looks.await_leader(service, lambda: leader(service))
+    assert not looks.warned(service)
 
 
 @pytest.mark.slow
