@@ -64,7 +64,13 @@ GROUPS = (
         ["postgres", "postgres_times"],
     ),
     service("rabbitmq", "test_ready_nodes_replicate_also_after_a_restart", 11, 2.3),
-    service("redis", "test_a_restart_ends_it_cleanly_and_keeps_everything", 1.5, 0.3),
+    service(
+        "redis",
+        "test_a_restart_ends_it_cleanly_and_keeps_everything",
+        1.5,
+        0.3,
+        ["redis", "redis_warnings"],
+    ),
     service(
         "redis-sentinel",
         "test_ready_servers_replicate_and_the_leader_hands_over",

@@ -2,7 +2,7 @@
 # One Redis on the volume ./data. Usage: sh server.sh run|alive|ready
 #
 #   run      the server itself
-#   alive    health check; ready: readiness check
+#   alive    health check; ready: readiness check, which also prints warnings
 
 set -u
 
@@ -23,10 +23,23 @@ run() {
 
 alive() { [ -n "$(ctl ping)" ]; }
 
+# Prints the faults of a server that serves. Its status does not count for the check.
+warn() {
+    info=$(timeout 2 redis-cli -h "$MESOS_CONTAINER_IP" -p "$REDIS_PORT" info) || return
+    echo "$info" | awk -v connect='holdfast connect' -f warnings.awk
+    case $info in *role:slave*)
+        echo 'it is the replica of another server, and refuses writes. To end that and keep the data,' \
+            'type `holdfast connect -- replicaof no one`'
+    esac
+}
+
 ready() {
+    began=$(date +%s)
     told=$(ctl ping 2>/dev/null)
     [ "$told" = PONG ] || fail "${told:-Redis takes no connections: it is starting, or has stopped}"
-    [ -f "$SERVED" ] || : >"$SERVED"
+    [ -f "$SERVED" ] || : >"$SERVED" || exit
+    # After a slow answer the check has no time to spare.
+    [ $(($(date +%s) - began)) -gt 5 ] || warn | sed 's/^/holdfast-warning: /' || :
 }
 
 case "${1:-}" in

@@ -60,6 +60,7 @@ pods:
           redis:
             template: redis.conf
             dest: redis.conf
+          warnings: {template: warnings.awk, dest: warnings.awk, render: false}
         # Alive is any answer, also that the data is still being read: that must not be cut short.
         health-check:
           cmd: exec sh ./server.sh alive

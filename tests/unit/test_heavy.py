@@ -36,6 +36,7 @@ def test_pytest_gets_files_and_main_tests():
     chosen = arguments([by_name["redis"]], [by_name["nats"]])
     assert chosen == [
         "tests/services/test_redis.py",
+        "tests/services/test_redis_warnings.py",
         "tests/services/test_nats.py::test_ready_servers_replicate",
     ]
 

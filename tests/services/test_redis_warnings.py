@@ -1,0 +1,101 @@
+"""The warnings of services/redis with the real server, without a cluster."""
+
+import os
+import shlex
+import socket
+import subprocess
+from contextlib import ExitStack
+
+import pytest
+
+from holdfast.service.load import load
+from tests.cluster.running_service import wait_until
+from tests.services import harness, looks
+
+pytestmark = [pytest.mark.slow, harness.needs("redis-server")]
+
+
+class Server:
+    """A server in a folder as its sandbox."""
+
+    def __init__(self, sandbox):
+        self.sandbox, self.service = sandbox, load(harness.SERVICES / "redis/svc.yml", {})
+        self.task = self.service.pods[0].tasks[0]
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.address = free.getsockname()
+        self.variables = {
+            **{"PATH": os.environ["PATH"], "POD_INSTANCE": "redis-0", "MEMORY_MB": "32"},
+            **{"MESOS_CONTAINER_IP": self.address[0], "REDIS_PORT": str(self.address[1])},
+        }
+        (sandbox / "data").mkdir()
+        for config in self.task.configs:
+            (sandbox / config.dest).write_text(config.content)
+        lines = (sandbox / "redis.conf").read_text().splitlines()
+        own = "bind {}\nport {}".format(*self.address)
+        (sandbox / "redis.conf").write_text("\n".join((*(x for x in lines if "{{" not in x), own)))
+
+    def run(self, cmd, *words):
+        options = {"cwd": self.sandbox, "env": self.variables, "text": True, "timeout": 30}
+        return subprocess.run(["sh", "-c", cmd, "sh", *words], capture_output=True, **options)
+
+    def type(self, words):
+        return self.run(self.service.clients[0].cmd, "-e", *shlex.split(words)).check_returncode()
+
+    def warnings(self):
+        """Return the warnings of the readiness check, which must pass."""
+        done = self.run(self.task.readiness_check.cmd)
+        assert done.returncode == 0, done.stderr
+        return looks.warnings(done.stdout)
+
+    def follow(self, words):
+        """Wait for the warning with these words, and end it with the command that it names."""
+        wait_until(f"it warns: {words}", lambda: words in self.warnings())
+        self.type(looks.remedy(self.warnings()).removeprefix("connect -- "))
+        wait_until("the warning ends", lambda: not self.warnings())
+
+
+@pytest.fixture
+def server(tmp_path):
+    server = Server(tmp_path)
+    with subprocess.Popen(server.task.cmd, shell=True, cwd=tmp_path, env=server.variables) as redis:
+        try:
+            wait_until("it is ready", lambda: not server.run("sh server.sh ready").returncode)
+            assert server.warnings() == ""
+            yield server
+        finally:
+            redis.kill()
+
+
+def test_a_failed_save_and_changed_settings_warn_until_the_remedy_is_typed(server):
+    server.type("config set appendonly no")
+    server.follow("does not write its append-only file")
+
+    wait_until("the rewrite is over", lambda: server.run("ls data/temp*").returncode)
+    (server.sandbox / "data/dump.rdb").mkdir()
+    server.type("bgsave schedule")
+    wait_until("it fails", server.warnings)
+    (server.sandbox / "data/dump.rdb").rmdir()
+    server.follow("its last save failed")
+
+    server.type("replicaof {} {}".format(*server.address))
+    server.follow("is the replica of another server")
+
+
+def test_limits_warn_before_they_are_reached(server):
+    server.type("setrange large 13000000 x")
+    assert "over 80% of its maxmemory of 16.00M" in server.warnings()
+    server.type("config set maxmemory-policy volatile-lru")
+    assert server.warnings(), "it has no key that it may drop"
+    server.type("config set maxmemory-policy allkeys-lru")
+    assert server.warnings() == "", "a cache is meant to be full"
+
+    server.type("config set maxclients 20")
+    with ExitStack() as clients:
+        for _ in range(17):
+            clients.enter_context(socket.create_connection(server.address))
+        assert "over 80% of its 20 clients" in server.warnings()
+
+
+def test_the_check_passes_if_the_warnings_fail(server):
+    (server.sandbox / "warnings.awk").write_text("not { awk")
+    assert server.warnings() == ""
