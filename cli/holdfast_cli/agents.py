@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from holdfast_cli import output
+from holdfast_cli import clock, output
 from holdfast_cli.connection import Connection
 
 WIDTH = 80
@@ -86,6 +86,7 @@ def _show_one(agent: Agent) -> None:
     for volume in agent["volumes"]:
         size, used = _size(volume["size_mb"]), volume["used_mb"]
         use = size if used is None else f"{_size(used)} of {size} used"
+        use += output.outdated(volume.get("used_as_of"), clock.now())
         whose = " of ".join(filter(None, (volume["path"], volume["instance"])))
         _fact("volume", ", ".join(filter(None, (whose, volume["state"], use, volume["id"]))))
 

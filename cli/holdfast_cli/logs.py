@@ -131,7 +131,10 @@ def _launched(api: Connection, pod: str | None) -> Iterator[tuple[str, list[str]
         [reply] if pod is not None else [one for each in reply["pods"] for one in each["instances"]]
     )
     for instance in instances:
-        yield instance["name"], [task["name"] for task in instance["tasks"] if task["id"]]
+        name, former = instance["name"], instance.get("former_tasks")
+        if former:
+            click.echo(f"{name} is not launched yet. This is from the former instance.", err=True)
+        yield name, former or [task["name"] for task in instance["tasks"] if task["id"]]
 
 
 class _Printer:

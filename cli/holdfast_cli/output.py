@@ -90,7 +90,7 @@ def show_table(headings: Sequence[str], rows: Iterable[Sequence["str | Text"]]) 
         table.add_column(heading.upper(), overflow="fold")
     for row in cells:
         table.add_row(*row)
-    show(table)
+    _show_unpadded(table)
 
 
 def _show_narrow(
@@ -105,11 +105,22 @@ def _show_narrow(
             cell.pad_right(width + 2 - len(cell))
         return Text.assemble(*cells)
 
-    show(line(headings))
+    _show_unpadded(line(headings))
     for row in rows:
-        show(line(row))
+        _show_unpadded(line(row))
         if row[-1]:
-            show(Padding(row[-1], (0, 0, 0, 4)))
+            _show_unpadded(Padding(row[-1], (0, 0, 0, 4)))
+
+
+def _show_unpadded(part: "RenderableType") -> None:
+    """Print without blanks at the ends of lines: one long cell would make all rows wrap."""
+    from rich.text import Text
+
+    on, lines = console(), []
+    for segments in on.render_lines(part, pad=False):
+        lines.append(Text.assemble(*((each.text, each.style or "") for each in segments)))
+        lines[-1].rstrip()
+    on.print(Text("\n").join(lines), soft_wrap=True)
 
 
 def show(*parts: "RenderableType") -> None:
@@ -137,6 +148,11 @@ def age(seconds: float | None) -> str:
         if seconds >= length:
             return f"{seconds / length:.0f} {unit}"
     return f"{max(seconds, 0):.0f} s"
+
+
+def outdated(as_of: float | None, now: float) -> str:
+    """Return what follows a measurement that is outdated since then; "" for None."""
+    return "" if as_of is None else f" ({age(now - as_of)} ago)"
 
 
 def moment(seconds: float) -> str:

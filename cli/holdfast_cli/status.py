@@ -116,7 +116,10 @@ def screen(body: Body) -> Iterator[str]:
         return
     yield from _instances(body)
     backups = [_backup(each, body["at"]) for each in body["backups"]]
-    yield from _section("Backups", _some(backups, "holdfast backup runs"))
+    entries = list(_some(backups, "holdfast backup runs"))
+    if without := body.get("without_backups"):  # before 0.7.0 a scheduler does not tell
+        entries.append(f"none of {', '.join(without)}: svc.yml has no `backups` for its volumes")
+    yield from _section("Backups", entries)
     work = [each["text"] for each in body["work"]]
     yield from _section("In progress", _some(work, "holdfast status --json"))
     yield from _section("Connect", _ways_to_connect(body))
@@ -163,7 +166,7 @@ def _instances(body: Body) -> Iterator[str]:
             each["role"] or "-",
             each["zone"] or "-",
             each["agent"] or "-",
-            _fullest(each["volumes"]),
+            _fullest(each["volumes"], body["at"]),
         )
         for each in body["instances"]
     ]
@@ -174,14 +177,15 @@ def _instances(body: Body) -> Iterator[str]:
         yield f"and {body['left_out']} more: `holdfast status --all` lists all"
 
 
-def _fullest(volumes: Sequence[Body]) -> str:
+def _fullest(volumes: Sequence[Body], now: float) -> str:
     """Return the use of the volume that is fullest."""
     if not volumes:
         return "-"
     fullest = max(volumes, key=lambda each: (each["used_mb"] or 0) / each["size_mb"])
     size, used = fullest["size_mb"], fullest["used_mb"]
     share = "?" if used is None else f"{used / size:.0%}"
-    return f"{share} of {_size(size)}{f' +{len(volumes) - 1}' if volumes[1:] else ''}"
+    age = output.outdated(fullest.get("used_as_of"), now)
+    return f"{share} of {_size(size)}{age}{f' +{len(volumes) - 1}' if volumes[1:] else ''}"
 
 
 def _size(megabytes: float) -> str:
@@ -241,9 +245,13 @@ def _backup(backup: Body, now: float) -> str:
     if backup.get("coverage") == "lost":  # a test restore says nothing of a backup that is gone
         return f"{backup['name']}: {told}"
     if tested is None:
-        return f"{backup['name']}: {told}; no test restore yet"
-    result = "passed" if backup["test_restore_passed"] else "FAILED"
-    return f"{backup['name']}: {told}; test restore {result} {output.age(now - tested)} ago"
+        told += "; no test restore yet"
+    else:
+        result = "passed" if backup["test_restore_passed"] else "FAILED"
+        told += f"; test restore {result} {output.age(now - tested)} ago"
+    if not backup.get("has_verify", True):
+        told += "; svc.yml has no `verify` for it"
+    return f"{backup['name']}: {told}"
 
 
 def _some(entries: Sequence[str], command: str) -> Sequence[str]:
@@ -261,7 +269,8 @@ def _ways_to_connect(body: Body) -> Iterator[str]:
 def _endpoint(endpoint: Body) -> str:
     shown = endpoint["addresses"][:3]
     more = f" and {endpoint['count'] - len(shown)} more" if endpoint["count"] > len(shown) else ""
-    return f"{endpoint['name']}: {', '.join(shown) or 'no address now'}{more}"
+    doubt = "none is ready; clients still get " if shown and endpoint.get("ready") == 0 else ""
+    return f"{endpoint['name']}: {doubt}{', '.join(shown) or 'no address now'}{more}"
 
 
 def _services(body: Body) -> Iterator[str]:
@@ -281,11 +290,12 @@ def _services(body: Body) -> Iterator[str]:
 def _service(body: Body) -> tuple[str, ...]:
     ready, count = (sum(pod[key] for pod in body["pods"]) for key in ("ready", "count"))
     codes = list(body["counts"])
+    no_backups = "none" if body.get("without_backups") else "-"
     return (
         body["service"],
         body["verdict"],
         f"{ready} of {count}" if body["pods"] else "-",
         ",".join(dict.fromkeys(filter(None, body["leaders"].values()))) or "-",
-        _last_of(body["backups"], body["at"]) if body["backups"] else "-",
+        _last_of(body["backups"], body["at"]) if body["backups"] else no_backups,
         f"{codes[0]}{f' +{len(codes) - 1}' if codes[1:] else ''}" if codes else "-",
     )

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from holdfast_cli import output
+from holdfast_cli import clock, output
 from holdfast_cli.connection import Connection
 from holdfast_cli.errors import Trouble, Unreachable
 
@@ -80,6 +80,7 @@ def _volumes(volumes: list[dict[str, Any]]) -> "Text":
     shown = (
         Text(f"{each['path']} ")
         .append_text(_megabytes(each["used"], each["size"]))
+        .append(output.outdated(each.get("used_as_of"), clock.now()))
         .append_text(short_inodes(each.get("inodes")))
         for each in volumes
     )

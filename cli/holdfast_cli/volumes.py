@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from holdfast_cli import output, watched
+from holdfast_cli import clock, output, watched
 from holdfast_cli.completion import completes
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Refused
@@ -73,7 +73,8 @@ def _used(volume: dict[str, Any]) -> "Text":
     if volume.get("used") is None:
         return Text("-")
     share = volume["used"] / volume["size"]
-    return Text(f"{volume['used']:.0f} MB ({share:.0%})", "red" if share >= FULL else "")
+    age = output.outdated(volume.get("used_as_of"), clock.now())
+    return Text(f"{volume['used']:.0f} MB ({share:.0%}){age}", "red" if share >= FULL else "")
 
 
 def _free(disk: dict[str, Any] | None) -> "Text":

@@ -71,11 +71,20 @@ class AgentApi:
             if answer.status_code != 200:
                 text = answer.text.strip()[:200]
                 raise NoAnswer(f"agent {self._url} refuses: HTTP {answer.status_code}, {text}")
-            found: Json = answer.json()[kind.lower()]
-            return found
         except requests.RequestException as error:
             why = connection_problem(error)
             raise NoAnswer(f"agent {self._url} does not answer: {why}") from error
-        except (KeyError, TypeError, ValueError) as error:
-            text = f"the answer of agent {self._url} is not understood: {error!r}"
-            raise NoAnswer(text) from error
+        return self._content(kind, answer)
+
+    def _content(self, kind: str, answer: requests.Response) -> Json:
+        """An agent with nothing to list sends only the type of its answer."""
+        try:
+            whole = answer.json()
+        except ValueError:
+            whole = None
+        if isinstance(whole, dict):
+            found = whole.get(kind.lower(), {} if whole.get("type") == kind else None)
+            if isinstance(found, dict):
+                return found
+        text = answer.text.strip()[:200] or "nothing"
+        raise NoAnswer(f"agent {self._url} gives no valid answer to {kind}: it has sent {text}")

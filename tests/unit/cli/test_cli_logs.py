@@ -1,12 +1,15 @@
 """What `holdfast logs` asks for, and how it tells tasks apart."""
 
+from dataclasses import replace
+
 from click.testing import CliRunner, Result
 
+from holdfast.core.records.pods import Retired
 from holdfast.mesos.agent_api import NoAnswer
 from holdfast.mesos.sandbox import Output, OutputWanted
 from holdfast_cli.main import main
 from tests.unit.api.agents import ToldAgents
-from tests.unit.api.pictures import Source
+from tests.unit.api.pictures import BY_ORDER, NOW, Source, pod, task, well
 from tests.unit.api.serving import serving, single_app
 
 
@@ -53,3 +56,20 @@ def test_it_fails_if_nothing_can_be_read() -> None:
     assert several.output.count("its agent does not answer") == 2
     some, _ = holdfast_logs(silent="agent-1")
     assert some.exit_code == 0
+
+
+def test_a_former_instance_is_shown_until_the_new_one_is_launched() -> None:
+    view = well()
+    former = Retired("retired-2", pod(0, task(stopping=BY_ORDER)), BY_ORDER, NOW)
+    new = replace(pod(0), reservation=None, tasks=())
+    view = replace(view, retired={former.id: former})
+    agents = ToldAgents(lambda wanted: Output("launch", f"on {wanted.agent_id}\n", 7))
+
+    def shown(instance):
+        source = Source(replace(view, pods={"etcd-0": instance}))
+        with serving(single_app(source, agents=agents)) as url:
+            result = CliRunner().invoke(main, ["--url", url, "logs", "etcd-0", "--stdout"])
+        return result.stdout, "former instance" in result.stderr
+
+    assert shown(new) == ("on agent-1\n", True)
+    assert shown(pod(0, reservation=pod(4).reservation)) == ("on agent-5\n", False)

@@ -12,8 +12,10 @@ from fastapi.responses import JSONResponse
 from holdfast.core.conditions.codes import Code
 from holdfast.core.records.plan import Status
 from holdfast.core.records.uninstall import Uninstalling
+from holdfast.mesos.messages import TaskState
+from holdfast.service.model import BackupSpec, Goal, TaskSpec
 from holdfast_cli import conditions, status
-from tests.unit.api.pictures import NOW, SERVICE, all_well, plan, pod, well
+from tests.unit.api.pictures import NOW, SERVICE, all_well, plan, pod, task, well
 from tests.unit.api.serving import app_of, serving
 
 HOST = "ip-10-200-100-104.a-long-name-of-a-region.compute.internal"
@@ -231,3 +233,30 @@ def test_the_scheduler_of_one_service_says_that_it_has_no_others(run):
     result = run("service", "list")
     assert result.exit_code == 4
     assert "was not started with --multi" in " ".join(result.output.split())
+
+
+def test_connect_says_if_none_of_the_addresses_is_ready(run, source):
+    lost = pod(0, task(TaskState.UNREACHABLE))
+    source.view = replace(all_well(), pods={"etcd-0": lost})
+    assert "client: none is ready; clients still get 10.0.0.1:2379\n" in run("status").stdout
+    source.view = replace(all_well(), pods={"etcd-0": lost, "etcd-1": pod(1)})
+    assert "client: 10.0.0.2:2379\n" in run("status").stdout
+
+
+@pytest.mark.parametrize(
+    ("backup", "told"),
+    [
+        (None, "none of etcd: svc.yml has no `backups` for its volumes"),
+        ({}, "nightly: none yet; no test restore yet; svc.yml has no `verify` for it"),
+        ({"verify_every": 3600}, "nightly: none yet; no test restore yet"),
+    ],
+)
+def test_backups_says_what_svc_yml_lacks(run, source, backup, told):
+    (spec,) = SERVICE.pods
+    if backup is not None:
+        nightly = BackupSpec("nightly", "archive", "restore", **backup)
+        job = TaskSpec("backup-nightly", Goal.FINISH, "dump", 0.1, 32, backup=nightly)
+        spec = replace(spec, tasks=(*spec.tasks, job))
+    source.view = replace(all_well(), service=replace(SERVICE, pods=(spec,)))
+    (section,) = (each for each in run("status").stdout.split("\n\n") if "Backups:" in each)
+    assert " ".join(section.split()) == f"Backups: {told}"

@@ -30,3 +30,13 @@ def test_reasons_stand_below_their_rows_on_a_narrow_terminal(
     )
     printed = "".join(f"{line.rstrip()}\n" for line in capsys.readouterr().out.splitlines())
     assert printed == told
+
+
+@pytest.mark.parametrize("width", [40, 1000])
+def test_a_long_cell_pads_no_line(width, monkeypatch, capsys):
+    monkeypatch.setattr(output, "console", lambda: Console(width=width))
+    rows = [("volumes grow " + 50 * "x", "why " * 60 + "so"), ("pod replace db-0", "it is lost")]
+    output.show_table(("command", "reason"), rows)
+    lines = capsys.readouterr().out.splitlines()
+    assert [line for line in lines if line != line.rstrip() or not line] == []
+    assert lines[-1].endswith("it is lost")

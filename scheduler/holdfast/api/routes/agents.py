@@ -30,7 +30,7 @@ class RoomBody(TypedDict):
 
 
 class AgentVolumeBody(TypedDict):
-    """`state` is that of `/v1/volumes`. `used_mb` is null if it is not known."""
+    """`state` and `used_as_of` are those of `/v1/volumes`. `used_mb` is null if it is not known."""
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
     instance: Annotated[str | None, Example("hello-0")]
@@ -38,6 +38,7 @@ class AgentVolumeBody(TypedDict):
     state: Annotated[str, Example("in-use")]
     size_mb: Annotated[float, Example(512.0)]
     used_mb: Annotated[float | None, Example(470.0)]
+    used_as_of: Annotated[float | None, Example(1700000000.0)]
 
 
 class WithoutBody(TypedDict):
@@ -173,6 +174,7 @@ def _volumes(service: str, view: View) -> Iterator[tuple[str, AgentVolumeBody]]:
             "state": each["state"],
             "size_mb": each["size"],
             "used_mb": each["used"],
+            "used_as_of": each.get("used_as_of"),
         }
         yield where[each["id"]], volume
 

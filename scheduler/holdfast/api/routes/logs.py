@@ -10,7 +10,7 @@ from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, documented, need, new_router, ok
 from holdfast.api.context import Current
-from holdfast.api.routes.pod_bodies import need_instance
+from holdfast.api.routes.pod_bodies import former_instance, need_instance
 from holdfast.api.server.parameters import PodName, between
 from holdfast.mesos.agent_api import NoAnswer
 from holdfast.mesos.sandbox import OutputWanted
@@ -62,7 +62,7 @@ async def _output(
     """Return where the output is. What does not exist gets its 404 before numbers are checked."""
     view = context.view
     need_instance(view, name)
-    pod = view.pods.get(name)
+    pod = former_instance(view, name) or view.pods.get(name)
     if pod is None or pod.reservation is None or not pod.tasks or not view.framework_id:
         raise HTTPException(404, f"{name} was not launched yet: `holdfast explain {name}`.")
     tasks = [each.name for each in pod.tasks]
@@ -90,7 +90,10 @@ async def show_logs(
     lines: Lines = LINES,
     since: Since = None,
 ) -> Response:
-    """Show the output of a task, read from its agent."""
+    """Show the output of a task, read from its agent.
+
+    Until a replaced or restored instance is launched, it is that of the former one.
+    """
     start = None if since is None else time.time() - since
     wanted = replace(where, previous=previous, offset=offset, lines=lines, since=start)
     try:

@@ -157,7 +157,8 @@ class InstanceBody(TypedDict):
     while a server runs and is ready: when it will have been so for `min-ready-secs`, in
     seconds since the epoch. It may still crash before. `addresses` are where it is, or was before a
     restore that is under way. `failing_restore` is present while a restore fails, and `restoring`
-    while one is under way: the id of the backup, and the point in time if there is one.
+    while one is under way: the id of the backup, and the point in time if there is one. Until a
+    replaced or restored instance is launched, `former_tasks` names the tasks of the former one.
     """
 
     name: Annotated[str, Example("hello-0")]
@@ -176,6 +177,7 @@ class InstanceBody(TypedDict):
     addresses: NotRequired[Annotated[list[str], Example(["10.0.0.7:5432"])]]
     failing_restore: NotRequired[FailingRestoreBody]
     restoring: NotRequired[Annotated[list[str], Example(["00853ee9"])]]
+    former_tasks: NotRequired[Annotated[list[str], Example(["hello-0-server"])]]
 
 
 class PodBody(TypedDict):
@@ -293,6 +295,13 @@ def launched(view: View, name: str) -> Pod | None:
     pod = view.pods.get(name)
     if pod is None or pod.tasks or pod.replaced is None:
         return pod if pod is not None and pod.tasks else None
+    return former_instance(view, name)
+
+
+def former_instance(view: View, name: str) -> Pod | None:
+    """Return what ran last under this name, until the instance that follows it is launched."""
+    if name in view.pods and view.pods[name].tasks:
+        return None
     left = (old for old in view.retired.values() if old.pod == name and old.tasks)
     last = max(left, key=lambda old: old.at, default=None)
     return last.former if last is not None else None
@@ -365,6 +374,8 @@ def instance_body(view: View, name: str) -> InstanceBody:
             "commands": list(failing.commands),
             "lasting": failing.lasting,
         }
+    if (former := former_instance(view, name)) is not None:
+        body["former_tasks"] = [f"{name}-{task.name}" for task in former.tasks]
     if name in view.verdicts:
         body["decision"] = verdict_body(view.verdicts[name])
     return body

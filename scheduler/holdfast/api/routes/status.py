@@ -18,6 +18,7 @@ from holdfast.api.routes.conditions import (
 from holdfast.api.routes.connect import client_names
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
+from holdfast.api.routes.volumes import used_as_of
 from holdfast.api.routes.work import WorkBody, work_in_progress
 from holdfast.api.server.parameters import between
 from holdfast.core.backups.faults import last_made
@@ -44,12 +45,14 @@ class PodCountBody(TypedDict):
 
 
 class VolumeUseBody(TypedDict):
-    """`used_mb` is null if it is not known."""
+    """`used_mb` is null if it is not known. If it is outdated, `used_as_of` is when it was
+    measured, in seconds since the epoch; else null."""
 
     id: Annotated[str, Example("c05f6a936fe14d3c")]
     path: Annotated[str, Example("data")]
     size_mb: Annotated[float, Example(512.0)]
     used_mb: Annotated[float | None, Example(470.0)]
+    used_as_of: Annotated[float | None, Example(1800000000.0)]
 
 
 class InstanceStatusBody(TypedDict):
@@ -73,7 +76,7 @@ class BackupStatusBody(TypedDict):
     good backups of the instances began; null while one has none. `last_test_restore` is the oldest,
     too, or the one that failed. `next_backup` is null without a schedule, or if that is suspended.
     `coverage` says which instances have a backup: `all`, `some`, `none` yet, or `lost` if there
-    were backups and none is left.
+    were backups and none is left. `has_verify` says whether svc.yml gives it a `verify`.
     """
 
     name: Annotated[str, Example("nightly")]
@@ -86,26 +89,31 @@ class BackupStatusBody(TypedDict):
     next_backup: Annotated[float | None, Example(1800086400.0)]
     last_test_restore: Annotated[float | None, Example(1800000600.0)]
     test_restore_passed: Annotated[bool | None, Example(True)]
+    has_verify: Annotated[bool, Example(True)]
 
 
 class EndpointStatusBody(TypedDict):
-    """`addresses` are the first 20 that clients should use now, of `count`."""
+    """`addresses` are the first 20 that clients should use now, of `count`. `ready` of them
+    belong to an instance that is ready: clients keep an unreachable one if there is no other."""
 
     name: Annotated[str, Example("primary")]
     addresses: Annotated[list[str], Example(["10.0.0.7:5432"])]
     count: Annotated[int, Example(1)]
+    ready: Annotated[int, Example(1)]
 
 
 class ServiceSummaryBody(ConditionsBody):
     """`at` is when all this was so, by the scheduler's clock. `leaders` has the instance that gets
-    the clients of each endpoint with a `role`. From the start of an uninstall there are no `pods`,
-    `leaders` and `backups`."""
+    the clients of each endpoint with a `role`. `without_backups` are the pod types that have
+    volumes and no `backups`. From the start of an uninstall these, `pods`, `leaders` and `backups`
+    are empty."""
 
     service: Annotated[str, Example("hello-world")]
     at: Annotated[float, Example(1800001000.0)]
     pods: list[PodCountBody]
     leaders: Annotated[dict[str, str | None], Example({"primary": "hello-0"})]
     backups: list[BackupStatusBody]
+    without_backups: Annotated[list[str], Example(["cache"])]
 
 
 class StatusBody(ServiceSummaryBody):
@@ -188,8 +196,16 @@ def _summary(view: View, found: Found, states: Mapping[str, PodState]) -> Servic
     with_role = (spec.name for spec in view.service.endpoints if spec.role is not None)
     verdict = conditions_body(view.service.name, found)
     if view.uninstalling is not None:
-        name, at = view.service.name, view.at
-        return {"service": name, "at": at, **verdict, "pods": [], "leaders": {}, "backups": []}
+        return {
+            "service": view.service.name,
+            "at": view.at,
+            **verdict,
+            "pods": [],
+            "leaders": {},
+            "backups": [],
+            "without_backups": [],
+        }
+    backed_up = {pod.type for pod, _ in view.service.backups.values()}
     return {
         "service": view.service.name,
         "at": view.at,
@@ -200,6 +216,11 @@ def _summary(view: View, found: Found, states: Mapping[str, PodState]) -> Servic
         ],
         "leaders": {n: view.roles[n].leader if n in view.roles else None for n in with_role},
         "backups": [_backup(view, plan) for plan in view.service.backups],
+        "without_backups": [
+            spec.type
+            for spec in view.service.pods
+            if spec.count and (spec.volumes or spec.external_volumes) and spec.type not in backed_up
+        ],
     }
 
 
@@ -218,7 +239,7 @@ def _instance(view: View, name: str, state: PodState) -> InstanceStatusBody:
         "leads": [endpoint for endpoint, role in view.roles.items() if role.leader == name],
         "agent": held.hostname if held else None,
         "zone": held.zone if held else None,
-        "volumes": [_volume(view, volume) for volume in (held.volumes if held else ())],
+        "volumes": [_volume(view, name, volume) for volume in (held.volumes if held else ())],
     }
 
 
@@ -233,10 +254,15 @@ def _role(view: View, name: str, state: PodState) -> str | None:
     return "follower" if answers else None
 
 
-def _volume(view: View, volume: Volume) -> VolumeUseBody:
+def _volume(view: View, name: str, volume: Volume) -> VolumeUseBody:
     use = view.used.get(volume.id)
-    used = None if use is None else use.used
-    return {"id": volume.id, "path": volume.path, "size_mb": volume.size_mb, "used_mb": used}
+    return {
+        "id": volume.id,
+        "path": volume.path,
+        "size_mb": volume.size_mb,
+        "used_mb": None if use is None else use.used,
+        "used_as_of": used_as_of(view, name, volume.id),
+    }
 
 
 def _backup(view: View, plan: str) -> BackupStatusBody:
@@ -266,17 +292,22 @@ def _backup(view: View, plan: str) -> BackupStatusBody:
         "next_backup": next_time(backup.schedule, view.at) if is_scheduled else None,
         "last_test_restore": trial.at if trial else None,
         "test_restore_passed": trial.fault is None if trial else None,
+        "has_verify": bool(backup.verify or backup.verify_every),
     }
 
 
 def _endpoints(view: View, leaders: Leaders) -> Iterator[EndpointStatusBody]:
     for name in endpoints.names_with_ports(view):
         try:
-            found = [each.address for each in endpoints.serving(view, name, leaders)]
+            found = [each for each in endpoints.serving(view, name, leaders) if each.address]
         except Undecided:  # which is a condition
             found = []
-        addresses = list(filter(None, found))
-        yield {"name": name, "addresses": addresses[:MOST_ADDRESSES], "count": len(addresses)}
+        yield {
+            "name": name,
+            "addresses": [str(each.address) for each in found[:MOST_ADDRESSES]],
+            "count": len(found),
+            "ready": sum(each.ready and still_ready(view, each.instance) for each in found),
+        }
 
 
 @router.get("/status", responses=documented(ok(StatusBody), 400))

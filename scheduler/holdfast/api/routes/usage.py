@@ -10,7 +10,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes import pod_bodies
-from holdfast.api.routes.volumes import InodesBody, inodes_body
+from holdfast.api.routes.volumes import InodesBody, inodes_body, used_as_of
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.view import View
 from holdfast.mesos.agents import Usage
@@ -27,11 +27,13 @@ class AmountBody(TypedDict):
 
 class VolumeUsageBody(TypedDict):
     """In megabytes; `used` is null until the volume was measured. `inodes` are those of its file
-    system."""
+    system. If `used` is outdated, `used_as_of` is when it was measured, in seconds since the epoch.
+    """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
     path: Annotated[str, Example("data")]
     used: Annotated[float | None, Example(12.5)]
+    used_as_of: Annotated[float | None, Example(1700000000.0)]
     size: Annotated[float, Example(512.0)]
     inodes: InodesBody | None
 
@@ -91,6 +93,9 @@ def _usage(
                 "id": volume.id,
                 "path": volume.path,
                 "used": now.volumes.get(volume.id, _last_used(view, volume.id)),
+                "used_as_of": None
+                if volume.id in now.volumes
+                else used_as_of(view, pod.name, volume.id),
                 "size": volume.size_mb,
                 "inodes": inodes_body(view, volume.id),
             }

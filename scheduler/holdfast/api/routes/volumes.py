@@ -34,6 +34,9 @@ from holdfast_executor.contract.volume_use import VANISHED
 
 router = new_router("volumes")
 
+FRESH_SECONDS = 150.0
+"""Volumes are measured once a minute. An older use is shown with its age."""
+
 log = structlog.get_logger("holdfast")
 
 
@@ -76,6 +79,7 @@ class VolumeBody(TypedDict):
     since the epoch) and `age` (seconds) belong to its state. `owner` is present if another service
     owns it, according to its labels. `together` has the instances that left their data with this
     one, and return only together. `half_restored` is present if it has only a part of a backup.
+    `used_as_of` is present if `used` is outdated: when it was measured.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
@@ -87,6 +91,7 @@ class VolumeBody(TypedDict):
     used: Annotated[float | None, Example(470.0)]
     disk: DiskBody | None
     measured: NotRequired[MeasuredBody]
+    used_as_of: NotRequired[float]
     reason: Annotated[str | None, Example("replaced by the operator")]
     since: Annotated[float | None, Example(1700000000.0)]
     age: Annotated[float | None, Example(3600.0)]
@@ -424,10 +429,22 @@ def _held(
         elif known is not None:
             fault = known.fault.kind if known.fault else None
             body["measured"] = {"at": known.counted, "due": known.next_report, "fault": fault}
+        if (as_of := used_as_of(view, pod.name, body["id"])) is not None:
+            body["used_as_of"] = as_of
         if is_half_restored(pod):
             body["half_restored"] = True
             body["reason"] = f"{HALF}; {reason}" if reason else HALF
         yield _ordered(view, body, now)
+
+
+def used_as_of(view: View, name: str, id_: str) -> float | None:
+    """Return when the use of a volume of that instance was measured, if it is outdated: a
+    measurement is missing, or its agent is away."""
+    known = view.evidence.volumes.get(id_)
+    if known is None or known.counted is None or id_ not in view.used:
+        return None
+    is_away = name in view.link.silent or any(task.uncertain for task in view.pods[name].tasks)
+    return known.counted if is_away or view.at - known.counted > FRESH_SECONDS else None
 
 
 def inodes_body(view: View, id_: str) -> InodesBody | None:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
 from holdfast.core.conditions.evidence_age import running_since, silence
+from holdfast.core.disruption.advice import has_check, replace_command
 from holdfast.core.evidence.volumes import (
     ENOUGH_MB,
     OLD_EXECUTOR_SECONDS,
@@ -58,7 +59,7 @@ def of_volumes(view: View) -> Iterator[Condition]:
         for volume in pod.reservation.volumes if pod.reservation else ():
             known = view.evidence.volumes.get(volume.id)
             if volume.vanished is not None:
-                yield _vanished(pod, volume, volume.vanished, known)
+                yield _vanished(view, pod, volume, volume.vanished, known)
                 continue
             if known is None and volume.fault is not None:
                 yield _stored_fault(pod, volume.path, *volume.fault)
@@ -199,7 +200,9 @@ def _stored_fault(pod: Pod, path: str, kind: str, since: float) -> Condition:
     return _fault(Subject(About.VOLUME, path, pod.name), host, fault)
 
 
-def _vanished(pod: Pod, volume: Volume, since: float, known: Measured | None) -> Condition:
+def _vanished(
+    view: View, pod: Pod, volume: Volume, since: float, known: Measured | None
+) -> Condition:
     error = "its folder is missing or empty"
     if known is not None and known.fault is not None and known.fault.kind == volume_use.VANISHED:
         error = known.fault.error
@@ -208,7 +211,7 @@ def _vanished(pod: Pod, volume: Volume, since: float, known: Measured | None) ->
     found = _fault(subject, host, Fault(volume_use.VANISHED, since, error))
     ways_out = (
         "Mount the disk or put the folder back. If the data is lost, use `holdfast restore` or"
-        f" `holdfast pod replace {pod.name}`"
+        f" {replace_command(pod.name, has_check(view.service, pod.type))}"
     )
     return replace(found, text=f"{found.text}. {ways_out}")
 

@@ -12,6 +12,7 @@ from dataclasses import replace
 
 from immutables import Map
 
+from holdfast.core.disruption.advice import has_check, replace_command
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.placement.pool import AgentPool, pools
@@ -138,10 +139,11 @@ class UnreachableAgents:
         what, but = "its reservation", ""
         if pod.reservation.volumes:
             what, but = "its volumes", ", without its data"
+        command = replace_command(name, has_check(self._ledger.service, pod.type))
         return (
             f"agent {pod.reservation.hostname}, which is back with another id ({agent_id}) but"
             f" without {what}, offers {what} again. If the agent has lost its records, that never"
-            f" happens: `holdfast pod replace {name}` starts it elsewhere{but}"
+            f" happens: {command} starts it elsewhere{but}"
         )
 
     def _listen(self, now: float) -> None:

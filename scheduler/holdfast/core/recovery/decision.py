@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 
+from holdfast.core.disruption.advice import replace_command
 from holdfast.core.disruption.disruption_budget import exceeds
 from holdfast.core.instances.copies import only_copy
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
@@ -84,7 +85,7 @@ def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDeci
 def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
     failure = situation.failures[name]
     host, since = failure.host, failure.since
-    command = f"`holdfast pod replace {name}`"
+    command = replace_command(name, spec.disruption_check is not None)
     if failure.cause is FailureCause.MARKED_GONE:
         why = f"agent {host} and its volumes were marked gone in Mesos"
         return RecoveryDecision(name, Choice.REPLACE, why, since, since)

@@ -49,22 +49,31 @@ _STATES = {
 """The kind of a failure whose message has no such sign."""
 
 
-def message_of(status: TaskStatus, spec: PodSpec, *, staging: bool = False) -> Cause:
+def message_of(
+    status: TaskStatus, spec: PodSpec, *, staging: bool = False, executor_mb: float = 0.0
+) -> Cause:
     """Return the message that the task's record gets from the status; see `cause`."""
-    text = cause(status, spec, staging=staging)
+    text = cause(status, spec, staging=staging, executor_mb=executor_mb)
     if status.state is TaskState.FINISHED and Sign.BACKUP_MADE in status.signs:
         return Cause(CauseCode.BACKUP_MADE, text, backup_id_in(status.message))
     return reported(text)
 
 
-def cause(status: TaskStatus, spec: PodSpec, *, staging: bool = False) -> str:
+def cause(
+    status: TaskStatus, spec: PodSpec, *, staging: bool = False, executor_mb: float = 0.0
+) -> str:
     """Return what the status says of the task's state, for people; empty if nothing.
 
-    `staging` says that nothing was heard of the task before.
+    `staging` says that nothing was heard of the task before. `executor_mb` is the memory that
+    the executor of its instance adds to that of the tasks.
     """
     text, signs = status.message, status.signs
     if signs.memory_limit_mb is not None:  # what follows is a page of statistics
-        text = f"memory limit of {signs.memory_limit_mb} MB exceeded: raise `memory` in svc.yml"
+        limit, parts = signs.memory_limit_mb, ""
+        # The executor tells of a task with a limit of its own, the agent of the whole instance.
+        if status.source != "SOURCE_EXECUTOR" and 0 < executor_mb < limit:
+            parts = f" ({limit - executor_mb:g} MB of tasks, {executor_mb:g} MB of the executor)"
+        text = f"memory limit of {limit} MB exceeded{parts}: raise `memory` in svc.yml"
     elif Sign.FETCH_FAILED in signs:
         text = f"cannot fetch {_fetched(spec)}: `holdfast logs` tells why"
     elif staging and Sign.EXECUTOR_TERMINATED in signs and (limits := raised_limits(spec)):

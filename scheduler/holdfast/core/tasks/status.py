@@ -136,7 +136,8 @@ def pod_after(
     if spec is not None and spec.readiness_check is not None and not status.has_check:
         # Silence is no proof that it is ready, nor that it is not any more.
         status = replace(status, has_check=True, check_exit_code=0 if before.ready else None)
-    message = message_of(status, launched, staging=before.state is TaskState.STAGING)
+    staging = before.state is TaskState.STAGING
+    message = message_of(status, launched, staging=staging, executor_mb=_executor_memory(pod))
     if spec is not None and spec.backup and lacks_words(before) and status.state is before.state:
         return pod.with_task(_with_words(before, status, message))
     task = task_after(before, status, message, now)
@@ -275,3 +276,9 @@ def operation_acknowledged(status: OperationStatus) -> Iterator[AcknowledgeOpera
         yield AcknowledgeOperation(
             status.operation_id, status.uuid, status.agent_id, status.resource_provider_id
         )
+
+
+def _executor_memory(pod: Pod) -> float:
+    """Return the MB that its executor was launched with."""
+    resources = (pod.executor or {}).get("resources", ())
+    return float(sum(each["scalar"]["value"] for each in resources if each["name"] == "mem"))

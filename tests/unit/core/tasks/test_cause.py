@@ -221,3 +221,17 @@ def test_why_a_fetch_failed_is_read_from_the_agent() -> None:
     found = instance_cause(world.core.ledger.pods["db-0"])
     assert found is not None
     assert (found.failed.text, found.failed.times) == ("cannot fetch it: HTTP 404", 1)
+
+
+@pytest.mark.parametrize(
+    ("source", "parts"),
+    [("SOURCE_AGENT", " (64 MB of tasks, 32 MB of the executor)"), ("SOURCE_EXECUTOR", "")],
+)
+def test_the_memory_limit_of_an_instance_names_the_part_of_the_executor(source, parts):
+    world = World(service())
+    world.settle()
+    name, pod = next((name, pod) for name, pod in world.core.ledger.pods.items() if pod.tasks)
+    status = heard(pod.tasks[0].id, TaskState.FAILED, "Memory limit exceeded: Requested: 96MB")
+    world.step(StatusReceived(dataclasses.replace(status, source=source)))
+    told = f"memory limit of 96 MB exceeded{parts}: raise `memory` in svc.yml"
+    assert instance_cause(world.pod(name)).failed.text == told

@@ -2,7 +2,7 @@
 import { occasional } from "./api.js";
 import { severityOf } from "./conditions.js";
 import { el } from "./dom.js";
-import { duration, megabytes, quiet } from "./words.js";
+import { age, duration, megabytes, quiet } from "./words.js";
 
 // Agents measure it, for a second.
 const usage = occasional("usage", 15, { seconds: 60 });
@@ -44,9 +44,10 @@ function sizes(used, size) {
 }
 
 // It has the colour of the worst condition whose subject it is.
-export function volumeBar({ path, size_mb, used_mb }, instance, conditions) {
+export function volumeBar({ path, size_mb, used_mb, used_as_of }, instance, conditions) {
   if (!isKnown(used_mb)) return quiet(`${megabytes(size_mb)}, not measured`);
-  return bar(used_mb / size_mb, sizes(used_mb, size_mb), severityOf(`volume ${path} of ${instance}`, conditions));
+  const outdated = used_as_of ? [quiet(` (${age(used_as_of)} ago)`)] : [];
+  return bar(used_mb / size_mb, [...sizes(used_mb, size_mb), ...outdated], severityOf(`volume ${path} of ${instance}`, conditions));
 }
 
 // From empty at the bottom to full at the top.

@@ -17,7 +17,7 @@ export function show({ volumes }, page) {
   const id = (one) => el("code", one.id);
   const owner = (one) => one.pod && [instanceLink(one.pod), " ", quiet(one.path)];
   const use = (one) =>
-    volumeUse({ id: one.id, path: one.path, size_mb: one.size, used_mb: one.used }, one.state === "in-use" && one.pod, page.status.conditions);
+    volumeUse({ id: one.id, path: one.path, size_mb: one.size, used_mb: one.used, used_as_of: one.used_as_of }, one.state === "in-use" && one.pod, page.status.conditions);
   const leftRow = (one) =>
     row(one.id, id(one), state(one.state), owner(one), one.agent, megabytes(one.size), [
       buttons(orders(one), page),

@@ -1,0 +1,29 @@
+"""The advice to replace an instance works as it is given."""
+
+from dataclasses import replace
+
+import pytest
+
+from holdfast.core import effects as ef
+from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.summary import conditions
+from holdfast.core.events import Verb
+from holdfast.core.records.plan import Status
+from holdfast.service.disruption_model import DisruptionCheck
+from tests.unit.core.evidence.test_checks import service
+from tests.unit.core.world import World
+
+
+@pytest.mark.parametrize("check", [None, DisruptionCheck(url="http://check.example")])
+def test_the_advice_for_an_unreachable_instance_names_force_if_a_check_is_asked(check):
+    spec = service(count=1)
+    world = World(replace(spec, pods=(replace(spec.pods[0], disruption_check=check),)))
+    world.until(lambda: world.status() is Status.COMPLETE)
+    world.lose(1)
+    world.settle(3)
+    found = conditions(world.core.view(world.now))
+    (text,) = (each.text for each in found if each.code is Code.AGENT_UNREACHABLE)
+    assert "`holdfast pod replace db-0`" in text
+    assert ("--force" in text) == (check is not None)
+    assert world.order(Verb.POD_REPLACE, "db-0", force="--force" in text) == 200
+    assert not any(isinstance(each, ef.AskDisruption) for each in world.calls)
