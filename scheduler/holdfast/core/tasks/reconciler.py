@@ -24,13 +24,14 @@ class Reconciler:
         self._remaining: set[str] = set()
         self._asked: dict[str, float] = {}
         self._delay = FIRST_DELAY
-        self._next = 0.0
+        self._last = self._next = 0.0
         self._next_round = 0.0
 
     def start(self, task_ids: Iterable[str], now: float) -> None:
-        """Begin a round over these tasks; the first question is due at once."""
+        """Begin a round over these tasks; the first question is due at once. The silent ones stay
+        silent until they answer."""
         self._remaining = set(task_ids)
-        self._asked = {}
+        self._asked = {id_: self._asked[id_] for id_ in self.silent(now) if id_ in self._remaining}
         self._delay = FIRST_DELAY
         self._next = now
         self._next_round = now + self._period
@@ -50,7 +51,12 @@ class Reconciler:
         self._asked.pop(task_id, None)
 
     def unsent(self) -> None:
-        """A question may not have arrived: count its silence from the next one."""
+        """The last question may not have arrived: count the silence from the next one, except for
+        the tasks that were silent before it."""
+        self._asked = {id_: self._asked[id_] for id_ in self.silent(self._last)}
+
+    def subscribed(self) -> None:
+        """This may be another master, which has not been asked yet."""
         self._asked = {}
 
     def awaits(self, task_id: str) -> bool:
@@ -83,7 +89,7 @@ class Reconciler:
         """Return the tasks to ask for now, sorted; empty while the backoff runs."""
         if not self._remaining or now < self._next:
             return ()
-        self._next = now + self._delay
+        self._last, self._next = now, now + self._delay
         self._delay = min(MAX_DELAY, self._delay * 2)
         questions = tuple(sorted(self._remaining))
         for task_id in questions:

@@ -103,6 +103,7 @@ class TaskTracker:
                 self._out.log(
                     f"{name}: corrected a record with a time in the future, since a clock was ahead"
                 )
+        self._reconciler.subscribed()
         self._begin_round(now)
         self._ledger.unrecorded.subscribed(now)
 

@@ -65,6 +65,28 @@ def test_one_noticed_meanwhile_is_asked_about_soon_with_the_others() -> None:
     assert asked(reconciliation, 5, 16) == {6: ("a", "b"), 14: ("a", "b")}
 
 
+def test_a_silent_task_stays_silent_until_it_answers_or_another_master_is_asked() -> None:
+    reconciliation = Reconciler()
+    reconciliation.start(["silent"], 0.0)
+    asked(reconciliation, 0, 14)
+    reconciliation.ask("new", 14.0)
+    assert reconciliation.due(15.0) == ("new", "silent")
+    reconciliation.unsent()
+    assert list(reconciliation.silent(60.0)) == ["silent"]
+    reconciliation.start(["silent", "new"], PERIOD)
+    assert list(reconciliation.silent(PERIOD)) == ["silent"]
+    reconciliation.subscribed()
+    assert list(reconciliation.silent(PERIOD)) == []
+
+
+def test_a_call_that_fails_slowly_makes_no_task_silent() -> None:
+    reconciliation = Reconciler()
+    reconciliation.start(["a"], 0.0)
+    reconciliation.due(0.0)
+    reconciliation.unsent()
+    assert list(reconciliation.silent(60.0)) == []
+
+
 def questions(world: World, after: float) -> list[ef.Reconcile]:
     return [e for e in world.step(ev.Tick(), after=after) if isinstance(e, ef.Reconcile)]
 
