@@ -146,3 +146,14 @@ def test_a_backup_is_restored_though_its_index_is_lost(monkeypatch):
 
 def test_a_member_that_said_no_has_made_no_backup_also_if_the_method_changes_meanwhile():
     assert run(207715, [Fault(41.97, "change_method", 9656)], service=BACKUPS).violations == ()
+
+
+def test_an_agent_of_which_a_new_master_says_nothing_keeps_its_condition_if_a_question_is_lost():
+    assert run(302733, service=BACKUPS).violations == ()
+
+
+def test_a_restart_during_a_backup_is_no_failure():
+    story = [Fault(DEPLOYED, "backup_now", 0), Fault(17.85, "pod_restart", 3410)]
+    outcome = run(302331, story, service=BACKUPS)
+    assert outcome.violations == ()
+    assert any("task backup-data has stopped: restarted" in line for line in outcome.trace)

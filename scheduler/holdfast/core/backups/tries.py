@@ -8,7 +8,7 @@ from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.tasks import end_task, forgive, task_of
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.backup_runs import run_id
-from holdfast.core.records.causes import reported
+from holdfast.core.records.causes import CauseCode, reported
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.pods import Task
 from holdfast.core.records.runs import Result, ResultCode, Run
@@ -27,6 +27,9 @@ WORDS_SECONDS = 15.0
 """How long a result waits for the id or the cause, if a reconciliation has told of the end."""
 
 _NEVER_RAN = (TaskState.DROPPED, TaskState.GONE)
+
+_AFTER_FAULT = (CauseCode.ESSENTIAL_FAILED, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
+"""Nobody has asked for a stop or a replacement with one of these causes."""
 
 
 def begin(book: RunBook, name: str, run: Run, now: float) -> None:
@@ -91,7 +94,7 @@ def follow(book: RunBook, checks: BackupChecks, name: str, at_work: float, now: 
     elif now >= result.deadline:
         _time_out(book, name, result, now)
     elif task is None and not stopped:
-        _fail(book, name, result, Trouble.STOPPED, "the instance was restarted or replaced", now)
+        _replaced(book, name, result, now)
     elif task is not None and task.uncertain and now - task.since >= limits.UNREACHABLE_SECONDS:
         end_task(ledger, name, book.task, "its agent was unreachable", now)
         words = "its agent is unreachable"
@@ -144,11 +147,43 @@ def cancel(book: RunBook, name: str, code: ResultCode, why: str, now: float) -> 
     _put(book, name, replace(result, code=code, ended=now, words=why))
 
 
+def _replaced(book: RunBook, name: str, result: Result, now: float) -> None:
+    """The instance no longer has the task of the try."""
+    words = "the instance was restarted or replaced"
+    left = (each for each in book.ledger.retired.values() if each.pod == name)
+    if any(each.at >= result.began and each.reason.code not in _AFTER_FAULT for each in left):
+        _break_off(book, name, result, words, now)
+    else:
+        _fail(book, name, result, Trouble.STOPPED, words, now)
+
+
+def _was_asked_to_stop(task: Task) -> bool:
+    has_failed = task.failed is not None and task.failed.at == task.since
+    return task.stopping is not None and task.stopping.code not in _AFTER_FAULT and not has_failed
+
+
+def _break_off(book: RunBook, name: str, result: Result, words: str, now: float) -> None:
+    """End a try that was stopped on request, which is no failure. The instance waits for another
+    turn, unless its server would be stopped a second time."""
+    run = book.log.run(result.run)
+    assert run is not None
+    if result.trouble:  # its server has run out of memory before
+        _fail(book, name, result, Trouble.STOPPED, words, now)
+    elif run.rest is None and not book.stops:
+        waiting = Result(result.run, ResultCode.WAITING, result.tries, anyone=result.anyone)
+        _put(book, name, waiting)
+    else:
+        code = run.rest or ResultCode.CANCELLED
+        _put(book, name, replace(result, code=code, ended=now, words=words))
+
+
 def _ended(book: RunBook, name: str, result: Result, task: Task, now: float) -> None:
     end = backup_end(task)
     if end.caveats:
         result = replace(result, caveats=end.caveats, words=end.words)
-    if end.trouble is not None:
+    if end.trouble is not None and _was_asked_to_stop(task) and not _after_owed(book, name):
+        _break_off(book, name, result, end.words, now)
+    elif end.trouble is not None:
         words = _took_memory(book) if end.took_server else end.words
         _fail(book, name, result, end.trouble, words, now, task.state in _NEVER_RAN)
     elif book.verifies:

@@ -7,6 +7,7 @@ from holdfast.core.conditions.condition import About, Condition, Subject, condit
 from holdfast.core.conditions.instances import is_stopped_for_running_backup
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.backups import Finding, FindingKind
+from holdfast.core.records.runs import ResultCode, Run
 from holdfast.core.view import View
 from holdfast.core.work.transfers import transfers
 from holdfast.service.model import backup_task, trial_plan
@@ -118,4 +119,14 @@ def _untold(view: View) -> Iterator[Condition]:
             since = (latest.ended or latest.began) if latest else view.begun
             subject = Subject(About.BACKUP, plan.name, owners[plan.name])
             text = f"{plan.name} has failed: {plan.errors[0]}"
-            yield condition(_failed(view, plan.name), subject, since, text, _RUNS)
+            severity = None
+            if latest is not None and _was_cancelled(view, plan.name, latest):
+                text, severity = f"{plan.name} is incomplete: {plan.errors[0]}", INFO
+            yield condition(_failed(view, plan.name), subject, since, text, _RUNS, severity)
+
+
+def _was_cancelled(view: View, plan: str, run: Run) -> bool:
+    """Return whether the run lacks only what was stopped on request."""
+    known = (each for (of, name), each in view.results.items() if of == plan and run.covers(name))
+    lacking = {run.result(each).code for each in known} - {ResultCode.LEFT}
+    return {code for code in lacking if not code.is_good} == {ResultCode.CANCELLED}
