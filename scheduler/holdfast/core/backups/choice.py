@@ -114,12 +114,7 @@ def first_sources(
     made_by, id_ = maker_of(service, given), given.rpartition("/")[2]
     first = found.with_id(id_)
     if first is None:
-        latest = ", ".join(f"{e.id} ({e.instance}, {began(e)})" for e in found.backups[:NAMED])
-        known = f"The latest are {latest}" if latest else "None was found"
-        raise CannotRestore(
-            f"svc.yml can restore no backup {id_} of {made_by or service.name}. {known}"
-            f"{unread_words(found)}"
-        )
+        raise CannotRestore(_not_found(id_, made_by or service.name, found))
     pod, spec = section_of(service, first)
     _refuse_unusable(first)
     if made_by and not spec.new_identity:
@@ -141,9 +136,19 @@ def first_sources(
     return Beginning(choice.sources(made_by), (*choice.notes, *more))
 
 
-def unread_words(found: Found) -> str:
-    """Return sentences on what the listing lacks, each after a full stop."""
-    return "".join(f". Repository {name}: {why}" for name, why in found.unreadable.items())
+def _not_found(id_: str, service: str, found: Found) -> str:
+    """Return why the listing lacks the backup. Only a whole listing proves that there is none."""
+    latest = ", ".join(f"{e.id} ({e.instance}, {began(e)})" for e in found.backups[:NAMED])
+    if not found.unread:
+        known = f"The latest are {latest}" if latest else "None was found"
+        return f"svc.yml can restore no backup {id_} of {service}. {known}"
+    return ". ".join(
+        (
+            f"it is not known whether backup {id_} of {service} exists",
+            *(f"Repository {name} cannot be read: {why}" for name, why in found.unreadable.items()),
+            *([f"The latest that could be listed are {latest}"] if latest else ()),
+        )
+    )
 
 
 def section_of(service: ServiceSpec, backup: Backup) -> tuple[PodSpec, BackupSpec]:

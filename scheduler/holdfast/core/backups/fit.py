@@ -1,35 +1,25 @@
-"""Compares the size of a backup with the volumes that it goes into."""
+"""Refuses a backup that does not fit into the new volumes, or warns of one that may not."""
 
 from collections.abc import Mapping
-from math import ceil
 
 from holdfast.core.errors import CannotRestore
 from holdfast.core.records.catalog import Backup
-
-MB = 2**20
+from holdfast.service.backup_fit import misfit
 
 
 def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str) -> str:
     """Return a sentence if the data may not fit into new volumes of these MB, or else "".
 
-    Raises CannotRestore if the backup is larger than they are, and they are smaller than the saved
-    ones. Data that was in volumes of the same size has fitted before: few agents enforce `size`,
-    and a backup may be larger than its files.
+    Raises CannotRestore if it certainly does not.
     """
-    made, total = backup.manifest, sum(sizes.values())
-    if made is None or not sizes:
+    if (made := backup.manifest) is None:
         return ""
-    smaller = ", ".join(
-        f"volume {each.path} had {each.size_mb:.0f} MB and gets {sizes[each.path]:.0f} MB"
-        for each in made.volumes
-        if sizes.get(each.path, each.size_mb) < each.size_mb
-    )
-    if made.length <= MB * total:
-        return smaller and f"The data of backup {backup.id} may not fit: {smaller}"
-    length, why = ceil(made.length / MB), smaller or f"the new volumes have {total:.0f} MB"
-    if smaller:
+    found = misfit(made.length, {each.path: each.size_mb for each in made.volumes}, sizes)
+    if found is None:
+        return ""
+    if found.certain:
         raise CannotRestore(
-            f"backup {backup.id} of {backup.instance} has {length} MB, which do not fit: {why}."
+            f"the data of backup {backup.id} of {backup.instance} does not fit: {found.why}."
             f" {remedy}, then repeat the command"
         )
-    return f"The data of backup {backup.id} may not fit: it has {length} MB, and {why}"
+    return f"The data of backup {backup.id} may not fit: {found.why}"

@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 from itertools import count
 
-from holdfast.core.backups.fit import MB
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.errors import CannotRestore
 from holdfast.core.instances.homes import home_of
@@ -18,6 +17,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Reservation
 from holdfast.core.repository.manifest import FILES
 from holdfast.mesos.room import Room
+from holdfast.service.backup_fit import MB
 from holdfast.service.model import PodSpec, VolumeKind
 
 SHOWN_AGENTS = 3

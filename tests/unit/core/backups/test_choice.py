@@ -152,7 +152,7 @@ def test_the_volumes_of_the_backup_must_be_there_and_large_enough():
 
 def test_a_new_service_may_try_files_that_were_beyond_the_size_of_their_volume():
     overfull = day(0, method=FILES, unpacks=True, length=150 << 20)
-    assert "may not fit: it has 150 MB" in begin("00", SNAPSHOT, *overfull).notes[0]
+    assert "may not fit: the backup has 150 MB" in begin("00", SNAPSHOT, *overfull).notes[0]
 
 
 def test_a_section_that_was_renamed_or_moved_is_named():
@@ -247,14 +247,27 @@ def test_a_service_that_was_lost_begins_with_its_own_backup():
     [
         ("copy/00", SVC_YML, "needs another name"),
         ("/copy/00", SVC_YML, "needs another name"),
-        ("db/77", SVC_YML, "The latest are 0"),
-        ("db/77", SVC_YML, "Repository second: no answer"),
+        ("db/77", SVC_YML, "The latest that could be listed are 0"),
+        ("db/77", SVC_YML, "Repository second cannot be read: no answer"),
         ("db/00", SVC_YML.replace(", new-identity: rename", ""), "has no `new-identity`"),
     ],
 )
 def test_it_never_begins_empty_or_as_the_original(given, svc_yml, why):
     with pytest.raises(CannotRestore, match=why):
         begin(given, svc_yml, *day(0), unread=[Unread("second", Trouble.OTHER, "no answer")])
+
+
+def test_a_repository_that_cannot_be_read_is_not_called_empty():
+    with pytest.raises(CannotRestore) as refusal:
+        begin("db/77", SVC_YML, unread=[Unread("archive", Trouble.UNREACHABLE, "no answer")])
+    assert str(refusal.value) == (
+        "it is not known whether backup 77 of db exists. Repository archive cannot be read: no"
+        " answer"
+    )
+    with pytest.raises(CannotRestore, match=r"no backup 77 of db\. None was found"):
+        begin("db/77", SVC_YML)
+    with pytest.raises(CannotRestore, match=r"no backup 77 of db\. The latest are 0"):
+        begin("db/77", SVC_YML, *day(0))
 
 
 def test_the_answer_names_the_volumes_that_the_backup_does_not_have():
