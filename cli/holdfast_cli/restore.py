@@ -3,7 +3,6 @@
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from math import ceil
 from typing import Any
 
 import click
@@ -15,8 +14,6 @@ from holdfast_cli.errors import Failure, Refused
 
 PATIENCE_SECONDS = 360.0
 """For so long the command is repeated while the scheduler checks. A check ends after 300 s."""
-
-MB = 2**20
 
 Json = Mapping[str, Any]
 
@@ -104,8 +101,12 @@ def _confirm(api: Connection, id: str, moment: str | None) -> str | None:
     if made_by and made_by not in api.get("state", "frameworkId").data:
         data += f" The backup was made under ANOTHER framework id: {made_by}."
     together = spec.get("min_serving_copies") is not None
+    chosen = _chosen(found, listing["backups"], together)
     if manifest and _volumes(spec):
-        data += _doubts_of_size(api, spec, _chosen(found, listing["backups"], together))
+        data += _doubts_of_size(api, spec, chosen)
+    changed = listing.get("changed_secrets", {})
+    if paths := sorted({path for each in chosen.values() for path in changed.get(each["id"], ())}):
+        data += f" Secret {', '.join(paths)} has CHANGED since the backup, so logins may fail."
     if not together:
         output.confirm(f"{pod} stops, and starts {data}", f"Restore {pod}?", "--yes")
         return None
@@ -128,29 +129,24 @@ def _chosen(found: Json, backups: Sequence[Json], together: bool) -> dict[str, J
     """Return the backups that are restored with that one, by the instance that gets each."""
     if not together:
         return {found["instance"]: found}
-    if found["manifest"]["for_all"]:
+    if (found.get("manifest") or {}).get("for_all"):
         return {f"{found['instance'].rpartition('-')[0]}-0": found}
     return _of_run(found, backups)
 
 
 def _doubts_of_size(api: Connection, pod: Json, chosen: Mapping[str, Json]) -> str:
     """Return sentences on the backups that may not fit. The scheduler refuses what cannot."""
+    from holdfast.service.backup_fit import misfit
+
     instances, doubts = _instances(api), []
     for name, backup in sorted(chosen.items()):
         if not (manifest := backup.get("manifest")):
             continue
         grown = {each["path"]: each["size"] for each in instances.get(name, {}).get("volumes", ())}
         sizes = {v["path"]: max(v["size_mb"], grown.get(v["path"], 0)) for v in _volumes(pod)}
-        length, total = ceil(manifest.get("length", 0) / MB), sum(sizes.values())
-        whys = [
-            f"volume {each['path']} had {each['size_mb']:.0f} MB and gets {size:.0f} MB"
-            for each in manifest.get("volumes", ())
-            if (size := sizes.get(each["path"], each["size_mb"])) < each["size_mb"]
-        ]
-        if length > total:
-            whys = [f"the backup has {length} MB, and the new volumes {total:.0f} MB"]
-        if whys:
-            doubts.append(f" The data of {name} may NOT FIT: {', '.join(whys)}.")
+        saved = {each["path"]: each["size_mb"] for each in manifest.get("volumes", ())}
+        if found := misfit(manifest.get("length", 0), saved, sizes):
+            doubts.append(f" The data of {name} may NOT FIT: {found.why}.")
     return "".join(doubts)
 
 

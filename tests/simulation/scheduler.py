@@ -19,6 +19,7 @@ from holdfast.mesos.channel import SENT, CallOutcome, CallResult, rejected, unkn
 from holdfast.mesos.messages import MasterInfo, TaskState
 from holdfast.mesos.parse import parse_inverse_offers, parse_offer, parse_task_status
 from holdfast.secrets.delivery import Delivery, RepositoryAccess
+from holdfast.secrets.store import SecretStore
 from holdfast.service.hosted import split_path
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import (
@@ -232,10 +233,13 @@ class Scheduler:
         on_exit: Callable[["Scheduler", str], None],
         coordinator: Coordinator,
         uninstall: bool = False,
+        secrets: SecretStore | None = None,
     ) -> None:
         """Without a `start` for one service, operators add services to it."""
         self.name = name
         self.started = start
+        self.runs_since = clock.now
+        self.secrets = secrets
         self.alive = True
         self.faults = Faults()
         self.subscribed_at = -1e9
@@ -280,7 +284,7 @@ class Scheduler:
     def _engine_of(self, core: Any) -> Engine:
         return Engine(
             *(core, self.store, self, self._new_id, self._ask),
-            delivery=Delivery(None, None, repositories={"archive": RepositoryAccess(b"")}),
+            delivery=Delivery(self.secrets, None, repositories={"archive": RepositoryAccess(b"")}),
             clock=self._time,
             steady=lambda: self._clock.now,
             pause=self._pause,

@@ -114,6 +114,15 @@ def write_much(world: BackupWorld, pick: int) -> None:
     _first_content(world).writes.append(b"many rows " * 500)
 
 
+def outgrow_volume(world: BackupWorld, pick: int) -> None:
+    """Nothing enforces the size of a volume."""
+    world.content_of("db-0").writes.append(b"x" * (world.settings.volume_mb << 20))
+
+
+def change_secret(world: BackupWorld, pick: int) -> None:
+    world.secret.write(f"password {pick}".encode(), world.clock)
+
+
 def wipe_volume(world: BackupWorld, pick: int) -> None:
     """A clean-up deletes all data. The volume stays the same."""
     del _first_content(world).writes[1:]
@@ -191,9 +200,17 @@ IN_STORIES: dict[str, Action] = {
     "command_stops_reading": partial(_command, Defect.STOP_READING),
 } | {
     action.__name__: action
-    for action in (write_much, wipe_volume, lose_index, add_preparation, change_server)
+    for action in (
+        write_much,
+        outgrow_volume,
+        wipe_volume,
+        lose_index,
+        change_secret,
+        add_preparation,
+        change_server,
+    )
 }
-"""No seed plans these: `test_stories.py` has them."""
+"""No seed plans these: `test_stories.py` and `test_warnings.py` have them."""
 
 OF_BACKUPS = TROUBLES | COMMANDS | IN_SEQUELS | IN_STORIES | {"wait": lambda world, pick: None}
 """The switches that only these seeds have."""

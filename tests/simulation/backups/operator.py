@@ -15,6 +15,7 @@ from holdfast.core.repository.trouble import Failed
 from holdfast.mesos.parse import parse_offer
 from holdfast.mesos.room import Room
 from tests.simulation import resources
+from tests.simulation.backups import warning_judge
 from tests.simulation.backups.process import Process
 from tests.simulation.backups.repository import AtOnce, Restic
 from tests.simulation.backups.services import BACK_UP, NAME, POD, REPOSITORY, VERIFY
@@ -143,6 +144,22 @@ class Operator:
             until=world.newest.view.at + ANSWER_SECONDS,
         )
         self.restoring[backup.id] = world.clock.now, answer, world.newest
+        since = world.newest.runs_since
+        answer.add_done_callback(lambda told: self._must_warn(told.result(), backup, force, since))
+
+    def _must_warn(self, reply: Reply, backup: Backup, force: bool, since: float) -> None:
+        """A scheduler that has been running `since` then has answered a restore."""
+        if reply.outcome is not Outcome.DONE:
+            return
+        world, text = self._world, reply.body["message"]
+        ids = {pod.source.snapshot for pod in world.pods.values() if pod.source}
+        made = [
+            world.backups.made[id_] for id_ in sorted(ids if world.is_together else [backup.id])
+        ]
+        wrong = [*warning_judge.of_secret(text, made, world.secret, since)]
+        wrong += () if force else warning_judge.of_size(text, made, world.settings.volume_mb)
+        if wrong:
+            world.judge.violate("WARNED", wrong[0])
 
     def _must_be_spared(self, id_: str) -> None:
         """The restore of that backup is accepted."""

@@ -6,6 +6,7 @@ from functools import cache
 
 from holdfast.service.load import loads
 from holdfast.service.model import ServiceSpec, backup_task, trial_plan
+from tests.simulation.backups.secret_store import PATH
 
 POD, NAME, REPOSITORY = "db", "data", "archive"
 
@@ -17,6 +18,8 @@ TIMEOUT = 60
 
 PREPARATION = "init: {goal: ONCE, cmd: finish, cpus: 0.1, memory: 32}"
 
+SECRETS = f"secrets: {{password: {{secret: {PATH}, env-key: PASSWORD}}}}"
+
 DEFINITION = """
 name: sim
 scheduler: {{principal: sim-principal, user: nobody, zookeeper: "zk:2181"}}
@@ -26,7 +29,8 @@ pods:
     allow-decommission: true
     min-ready-secs: 0
     {copies}
-    volume: {{path: data, type: ROOT, size: 100}}
+    volume: {{path: data, type: ROOT, size: {volume_mb}}}
+    {secrets}
     tasks:
       server: {{goal: RUNNING, cmd: {server}, cpus: 0.5, memory: 128, kill-grace-period: 30}}
       {preparation}
@@ -68,6 +72,9 @@ class Settings:
     server: str = "run"
     prepares: bool = False
     """Whether a task prepares empty volumes."""
+    volume_mb: int = 100
+    secret: bool = False
+    """Whether the pod has one."""
 
 
 @cache
@@ -82,6 +89,8 @@ def definition(settings: Settings) -> ServiceSpec:
     text = DEFINITION.format(
         count=settings.count,
         copies="min-serving-copies: 1" if settings.kind in (Kind.SHARDS, Kind.COPIES) else "",
+        volume_mb=settings.volume_mb,
+        secrets=SECRETS if settings.secret else "",
         server=settings.server,
         preparation=PREPARATION if settings.prepares else "",
         timeout=TIMEOUT,

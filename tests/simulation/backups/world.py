@@ -3,6 +3,7 @@
 import random
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from functools import partial
 
 from holdfast.core import events as ev
 from holdfast.core.records.encode import retired_from_json
@@ -17,6 +18,7 @@ from tests.simulation.backups.repository import PASSWORD, Storage
 from tests.simulation.backups.repository_judge import RepositoryJudge
 from tests.simulation.backups.restore_judge import RestoreJudge
 from tests.simulation.backups.run_judge import RunJudge
+from tests.simulation.backups.secret_store import Secret
 from tests.simulation.backups.services import POD, TIMEOUT, Kind, Settings, definition
 from tests.simulation.backups.stop_judge import RECOVERY_SECONDS, StopJudge, volume_of
 from tests.simulation.machine import Executor, Task
@@ -68,6 +70,9 @@ class BackupWorld(World):
 
     def __init__(self, seed: int, settings: Settings | None = None) -> None:
         self.settings = settings or settings_of(seed)
+        self.secret = Secret()
+        if self.settings.secret:
+            self.scheduler_type = partial(self.scheduler_type, secrets=self.secret)
         super().__init__(seed, definition(self.settings), MACHINES)
         self.site = Site(Storage(self.clock), members={f"{POD}-{seed // 4 % 3}"})
         self.calm_since = -RECOVERY_SECONDS

@@ -1,18 +1,22 @@
 """The routes that restore and verify a backup hand the facts to the core, and its answer back."""
 
 from concurrent.futures import Future
+from dataclasses import replace
 
 from fastapi.testclient import TestClient
 
 from holdfast.api.routes import restore
 from holdfast.core import events as ev
+from holdfast.core.shortage import Shortage, Version
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
 from holdfast_cli.connection import READ_SECONDS
 from tests.unit.api.pictures import Source, answered
 from tests.unit.api.serving import single_app
 from tests.unit.core.backups.saved import listed, saved
+from tests.unit.core.backups.tasks import service
 from tests.unit.core.made_up_offers import offer
+from tests.unit.service.definitions import model
 
 FOUND = listed(saved(), saved("0000000f", stored={"unsupported": "it needs teleport"}))
 RESTORE = "/v1/backups/1a2b3c4d/restore"
@@ -44,6 +48,16 @@ def test_without_an_answer_it_does_not_say_that_nothing_happens(monkeypatch):
         monkeypatch.setattr(restore, name, 0.01)
     answer = post(Source(reply=lambda _: Future()), RESTORE)
     assert (answer.status_code, "may have accepted" in answer.text) == (503, True)
+
+
+def test_the_list_has_the_secrets_of_the_pod_that_have_changed_since_each_backup():
+    source, secrets = Source(), "secrets: {p: {secret: root, env-key: P}}\n    volume:"
+    found = listed(saved("0000000a", at=150.0), saved("0000000b", at=250.0))
+    versions = dict.fromkeys(("root", "of-another-pod"), (Version(100.0, 1), Version(200.0, 2)))
+    spec = model(service().replace("volume:", secrets))
+    source.view = replace(source.view, service=spec, shortage=Shortage(versions=versions))
+    app = single_app(source, names=["testserver"], find_backups=lambda *_: found)
+    assert TestClient(app).get("/v1/backups").json()["changed_secrets"] == {"0000000a": ["root"]}
 
 
 def test_a_backup_that_requires_more_is_not_verified():

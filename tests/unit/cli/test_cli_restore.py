@@ -27,12 +27,12 @@ class Scheduler:
 
     def __init__(self, *answers):
         self.world, self.answers = deployed(), list(answers)
-        self.source, self.listed = Source(), []
+        self.source, self.listed, self.also_listed = Source(), [], {}
         self.client = client_of(self.source)
 
     def get(self, *path, good=()):
         if path == ("backups",):
-            return Reply(200, "", {"backups": self.listed})
+            return Reply(200, "", {"backups": self.listed, **self.also_listed})
         self.source.view = self.world.core.view(self.world.now)
         answer = self.client.get("/v1/" + "/".join(path))
         return Reply(answer.status_code, answer.text, answer.json())
@@ -150,7 +150,7 @@ def test_the_question_tells_of_room_and_of_another_installation():
     ("mb", "size_then", "told"),
     [
         (100, 100, []),
-        (150, 100, ["the backup has 150 MB, and the new volumes 100 MB"]),
+        (150, 100, ["the backup has 150 MB, and the new volumes have 100 MB"]),
         (1, 600, ["volume data had 600 MB and gets 100 MB"]),
     ],
 )
@@ -177,6 +177,14 @@ def test_the_question_has_the_sizes_of_all_that_are_restored_together(for_all, d
         {**LISTED, "id": "4", "run": 1, "manifest": large},
     ]
     assert re.findall(r"(db-.) may NOT FIT", scheduler.restore(typed="n\n").output) == doubted
+
+
+def test_the_question_names_the_secrets_that_have_changed_since_that_backup():
+    scheduler = Scheduler(BEGUN)
+    scheduler.listed = [LISTED]
+    assert "Secret" not in scheduler.restore(typed="n\n").output
+    scheduler.also_listed = {"changed_secrets": {LISTED["id"]: ["root"], "another": ["token"]}}
+    assert "Secret root has CHANGED since the backup" in scheduler.restore(typed="n\n").output
 
 
 def test_the_question_names_instances_that_lack_a_backup_of_the_run():

@@ -11,6 +11,7 @@ from holdfast.api.answers import Example, as_json, commanded, documented, new_ro
 from holdfast.api.context import Answer, Context, Current, Unanswered
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
+from holdfast.core.backups.changed_secrets import changed_since
 from holdfast.core.backups.deletion import not_listed
 from holdfast.core.backups.repositories import emptied, gone, recorded, why_unread, with_vanished
 from holdfast.core.records.catalog import Backup, Found
@@ -115,6 +116,17 @@ class BackupsBody(TypedDict):
     notes: Annotated[list[str], Example([])]
 
 
+class OwnBackupsBody(BackupsBody):
+    """`backups` are the complete ones, and whole only if `unreadable` is empty. `incomplete` ones
+    are being made, or broke off. `unread` is for programs, `notes` are for people.
+
+    `changed_secrets` has, by the id of a backup, the secrets of its pod that this scheduler has
+    seen change since. Its data may have their former values.
+    """
+
+    changed_secrets: Annotated[dict[str, list[str]], Example({"00853ee9": ["password"]})]
+
+
 BackupId = Annotated[str, in_path("A backup from `/v1/backups`.", "00853ee9")]
 Last = Annotated[
     str | None,
@@ -177,7 +189,7 @@ def _is_in_use(service: ServiceSpec, backup: Backup) -> bool:
     return (backup.name, backup.repository) in sections
 
 
-@router.get("/backups", responses={200: ok(BackupsBody)})
+@router.get("/backups", responses={200: ok(OwnBackupsBody)})
 async def list_backups(context: Current) -> Response:
     """List the backups in all repositories, newest first, whatever svc.yml has today."""
     view = context.view
@@ -192,7 +204,12 @@ async def list_backups(context: Current) -> Response:
         f"repository {each.repository}: {each.instance}: {each.why}"
         for each in gone(found, view.service, view.results)
     )
-    return as_json(backups_body(found, notes))
+    changed = {
+        each.id: paths
+        for each in found.backups
+        if (paths := changed_since(view.service, each, view.shortage))
+    }
+    return as_json({**backups_body(found, notes), "changed_secrets": changed})
 
 
 @router.get("/backups/{id}", responses=documented(ok(SizedBackupBody), 404, 503))

@@ -4,6 +4,7 @@ from collections.abc import Callable, Container, Iterable, Sequence
 from typing import Any, TypeVar
 
 from holdfast.core import events as ev
+from holdfast.core.backups.changed_secrets import secret_notes
 from holdfast.core.backups.deletion import delete_backup
 from holdfast.core.backups.repositories import change_password
 from holdfast.core.backups.restore import restore_all, restore_pod
@@ -289,6 +290,7 @@ class CommandHandler:
             self._gate.checks.done(name)
             text += self._waits_for_writers(name)
         self._sweep(now)
+        notes += secret_notes(ledger.service, restore.choice.backups.values(), self._gate.shortage)
         notes += (
             f"{name} is paused, and does not serve until `holdfast pod resume {name}`"
             for name in restore.names
