@@ -12,6 +12,7 @@ import traceback
 from collections import defaultdict, deque
 from pathlib import Path
 from typing import Callable, Deque, Dict, Iterable, List, NamedTuple, Tuple
+from urllib.error import URLError
 
 import instance
 
@@ -21,7 +22,9 @@ NEAR = 0.8
 """A server that uses more than this share of a limit is near it."""
 EVERY_SECONDS = 5.0
 SILENT_SECONDS = 60.0
-"""The warnings of a server that does not answer stay for so long. Its checks report the silence."""
+"""While looks fail, the faults that were found before count for so long."""
+BLIND, BLIND_SECONDS = "blind", 300.0
+"""The fault that looks fail although the server runs, and its grace time."""
 
 
 class Alert(NamedTuple):
@@ -37,6 +40,14 @@ class Alert(NamedTuple):
     tells: bool = True
 
 
+class Known(NamedTuple):
+    """A fault, and when it was found first and last."""
+
+    alert: Alert
+    since: float
+    seen: float
+
+
 Look = Callable[[], Iterable[Alert]]
 """Returns the faults that a server has now. Raises OSError if it does not answer."""
 
@@ -46,31 +57,41 @@ class Lookout:
 
     def __init__(self, look: Look) -> None:
         self._look = look
-        self._since: Dict[str, float] = {}
-        self._warnings: List[str] = []
-        self._answered = 0.0
+        self._known: Dict[str, Known] = {}
 
     def warnings(self, now: float) -> List[str]:
         """Look again, and return the texts of the faults whose grace time is over."""
+        found: List[Alert] = []
+        known: Dict[str, Known] = {}
         try:
-            found = list(self._look())
-        except OSError:
-            if now - self._answered > SILENT_SECONDS:
-                self._since, self._warnings = {}, []
-            return self._warnings
+            for alert in self._look():
+                found.append(alert)  # what came before an error counts
         except Exception as error:  # noqa: BLE001 - it becomes a warning, and the looks go on
-            if "blind" not in self._since:
-                traceback.print_exc()
-            text = (
-                f"its faults are not watched, because an answer cannot be read: {error!r:.80}."
-                f" See `holdfast logs {instance.NAME}`, and the tested releases in the README"
-            )
-            found = [Alert("blind", text, SILENT_SECONDS)]
-        self._answered = now
-        self._since = {each.key: self._since.get(each.key, now) for each in found}
-        due = (each for each in found if now - self._since[each.key] >= each.grace)
-        self._warnings = [" ".join(each.text.split()) for each in due if each.tells]
-        return self._warnings
+            known = {
+                key: each
+                for key, each in self._known.items()
+                if key != BLIND and now - each.seen <= SILENT_SECONDS
+            }
+            if not is_down(error):
+                if BLIND not in self._known:
+                    traceback.print_exc()
+                text = (
+                    f"some of its faults are not watched: {error!r:.80}. It may be overloaded, or"
+                    f" of a release that the README does not name: `holdfast logs {instance.NAME}`"
+                )
+                found.append(Alert(BLIND, text, BLIND_SECONDS))
+        for alert in found:
+            before = self._known.get(alert.key)
+            known[alert.key] = Known(alert, before.since if before else now, now)
+        self._known = known
+        due = (each.alert for each in known.values() if each.seen - each.since >= each.alert.grace)
+        return [" ".join(each.text.split()) for each in due if each.tells]
+
+
+def is_down(error: Exception) -> bool:
+    """Return whether the server starts or has stopped, which its checks report."""
+    cause = error.reason if isinstance(error, URLError) else error
+    return isinstance(cause, (ConnectionError, FileNotFoundError))
 
 
 class Growth:

@@ -2,6 +2,7 @@
 
 from types import SimpleNamespace
 from unittest.mock import Mock
+from urllib.error import URLError
 
 import pytest
 
@@ -38,13 +39,24 @@ def test_a_warning_outlasts_a_short_silence_of_the_server(alerts):
     ]
 
 
-def test_an_answer_that_cannot_be_read_is_a_warning(alerts, capsys):
-    lookout = alerts.Lookout(Mock(side_effect=KeyError("mem_alarm")))
-    assert lookout.warnings(0) == []
-    (text,) = lookout.warnings(60)
-    assert "not watched" in text
-    assert "mem_alarm" in text
-    assert capsys.readouterr().err.count("KeyError: 'mem_alarm'") == 1
+@pytest.mark.parametrize("error", [KeyError("mem_alarm"), URLError(TimeoutError())])
+def test_a_look_that_keeps_failing_is_a_warning_and_hides_no_other(alerts, capsys, error):
+    def look():
+        yield alerts.Alert("full", "full", 10)
+        raise error
+
+    lookout = alerts.Lookout(look)
+    assert [lookout.warnings(now) for now in (0, 10)] == [[], ["full"]]
+    full, blind = lookout.warnings(300)
+    assert full == "full"
+    assert f"not watched: {error!r}" in blind
+    assert capsys.readouterr().err.count("Traceback") == 1
+
+
+@pytest.mark.parametrize("error", [FileNotFoundError(), URLError(ConnectionRefusedError())])
+def test_a_server_may_start_for_hours(alerts, error):
+    lookout = alerts.Lookout(Mock(side_effect=error))
+    assert lookout.warnings(0) == lookout.warnings(10_000) == []
 
 
 def test_growth_is_that_of_the_last_seconds_and_since_a_restart(alerts, monkeypatch):
