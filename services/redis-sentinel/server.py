@@ -7,7 +7,8 @@ replace   hook of an instance that takes over from a lost one: lets the Sentinel
 sentinel  runs the Sentinel, which chooses the leader together with the others
 run       runs the server, as the leader or as a replica of it
 ready     readiness check: the server leads, or has all that the leader has; else says why not
-watch     answers the disruption check, has metrics, and tells how recent the data is
+watch     answers the disruption check, has metrics, looks for faults, and tells whether the server
+          leads and how recent its data is
 replica   succeeds on a replica: backups are made there
 backup    writes the data to the output
 restore   reads it into an empty volume, whose server then leads first
@@ -21,16 +22,36 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Iterator, List, Mapping, NamedTuple, NoReturn, Sequence
-from urllib.error import HTTPError
+from typing import Iterator, List, Mapping, NoReturn, Sequence
 
+import alerts
 import instance
+from redis_client import (
+    GROUP,
+    PasswordRefused,
+    Silent,
+    by_name,
+    client,
+    entries,
+    name_of,
+    replication,
+    sentinel,
+    server,
+)
+from redis_leader import (
+    NEVER,
+    PROMOTABLE,
+    Leader,
+    ask_sentinels,
+    hand_over,
+    known_server,
+    leader_by,
+    leaders,
+)
+from sentinel_alerts import Faults
 
-GROUP = "redis"
-"""The name that Sentinels and clients have for the leader and its replicas."""
 FILES = Path("data/appendonlydir")  # Redis' own
 SERVED = Path("data/served")  # this volume has served clients
 HAD_QUORUM = Path("had-quorum")  # in the sandbox: since its start its Sentinel has had one
@@ -41,125 +62,6 @@ FIRST = Path("data/first")  # of the instance that led first
 STATE = Path("data/sentinel.conf")
 """The Sentinel's file with all that it knows, which it writes itself."""
 KEPT = ("config-epoch", "leader-epoch", "known-replica", "known-sentinel")
-HAND_OVER_SECONDS = 30.0
-PROMOTABLE, NEVER = "100", "0"  # values of replica-priority
-
-
-class PasswordRefused(ConnectionError):
-    """A server or Sentinel has another password than this task."""
-
-
-class Silent(ConnectionError):
-    """A server or Sentinel takes no connections, or does not answer."""
-
-
-def ask(host: str, port: str, *words: str) -> List[str]:
-    """Send a command to a server, and return the lines of its answer. Raises OSError."""
-    command = (*client(host, port), *words)
-    try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=instance.SECONDS)
-    except subprocess.TimeoutExpired:
-        raise Silent(f"{host} does not answer") from None
-    if done.returncode:
-        why = (done.stderr or done.stdout).strip()
-        if "WRONGPASS" in why:
-            raise PasswordRefused(refusal([host]))
-        raise (Silent if why.startswith("Could not connect") else ConnectionError)(f"{host}: {why}")
-    return done.stdout.splitlines()
-
-
-def name_of(host: str) -> str:
-    """Return the instance at that address, or the address if it was placed after this one."""
-    names = {at: name for name, at in instance.peers().items()}
-    return instance.NAME if host == instance.HOST else names.get(host, host)
-
-
-def refusal(hosts: Sequence[str]) -> str:
-    return (
-        f"its password is refused by {', '.join(map(name_of, hosts))}. If the secret was changed,"
-        f" put the former value back and type `holdfast pod restart {instance.NAME}`, or see"
-        ' "Changing the password" in the README'
-    )
-
-
-def client(host: str, port: str) -> Sequence[str]:
-    """Return the command of a client of that server. The password comes in a variable."""
-    trust = ("--tls", "--cacert", "server.ca", "--no-auth-warning", "-e")
-    return ("redis-cli", "-h", host, "-p", os.environ[port], *trust)
-
-
-def server(host: str, *words: str) -> List[str]:
-    return ask(host, "REDIS_PORT", *words)
-
-
-def sentinel(host: str, *words: str) -> List[str]:
-    return ask(host, "SENTINEL_PORT", "sentinel", *words)
-
-
-def by_name(lines: Sequence[str]) -> Dict[str, str]:
-    """Return what Redis tells as a name and a value in turn."""
-    return dict(zip(lines[::2], lines[1::2]))
-
-
-class Leader(NamedTuple):
-    """The server that a Sentinel takes for the leader. A later choice has a larger epoch.
-
-    `told_by` is the address of that Sentinel, `sentinels` how many it has met, with itself.
-    """
-
-    epoch: int
-    host: str
-    told_by: str
-    sentinels: int
-
-
-def leader_by(host: str) -> Leader:
-    """Return what the Sentinel there takes for the leader. Raises OSError."""
-    found = by_name(sentinel(host, "master", GROUP))
-    sentinels = 1 + int(found["num-other-sentinels"])
-    return Leader(int(found["config-epoch"]), found["ip"], host, sentinels)
-
-
-class Answers(NamedTuple):
-    """What Sentinels take for the leader, and the addresses of those that do not tell."""
-
-    found: List[Leader]
-    refusing: List[str]
-    silent: List[str]
-
-    def obstacle(self) -> str:
-        """Return why these answers are not enough to know the leader; "" if they are."""
-        if are_most(self.found):
-            return ""
-        if self.refusing:
-            return refusal(self.refusing)
-        silent = ", ".join(map(name_of, self.silent)) or "those that were placed later"
-        return f"needs most Sentinels to learn who leads, and has no answer from {silent}"
-
-
-def ask_sentinels(hosts: Sequence[str]) -> Answers:
-    answers = Answers([], [], [])
-    for host in hosts:
-        try:
-            answers.found.append(leader_by(host))
-        except PasswordRefused:
-            answers.refusing.append(host)
-        except OSError:
-            answers.silent.append(host)
-    return answers
-
-
-def leaders(hosts: Sequence[str]) -> List[Leader]:
-    """Return what those Sentinels that answer take for the leader."""
-    return ask_sentinels(hosts).found
-
-
-def are_most(found: Sequence[Leader]) -> bool:
-    """Return whether those who told this are most of all Sentinels: others cannot know better.
-
-    After the return to a backup the first server is alone, and the others come anew.
-    """
-    return 2 * len(found) > max((each.sentinels for each in found), default=1)
 
 
 # create, replace ----------------------------------------------------------------------------
@@ -172,60 +74,6 @@ def create() -> None:
 
 def replace() -> None:
     instance.wait_until_allowed(known_server)
-
-
-def known_server() -> str:
-    """Let the other Sentinels forget the lost server. Return why that is not possible yet.
-
-    Another service may get its address, and they would make that a replica.
-    """
-    others = list(instance.peers().values())
-    answers = ask_sentinels(others)
-    if why := answers.obstacle():
-        return f"{why}."
-    found = answers.found
-    leader = max(found).host
-    if any(each.host != leader for each in found):
-        # The Sentinel that runs a failover names the former leader until the end. After a reset it
-        # would do so for ever.
-        return "The Sentinels do not agree on the leader yet."
-    if leader not in others:
-        # Replicas that have not met their leader since their start are not chosen: it may have
-        # more. This one was given up by name.
-        chosen = most_recent([each.told_by for each in found])
-        for host in chosen:
-            server(host, "config", "set", "replica-priority", PROMOTABLE)
-        names = " or ".join(map(name_of, chosen))
-        return f"The lost server {leader} led, and no other one does yet. {names} may take over."
-    server(leader, "ping")
-    for host in (each.told_by for each in found):
-        if STATE.with_name(f"forgot-{host}").exists():
-            continue
-        sentinel(host, "reset", GROUP)
-        STATE.with_name(f"forgot-{host}").touch()
-        # It learns of the others anew. Until then it could not vote, so one follows the other.
-        wanted = len(found) - 1
-        deadline = time.monotonic() + instance.JOIN_SECONDS / 2
-        while int(by_name(sentinel(host, "master", GROUP))["num-other-sentinels"]) < wanted:
-            if time.monotonic() > deadline:
-                return f"The Sentinel of {host} does not find the others."
-            time.sleep(1)
-    return ""
-
-
-def most_recent(hosts: Sequence[str]) -> Sequence[str]:
-    """Return the replicas that were written last. Raises OSError, also while one loads its data.
-
-    Redis forgets its offset of replication when it restarts, so Sentinel would take any of them.
-    """
-    try:
-        port = os.environ["WATCH_PORT"]
-        written = {host: int(instance.get(f"http://{host}:{port}/last-write")) for host in hosts}
-    except HTTPError as error:
-        if error.code != 404:
-            raise ConnectionError(error.read().decode().strip()) from None
-        return hosts  # one runs the program of an earlier release, which does not tell
-    return [host for host in hosts if written[host] == max(written.values())]
 
 
 # sentinel -----------------------------------------------------------------------------------
@@ -346,64 +194,6 @@ def own_settings() -> Iterator[str]:
     yield from (f"{name} {value}" for name, value in instance.settings().items())
 
 
-def replication(host: str) -> Mapping[str, str]:
-    lines = (line.partition(":") for line in server(host, "info", "replication"))
-    return {name: value for name, _, value in lines}
-
-
-def hand_over() -> None:
-    """Let another server take the lead, with all writes. Clients wait meanwhile."""
-    try:
-        told = replication(instance.HOST)
-        if told["role"] != "master" or told["connected_slaves"] == "0":
-            return
-        # This instance's Sentinel stops at the same moment. The replicas have one each.
-        found = leaders(replica_hosts(told))
-        if not found:
-            raise ConnectionError("the Sentinel of no replica answers")
-        # Longer than the attempt: no write may follow those that replicas were seen to have.
-        pause = int(2 * HAND_OVER_SECONDS * 1000)
-        server(instance.HOST, "client", "pause", str(pause), "write")
-        instance.say(f"handed the lead to {fail_over(max(found).told_by)}")
-    except OSError as error:
-        instance.say(f"stops without handing over: {error}")
-
-
-def fail_over(host: str) -> str:
-    """Have the Sentinel there choose another leader, and return that. Raises OSError."""
-    deadline = time.monotonic() + HAND_OVER_SECONDS
-    why = "a replica lacks writes"
-    while time.monotonic() < deadline:
-        # What clients are told changes as soon as the other one leads.
-        leader = sentinel(host, "get-master-addr-by-name", GROUP)[0]
-        if leader != instance.HOST:
-            return leader
-        is_under_way = "failover_in_progress" in by_name(sentinel(host, "master", GROUP))["flags"]
-        if not is_under_way and replicas_have_all(replication(instance.HOST)):
-            try:
-                # It may have ended since the first question, and must not be ordered twice.
-                if leader_by(host).host == instance.HOST:
-                    sentinel(host, "failover", GROUP)
-                    why = "the Sentinel has not finished"
-            except OSError as error:  # it learns only every 10 s that a replica may lead
-                why = str(error)
-        time.sleep(0.1)
-    raise ConnectionError(f"no other server took the lead in time: {why}")
-
-
-def replica_hosts(told: Mapping[str, str]) -> List[str]:
-    """Return the addresses of a leader's replicas, also of those placed after its launch."""
-    replicas = (told[f"slave{number}"] for number in range(int(told["connected_slaves"])))
-    return [dict(pair.split("=") for pair in each.split(","))["ip"] for each in replicas]
-
-
-def replicas_have_all(told: Mapping[str, str]) -> bool:
-    """Return whether there are replicas, and all have what the leader wrote."""
-    replicas = [told[f"slave{number}"] for number in range(int(told["connected_slaves"]))]
-    offset = f"offset={told['master_repl_offset']}"
-    return bool(replicas) and all(offset in each.split(",") for each in replicas)
-
-
 def ready() -> None:
     with suppress(FileNotFoundError):
         instance.fail(WAITING.read_text() or "the server is starting")
@@ -468,10 +258,7 @@ def known_healthy(host: str) -> Sequence[str]:
     """Return the addresses of the leader and its replicas that a Sentinel sees as healthy."""
     leader = by_name(sentinel(host, "master", GROUP))
     found = [leader["ip"]] if leader["flags"] == "master" else []
-    lines = sentinel(host, "replicas", GROUP)
-    starts = [at for at in range(0, len(lines), 2) if lines[at] == "name"]
-    for start, end in zip(starts, [*starts[1:], len(lines)]):
-        replica = by_name(lines[start:end])
+    for replica in entries(sentinel(host, "replicas", GROUP)):
         if replica["flags"] == "slave" and replica["master-link-status"] == "ok":
             found.append(replica["ip"])
     return found
@@ -497,6 +284,21 @@ def metrics() -> str:
     return "\n".join(
         f"redis_{name} {value}" for name, _, value in told if re.fullmatch(r"-?\d+(\.\d+)?", value)
     )
+
+
+def leads() -> str:
+    """Return the name of this instance if its server leads. Raises OSError if it does not."""
+    if replication(instance.HOST)["role"] != "master":
+        raise ConnectionError("it is a replica")
+    with suppress(Silent):  # the server goes on while its Sentinel restarts
+        if (chosen := leader_by(instance.HOST).host) != instance.HOST:
+            raise ConnectionError(f"the Sentinels have chosen {name_of(chosen)}")
+    return instance.NAME
+
+
+def watch() -> None:
+    alerts.start(Faults())
+    instance.watch(may_stop, {"/metrics": metrics, "/last-write": last_write, "/leader": leads})
 
 
 # replica, backup, restore -------------------------------------------------------------------
@@ -530,13 +332,11 @@ def restore() -> None:
 
 
 if __name__ == "__main__":
-    os.environ["REDISCLI_AUTH"] = os.environ.get("PASSWORD", "")
-    pages = {"/metrics": metrics, "/last-write": last_write}
     instance.run_command(
         "server.py",
         {
             **{"create": create, "replace": replace, "sentinel": run_sentinel, "run": run},
-            **{"ready": ready, "watch": lambda: instance.watch(may_stop, pages)},
+            **{"ready": ready, "watch": watch},
             **{"replica": replica, "backup": backup, "restore": restore},
         },
     )

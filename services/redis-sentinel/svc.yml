@@ -3,7 +3,7 @@
 # Settings, all optional, are variables of the scheduler's environment:
 #   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
 #   NODE_COUNT (3), NODE_CPUS (0.5), NODE_MEM (512 MB; half is for data), NODE_DISK (1024 MB)
-#   REDIS_PORT (6379), SENTINEL_PORT (26379), WATCH_PORT (6380; for the disruption check)
+#   REDIS_PORT (6379), SENTINEL_PORT (26379), WATCH_PORT (6380; for the disruption check, and to find the leader)
 #   DOWN_AFTER_MS (5000): after so long without an answer another server takes the lead
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
@@ -69,6 +69,11 @@ pods:
             advertise: true
         configs: &files
           server: {template: server.py, dest: server.py, render: false}
+          client: {template: redis_client.py, dest: redis_client.py, render: false}
+          leader: {template: redis_leader.py, dest: redis_leader.py, render: false}
+          faults: {template: sentinel_alerts.py, dest: sentinel_alerts.py, render: false}
+          warnings: {template: ../redis/warnings.awk, dest: warnings.awk, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           redis: {template: ../redis/redis.conf, dest: redis.conf}
         # There is no health check: Sentinel looks after the servers, and one that reads its data must not be killed.
@@ -106,7 +111,12 @@ pods:
             port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}6380{{/WATCH_PORT}}
             advertise: true
         configs: *files
-        readiness-check: *ready
+        # This task writes the warnings.
+        readiness-check:
+          cmd: cat warnings 2>/dev/null; exec python3 server.py ready
+          interval: 2
+          delay: 0
+          timeout: 10
 clients:
   redis-cli:
     pod: redis
@@ -121,8 +131,16 @@ clients:
     cmd: |
       export REDISCLI_AUTH="$PASSWORD" REDISCLI_HISTFILE=/dev/null
       exec redis-cli --tls --cacert server.ca -h "$MESOS_CONTAINER_IP" -p "$SENTINEL_PORT" "$@"
+  # The server of the instance itself, also if it is a replica.
+  server:
+    pod: redis
+    cmd: |
+      export REDISCLI_AUTH="$PASSWORD" REDISCLI_HISTFILE=/dev/null
+      exec redis-cli --tls --cacert server.ca -h "$MESOS_CONTAINER_IP" -p "$REDIS_PORT" "$@"
 endpoints:
   connect: {template: connect.txt}
+  # For `holdfast status`, and for load balancers of clients that do not know Sentinel.
+  leader: {pod: redis, port: redis, role: {url: 'http://${POD_IP}:${POD_PORT_WATCH}/leader'}}
 plans:
   deploy:
     phases:

@@ -10,7 +10,7 @@ from redis import Redis, RedisError
 from redis.sentinel import Sentinel
 
 from tests.cluster.running_service import holdfast, wait_until
-from tests.services import harness
+from tests.services import harness, looks
 from tests.services.harness import Service, Write, Writes
 
 PASSWORD = "pass # 'word\" \\"
@@ -76,6 +76,10 @@ def test_ready_servers_replicate_and_the_leader_hands_over(service: Service) -> 
     successor = service.instances()[leader(service)]["agent"]
     assert f"{former}: handed the lead to {successor}" in harness.said(service, "redis")
     assert holdfast(service.url, "connect", "--", "role").startswith("master\n")
+    role = holdfast(service.url, "connect", "server", "--instance", former, "--", "role")
+    assert role.startswith("slave\n")
+    looks.await_leader(service, lambda: leader(service))
+    assert not looks.warned(service)
 
 
 @pytest.mark.slow

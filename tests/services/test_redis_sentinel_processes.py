@@ -9,10 +9,13 @@ import sys
 from pathlib import Path
 
 import pytest
+import requests
 from redis import Redis
 
+from holdfast.service.load import load
 from holdfast_executor.output import LONGEST_LINE
 from tests.cluster.running_service import wait_until
+from tests.services import looks
 
 SERVICES = Path(__file__).parents[2] / "services"
 HOSTS = [f"127.0.0.{number}" for number in (11, 12, 13, 14)]
@@ -45,14 +48,14 @@ class Servers:
             (sandbox / "data").mkdir(parents=True)
             for source, name in (("key", "key"), ("crt", "crt"), ("crt", "ca")):
                 shutil.copy(self.folder / source, sandbox / f"server.{name}")
-            shutil.copy(SERVICES / "redis-sentinel/server.py", sandbox)
-            shutil.copy(SERVICES / "shared/instance.py", sandbox)
+            for config in load(SERVICES / "redis-sentinel/svc.yml", {}).pods[0].tasks[0].configs:
+                (sandbox / config.dest).write_text(config.content)
             lines = (SERVICES / "redis/redis.conf").read_text().splitlines()
             plain = (line for line in lines if "{{" not in line)
             (sandbox / "redis.conf").write_text("\n".join((*plain, f"bind {self.hosts[index]}")))
         return sandbox
 
-    def spawn(self, index, command, **options):
+    def spawn(self, index, command, program="server.py", **options):
         peers = (f"redis-{n}={host}" for n, host in enumerate(self.hosts) if n != index)
         variables = {
             **dict(
@@ -66,7 +69,7 @@ class Servers:
             **{"PATH": os.environ["PATH"], "MEMORY_MB": "64", "DOWN_AFTER_MS": "3000"},
         }
         process = subprocess.Popen(
-            [sys.executable, "server.py", command],
+            [sys.executable, program, command],
             cwd=self.sandbox(index),
             env=variables,
             text=True,
@@ -99,6 +102,17 @@ class Servers:
             return said if words in said and (words != "ready" or said == words) else ""
 
         return wait_until(f"the check of redis-{index} says {words}", found, 60, 0.5)
+
+    def faults(self, index):
+        look = self.spawn(index, looks.script("sentinel_alerts"), "-c", stdout=subprocess.PIPE)
+        return looks.found(look.communicate()[0])
+
+    def finds(self, index, key):
+        return wait_until(f"it finds {key}", lambda: self.faults(index).get(key), 60, 0.5)
+
+    def leading(self):
+        pages = (f"http://{host}:{self.ports[2]}/leader" for host in self.hosts)
+        return [index for index, page in enumerate(pages) if requests.get(page, timeout=10).ok]
 
     def ask(self, index, *words, port=0):
         access = {"password": self.passwords[index], "ssl_ca_certs": str(self.folder / "crt")}
@@ -176,3 +190,30 @@ def test_a_server_with_another_password_says_so_until_all_have_it(servers):
     for index in range(3):
         servers.says(index, "ready")
         assert servers.ask(index, "get", "early") == b"kept"
+
+
+def test_faults_of_servers_that_serve_are_found_and_none_leads_in_a_circle(servers):
+    assert [servers.faults(index) for index in range(3)] == [{}] * 3
+    assert servers.leading() == [0]
+
+    servers.ask(1, "config", "set", "appendonly", "no")
+    file = servers.sandbox(1) / "warnings"
+    told = wait_until("it warns", lambda: file.exists() and looks.warnings(file.read_text()), 60)
+    assert looks.remedy(told) == "connect server --instance redis-1 -- config set appendonly yes"
+    assert servers.check(1) == "ready"
+    servers.ask(1, "config", "set", "appendonly", "yes")
+    wait_until("the warning ends", lambda: not file.read_text())
+
+    servers.ask(0, "config", "set", "min-replicas-to-write", "3")
+    assert "refuses writes" in servers.finds(0, "min-replicas")
+    servers.ask(0, "config", "set", "min-replicas-to-write", "1")
+
+    sentinel = servers.running[2][0]
+    sentinel.send_signal(signal.SIGSTOP)
+    assert "the Sentinel of redis-2 does not answer" in servers.finds(0, "sentinels down")
+    assert servers.faults(1) == {}, "one warning is enough"
+    sentinel.send_signal(signal.SIGCONT)
+    assert "TILT" in servers.finds(2, "tilt")
+
+    servers.ask(0, "replicaof", servers.hosts[1], servers.ports[0])
+    assert servers.leading() == []

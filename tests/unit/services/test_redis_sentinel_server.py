@@ -1,4 +1,4 @@
-"""Decisions of services/redis-sentinel/server.py when servers are stopped or lost."""
+"""Decisions of services/redis-sentinel when servers are stopped or lost."""
 
 import io
 from types import ModuleType
@@ -15,6 +15,11 @@ def server(program: Program) -> ModuleType:
     return program("redis-sentinel", "server")
 
 
+@pytest.fixture
+def choice(program: Program) -> ModuleType:
+    return program("redis-sentinel", "redis_leader")
+
+
 def replicas(leader: int, *offsets: int) -> dict[str, str]:
     """The answer of a leader about its replicas."""
     return {
@@ -23,51 +28,51 @@ def replicas(leader: int, *offsets: int) -> dict[str, str]:
     }
 
 
-def test_a_leader_hands_over_only_once_replicas_have_all(server: ModuleType) -> None:
+def test_a_leader_hands_over_only_once_replicas_have_all(choice: ModuleType) -> None:
     """Writes were lost when a leader was changed by order (redis 6062)."""
-    assert server.replicas_have_all(replicas(100, 100, 100))
-    assert not server.replicas_have_all(replicas(100, 100, 10))
-    assert not server.replicas_have_all(replicas(100))
+    assert choice.replicas_have_all(replicas(100, 100, 100))
+    assert not choice.replicas_have_all(replicas(100, 100, 10))
+    assert not choice.replicas_have_all(replicas(100))
 
 
 def test_an_empty_server_waits_until_another_one_leads(
-    server: ModuleType, monkeypatch: pytest.MonkeyPatch
+    choice: ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A leader that came back empty emptied its replicas (kubeblocks 10753)."""
     asked: list[tuple[str, ...]] = []
-    monkeypatch.setattr(server, "server", lambda *words: asked.append(words))
-    told = [server.Leader(3, "10.0.0.9", host, 3) for host in ("10.0.0.5", "10.0.0.7")]
-    monkeypatch.setattr(server, "ask_sentinels", lambda _: server.Answers(told, [], ["10.0.0.7"]))
+    monkeypatch.setattr(choice, "server", lambda *words: asked.append(words))
+    told = [choice.Leader(3, "10.0.0.9", host, 3) for host in ("10.0.0.5", "10.0.0.7")]
+    monkeypatch.setattr(choice, "ask_sentinels", lambda _: choice.Answers(told, [], ["10.0.0.7"]))
     monkeypatch.setenv("WATCH_PORT", "6380")
-    monkeypatch.setattr(server.instance, "get", lambda url: "20" if "10.0.0.7" in url else "3")
-    assert "10.0.0.9 led, and no other one does" in server.known_server()
+    monkeypatch.setattr(choice.instance, "get", lambda url: "20" if "10.0.0.7" in url else "3")
+    assert "10.0.0.9 led, and no other one does" in choice.known_server()
     assert {words[0] for words in asked} == {"10.0.0.7"}, "the one with the latest data may lead"
 
     told = told[:1]
-    assert "has no answer from node-2" in server.known_server()
+    assert "has no answer from node-2" in choice.known_server()
 
 
-def test_no_sentinel_is_reset_during_a_failover(server, monkeypatch):
+def test_no_sentinel_is_reset_during_a_failover(choice, monkeypatch):
     told = [
-        server.Leader(4, "10.0.0.1", "10.0.0.5", 3),
-        server.Leader(4, "10.0.0.7", "10.0.0.7", 3),
+        choice.Leader(4, "10.0.0.1", "10.0.0.5", 3),
+        choice.Leader(4, "10.0.0.7", "10.0.0.7", 3),
     ]
-    monkeypatch.setattr(server, "ask_sentinels", lambda _: server.Answers(told, [], []))
-    monkeypatch.setattr(server, "ask", Mock(side_effect=AssertionError))
-    assert "do not agree" in server.known_server()
+    monkeypatch.setattr(choice, "ask_sentinels", lambda _: choice.Answers(told, [], []))
+    monkeypatch.setattr("redis_client.ask", Mock(side_effect=AssertionError))
+    assert "do not agree" in choice.known_server()
 
 
-def test_no_replica_is_chosen_while_one_cannot_tell_how_recent_its_data_is(server, monkeypatch):
+def test_no_replica_is_chosen_while_one_cannot_tell_how_recent_its_data_is(choice, monkeypatch):
     def answers(status):
         error = HTTPError("", status, "", {}, io.BytesIO(b"node-2 has no answer: LOADING"))
-        monkeypatch.setattr(server.instance, "get", Mock(side_effect=["5", error]))
+        monkeypatch.setattr(choice.instance, "get", Mock(side_effect=["5", error]))
 
     monkeypatch.setenv("WATCH_PORT", "6380")
     answers(503)
     with pytest.raises(ConnectionError, match="LOADING"):
-        server.most_recent(["a", "b"])
+        choice.most_recent(["a", "b"])
     answers(404)
-    assert server.most_recent(["a", "b"]) == ["a", "b"], "an earlier release never tells"
+    assert choice.most_recent(["a", "b"]) == ["a", "b"], "an earlier release never tells"
 
 
 def test_a_replica_that_never_had_the_data_is_the_least_recent(server, monkeypatch, tmp_path):
@@ -75,6 +80,7 @@ def test_a_replica_that_never_had_the_data_is_the_least_recent(server, monkeypat
     server.FILES.mkdir(parents=True)
     (server.FILES / "appendonly.aof.1.incr.aof").touch()
     monkeypatch.setattr(server, "server", lambda *_: ["0"])
+    monkeypatch.setattr(server, "replication", lambda _: {})
     assert server.last_write() == "0"
     server.SERVED.touch()  # clients have deleted all keys
     assert int(server.last_write()) == server.files_written() > 0
@@ -93,21 +99,21 @@ def test_a_replacement_is_advised_only_if_nothing_else_helps(
 
 
 def test_a_leader_is_believed_if_most_sentinels_that_it_knows_of_answer(
-    server: ModuleType,
+    choice: ModuleType,
 ) -> None:
     """After a restore the first server is alone; one that is cut off knows of others."""
 
     def told(sentinels: int) -> object:
-        return server.Leader(3, "10.0.0.5", "10.0.0.5", sentinels)
+        return choice.Leader(3, "10.0.0.5", "10.0.0.5", sentinels)
 
-    assert server.are_most([told(1)])
-    assert not server.are_most([told(3)])
-    assert server.are_most([told(3), told(2)])
-    assert not server.are_most([])
+    assert choice.are_most([told(1)])
+    assert not choice.are_most([told(3)])
+    assert choice.are_most([told(3), told(2)])
+    assert not choice.are_most([])
 
 
 def test_a_leader_hands_over_through_the_sentinel_of_a_replica(
-    server: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    choice: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Its own Sentinel stops at the same moment, and the other one refuses the first order."""
     orders = []
@@ -124,10 +130,10 @@ def test_a_leader_hands_over_through_the_sentinel_of_a_replica(
             return f"ip {leader} flags master config-epoch 1 num-other-sentinels 2".split()
         return [leader]
 
-    monkeypatch.setattr(server, "sentinel", sentinel)
-    monkeypatch.setattr(server, "server", lambda *_: [])
-    monkeypatch.setattr(server, "replication", lambda _: {"role": "master", **replicas(9, 9, 9)})
-    server.hand_over()
+    monkeypatch.setattr(choice, "sentinel", sentinel)
+    monkeypatch.setattr(choice, "server", lambda *_: [])
+    monkeypatch.setattr(choice, "replication", lambda _: {"role": "master", **replicas(9, 9, 9)})
+    choice.hand_over()
     assert len(orders) == 2
     assert "handed the lead to 10.0.0.0" in capsys.readouterr().err
 

@@ -1,0 +1,186 @@
+"""Chooses the leader: asks the Sentinels who leads, and finds a successor if it stops or is lost.
+
+It needs Python 3.8 or later and nothing else but Redis.
+"""
+
+import os
+import time
+from pathlib import Path
+from typing import List, Mapping, NamedTuple, Sequence
+from urllib.error import HTTPError
+
+import instance
+from redis_client import (
+    GROUP,
+    PasswordRefused,
+    by_name,
+    name_of,
+    refusal,
+    replicas_of,
+    replication,
+    sentinel,
+    server,
+)
+
+HAND_OVER_SECONDS = 30.0
+PROMOTABLE, NEVER = "100", "0"  # values of replica-priority
+
+
+class Leader(NamedTuple):
+    """The server that a Sentinel takes for the leader. A later choice has a larger epoch.
+
+    `told_by` is the address of that Sentinel, `sentinels` how many it has met, with itself.
+    """
+
+    epoch: int
+    host: str
+    told_by: str
+    sentinels: int
+
+
+def leader_by(host: str) -> Leader:
+    """Return what the Sentinel there takes for the leader. Raises OSError."""
+    found = by_name(sentinel(host, "master", GROUP))
+    sentinels = 1 + int(found["num-other-sentinels"])
+    return Leader(int(found["config-epoch"]), found["ip"], host, sentinels)
+
+
+class Answers(NamedTuple):
+    """What Sentinels take for the leader, and the addresses of those that do not tell."""
+
+    found: List[Leader]
+    refusing: List[str]
+    silent: List[str]
+
+    def obstacle(self) -> str:
+        """Return why these answers are not enough to know the leader; "" if they are."""
+        if are_most(self.found):
+            return ""
+        if self.refusing:
+            return refusal(self.refusing)
+        silent = ", ".join(map(name_of, self.silent)) or "those that were placed later"
+        return f"needs most Sentinels to learn who leads, and has no answer from {silent}"
+
+
+def ask_sentinels(hosts: Sequence[str]) -> Answers:
+    answers = Answers([], [], [])
+    for host in hosts:
+        try:
+            answers.found.append(leader_by(host))
+        except PasswordRefused:
+            answers.refusing.append(host)
+        except OSError:
+            answers.silent.append(host)
+    return answers
+
+
+def leaders(hosts: Sequence[str]) -> List[Leader]:
+    """Return what those Sentinels that answer take for the leader."""
+    return ask_sentinels(hosts).found
+
+
+def are_most(found: Sequence[Leader]) -> bool:
+    """Return whether those who told this are most of all Sentinels: others cannot know better.
+
+    After the return to a backup the first server is alone, and the others come anew.
+    """
+    return 2 * len(found) > max((each.sentinels for each in found), default=1)
+
+
+def known_server() -> str:
+    """Let the other Sentinels forget the lost server. Return why that is not possible yet.
+
+    Another service may get its address, and they would make that a replica.
+    """
+    others = list(instance.peers().values())
+    answers = ask_sentinels(others)
+    if why := answers.obstacle():
+        return f"{why}."
+    found = answers.found
+    leader = max(found).host
+    if any(each.host != leader for each in found):
+        # The Sentinel that runs a failover names the former leader until the end. After a reset it
+        # would do so for ever.
+        return "The Sentinels do not agree on the leader yet."
+    if leader not in others:
+        # Replicas that have not met their leader since their start are not chosen: it may have
+        # more. This one was given up by name.
+        chosen = most_recent([each.told_by for each in found])
+        for host in chosen:
+            server(host, "config", "set", "replica-priority", PROMOTABLE)
+        names = " or ".join(map(name_of, chosen))
+        return f"The lost server {leader} led, and no other one does yet. {names} may take over."
+    server(leader, "ping")
+    for host in (each.told_by for each in found):
+        if Path(f"data/forgot-{host}").exists():
+            continue
+        sentinel(host, "reset", GROUP)
+        Path(f"data/forgot-{host}").touch()
+        # It learns of the others anew. Until then it could not vote, so one follows the other.
+        wanted = len(found) - 1
+        deadline = time.monotonic() + instance.JOIN_SECONDS / 2
+        while int(by_name(sentinel(host, "master", GROUP))["num-other-sentinels"]) < wanted:
+            if time.monotonic() > deadline:
+                return f"The Sentinel of {host} does not find the others."
+            time.sleep(1)
+    return ""
+
+
+def most_recent(hosts: Sequence[str]) -> Sequence[str]:
+    """Return the replicas that were written last. Raises OSError, also while one loads its data.
+
+    Redis forgets its offset of replication when it restarts, so Sentinel would take any of them.
+    """
+    try:
+        port = os.environ["WATCH_PORT"]
+        written = {host: int(instance.get(f"http://{host}:{port}/last-write")) for host in hosts}
+    except HTTPError as error:
+        if error.code != 404:
+            raise ConnectionError(error.read().decode().strip()) from None
+        return hosts  # one runs the program of an earlier release, which does not tell
+    return [host for host in hosts if written[host] == max(written.values())]
+
+
+def hand_over() -> None:
+    """Let another server take the lead, with all writes. Clients wait meanwhile."""
+    try:
+        told = replication(instance.HOST)
+        if told["role"] != "master" or told["connected_slaves"] == "0":
+            return
+        # This instance's Sentinel stops at the same moment. The replicas have one each.
+        found = leaders([each["ip"] for each in replicas_of(told)])
+        if not found:
+            raise ConnectionError("the Sentinel of no replica answers")
+        # Longer than the attempt: no write may follow those that replicas were seen to have.
+        pause = int(2 * HAND_OVER_SECONDS * 1000)
+        server(instance.HOST, "client", "pause", str(pause), "write")
+        instance.say(f"handed the lead to {fail_over(max(found).told_by)}")
+    except OSError as error:
+        instance.say(f"stops without handing over: {error}")
+
+
+def fail_over(host: str) -> str:
+    """Have the Sentinel there choose another leader, and return that. Raises OSError."""
+    deadline = time.monotonic() + HAND_OVER_SECONDS
+    why = "a replica lacks writes"
+    while time.monotonic() < deadline:
+        # What clients are told changes as soon as the other one leads.
+        leader = sentinel(host, "get-master-addr-by-name", GROUP)[0]
+        if leader != instance.HOST:
+            return leader
+        is_under_way = "failover_in_progress" in by_name(sentinel(host, "master", GROUP))["flags"]
+        if not is_under_way and replicas_have_all(replication(instance.HOST)):
+            try:
+                # It may have ended since the first question, and must not be ordered twice.
+                if leader_by(host).host == instance.HOST:
+                    sentinel(host, "failover", GROUP)
+                    why = "the Sentinel has not finished"
+            except OSError as error:  # it learns only every 10 s that a replica may lead
+                why = str(error)
+        time.sleep(0.1)
+    raise ConnectionError(f"no other server took the lead in time: {why}")
+
+
+def replicas_have_all(told: Mapping[str, str]) -> bool:
+    """Return whether there are replicas, and all have what the leader wrote."""
+    return {each["offset"] for each in replicas_of(told)} == {told["master_repl_offset"]}

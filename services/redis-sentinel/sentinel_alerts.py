@@ -1,0 +1,88 @@
+"""Finds the faults of a Redis server that serves, of its replicas, and of the Sentinels.
+
+The readiness check itself reports a link to the leader that is down, and a quorum that was lost.
+It needs Python 3.8 or later, awk and Redis.
+"""
+
+import subprocess
+from typing import Iterator, Mapping
+
+import instance
+from alerts import Alert
+from redis_client import GROUP, ask, entries, fields, name_of, replicas_of, sentinel, server
+
+MOST_LAG_SECONDS = 10
+
+
+class Faults:
+    """Looks at this instance's server and Sentinel. The leader tells the faults of the others."""
+
+    def __init__(self) -> None:
+        self._had_replica = False
+
+    def __call__(self) -> Iterator[Alert]:
+        lines = server(instance.HOST, "info")
+        yield from of_server("\n".join(lines))
+        told = fields(lines)
+        leads = told["role"] == "master"
+        self._had_replica |= not leads or told.get("min_slaves_good_slaves", "0") != "0"
+        if leads:
+            yield from self.of_replicas(told)
+        try:
+            yield from of_sentinels(leads)
+        except OSError:
+            return  # the readiness check reports a Sentinel that does not answer
+
+    def of_replicas(self, told: Mapping[str, str]) -> Iterator[Alert]:
+        replicas = replicas_of(told)
+        needed = int(server(instance.HOST, "config", "get", "min-replicas-to-write")[1])
+        copying = sum(each["state"] != "online" for each in replicas)
+        if int(told.get("min_slaves_good_slaves", needed)) + copying < needed:
+            text = (
+                f"it leads, but refuses writes: min-replicas-to-write is {needed}, and fewer"
+                " replicas keep up. Bring one back: `holdfast explain` says what it waits for"
+            )
+            # The first server of a new or restored service is alone for a while.
+            yield Alert("min-replicas", text, 30 if self._had_replica else 300)
+        for each in replicas:
+            if each["state"] == "online" and int(each["lag"]) > MOST_LAG_SECONDS:
+                text = (
+                    f"its replica {name_of(each['ip'])} has confirmed nothing for over"
+                    f" {MOST_LAG_SECONDS} s, and lacks the latest writes. Check its disk and the"
+                    " network"
+                )
+                yield Alert(f"lag {each['ip']}", text, 60)
+
+
+def of_server(info: str) -> Iterator[Alert]:
+    """Yield the faults that a single server of services/redis can have, too."""
+    connect = f"connect=holdfast connect server --instance {instance.NAME}"
+    command = ("awk", "-v", connect, "-f", "warnings.awk")
+    done = subprocess.run(command, input=info, stdout=subprocess.PIPE, text=True, check=True)
+    return (Alert(line, line, 10) for line in done.stdout.splitlines())
+
+
+def of_sentinels(leads: bool) -> Iterator[Alert]:
+    if fields(ask(instance.HOST, "SENTINEL_PORT", "info", "sentinel"))["sentinel_tilt"] != "0":
+        text = (
+            "its Sentinel stays in TILT mode, and takes no part in a failover. Its clock jumps, or"
+            " it gets no processor time: check the clock and the load of its agent"
+        )
+        yield Alert("tilt", text, 90)  # one jump of the clock causes 30 s of it
+    others = entries(sentinel(instance.HOST, "sentinels", GROUP))
+    down = sorted(name_of(each["ip"]) for each in others if "s_down" in each["flags"])
+    if down:
+        text = (
+            f"the Sentinel of {', '.join(down)} does not answer, but counts for the majority of a"
+            " failover. Bring it back. If it is none of this service, type for one instance after"
+            f" the other: `holdfast connect sentinel --instance {instance.NAME} -- sentinel reset"
+            f" {GROUP}`"
+        )
+        yield Alert("sentinels down", text, 300, leads)
+    elif len(others) < 2:
+        text = (
+            f"its Sentinel knows {len(others)} of the others, too few for a failover if a machine"
+            " is lost. `holdfast explain` says if instances wait. Otherwise check that they reach"
+            " each other's REDIS_PORT and SENTINEL_PORT"
+        )
+        yield Alert("few sentinels", text, 900)  # new servers copy the data one after the other
