@@ -6,7 +6,7 @@ create   hook of a first instance: only the first of all may begin the cluster w
 run      runs the server, which joins the cluster, or begins it if it has the newest data
 ready    readiness check: the server has what the others have, and answers clients
 alive    health check: fails if the server has left the cluster, which only a restart mends
-watch    answers the disruption check, has metrics, and tells which server is the primary
+watch    answers the disruption check, has metrics, looks for faults, and tells the primary
 replica  succeeds on a server that is not the primary: backups are made there
 backup   writes the data to the output
 restore  reads it into an empty volume, whose server then begins the cluster
@@ -15,141 +15,42 @@ It needs Python 3.8 or later and nothing else but MariaDB.
 """
 
 import hashlib
-import itertools
 import json
 import os
 import pwd
 import re
 import shutil
 import signal
-import socket
-import struct
 import subprocess
 import time
 import uuid
-from io import BufferedRWPair
 from pathlib import Path
-from typing import Dict, Iterator, Mapping, NamedTuple, Sequence, Tuple
+from typing import Dict, Iterator, Mapping, Sequence
 
+import alerts
 import instance
+from galera_alerts import Faults
+from mariadb_state import (
+    DATABASE,
+    NO_CLUSTER,
+    USER,
+    WAITING,
+    State,
+    ask,
+    members,
+    own_state,
+    state_of,
+    url,
+)
 
-USER = pwd.getpwuid(os.geteuid()).pw_name  # of the machine
 SERVER_USER = "mysql" if USER == "root" else USER
 """MariaDB refuses to run as root."""
-DATABASE = Path("data/mysql")
 FIRST = Path("data/first")
 """This server begins the cluster with the data that it has, and does not wait for newer data."""
-WAITING = Path("waiting.json")
-"""The state of this server while it waits for the others. It must not be on the volume: after a
-loss of power a file that was removed can be there again."""
 LIBRARIES = ("/usr/lib/galera/libgalera_smm.so", "/usr/lib64/galera-4/libgalera_smm.so")
-NO_CLUSTER = "00000000-0000-0000-0000-000000000000"
-CAPABILITIES, UTF8 = 0x88200, 45  # of clients: protocol 4.1, any way to prove who they are
-LONG, END, ERROR = 0xFC, 0xFE, 0xFF  # in the first byte of texts and packets
 LONGEST_NAME = 32  # of a cluster: with a longer one Galera starts, but servers cannot meet
 REGROUP_SECONDS = 20.0
 """After so long servers have found each other again if they can."""
-
-
-class State(NamedTuple):
-    """The progress of a server on its way into the cluster.
-
-    `cluster` is the id of the cluster that its data is from. `seqno` is the last transaction that
-    it has, and is known only while it waits.
-    """
-
-    number: int
-    cluster: str = NO_CLUSTER
-    seqno: int = -1
-    waits: bool = False
-    has_majority: bool = False
-    serves: bool = False
-    synced: bool = False
-
-    @property
-    def has_data(self) -> bool:
-        return self.cluster != NO_CLUSTER
-
-
-def ask(statement: str) -> Dict[str, str]:
-    """Return the answer of this server, the second column by the first one. Raises OSError.
-
-    This is the server's own protocol: a client program for each question would take too long.
-    """
-    folder = os.open(DATABASE, os.O_RDONLY)
-    try:
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.settimeout(instance.SECONDS)
-            # The path of the socket itself can be too long.
-            connection.connect(f"/proc/self/fd/{folder}/mysqld.sock")
-            with connection.makefile("rwb") as stream:
-                receive(stream)
-                # The server knows the user by the socket, and needs no password.
-                login = struct.pack("<IIB23x", CAPABILITIES, 1 << 24, UTF8) + USER.encode()
-                send(stream, 1, login + bytes(3))
-                if receive(stream)[0] == END:  # it asks for proof
-                    send(stream, 3, b"")
-                    receive(stream)
-                send(stream, 0, b"\3" + statement.encode())
-                for _ in range(receive(stream)[0] + 1):
-                    receive(stream)  # describes a column
-                rows = iter(lambda: receive(stream), None)
-                answer = dict(map(pair, itertools.takewhile(lambda row: row[0] != END, rows)))
-                send(stream, 0, b"\1")  # otherwise the server logs an aborted connection
-                return answer
-    finally:
-        os.close(folder)
-
-
-def send(stream: BufferedRWPair, number: int, packet: bytes) -> None:
-    stream.write(len(packet).to_bytes(3, "little") + bytes((number,)) + packet)
-    stream.flush()
-
-
-def receive(stream: BufferedRWPair) -> bytes:
-    """Return the next packet. Raises OSError if it is an error."""
-    size = int.from_bytes(stream.read(4)[:3], "little")
-    packet = stream.read(size)
-    if not packet or len(packet) < size:
-        raise ConnectionError("the server closed the connection")
-    if packet[0] == ERROR:
-        raise ConnectionError(packet[9:].decode())
-    return packet
-
-
-def pair(row: bytes) -> Tuple[str, str]:
-    """Return the two texts of a row. Each comes after its length."""
-    texts = []
-    while row:
-        size, begin = row[0], 1
-        if size == LONG:
-            size, begin = int.from_bytes(row[1:3], "little"), 3
-        texts.append(row[begin : begin + size].decode())
-        row = row[begin + size :]
-    return texts[0], texts[1]
-
-
-def own_state() -> State:
-    """Return the state of this server. Raises OSError while it starts."""
-    if WAITING.exists():
-        return State(**json.loads(WAITING.read_text()))
-    told = ask("SHOW GLOBAL STATUS LIKE 'wsrep_%'")
-    return State(
-        number=instance.INDEX,
-        cluster=told["wsrep_cluster_state_uuid"],
-        has_majority=told["wsrep_cluster_status"] == "Primary",
-        serves=told["wsrep_ready"] == "ON",
-        synced=told["wsrep_local_state_comment"] == "Synced",
-    )
-
-
-def url(host: str, page: str) -> str:
-    return f"http://{host}:{os.environ['WATCH_PORT']}/{page}"
-
-
-def state_of(host: str) -> State:
-    """Return the state of the server there. Raises OSError."""
-    return State(**instance.get_json(url(host, "state")))
 
 
 # create, run --------------------------------------------------------------------------------
@@ -411,8 +312,7 @@ def primary() -> str:
     """
     if not own_state().serves:
         raise ConnectionError("it does not serve")
-    members = ask("SELECT node_name, node_incoming_address FROM mysql.wsrep_cluster_members")
-    hosts = {int(n.rpartition("-")[2]): at.rpartition(":")[0] for n, at in members.items()}
+    hosts = {int(name.rpartition("-")[2]): host for name, host in members().items()}
     for number in sorted(hosts.keys() - {instance.INDEX}):
         is_before = number < instance.INDEX
         try:
@@ -447,6 +347,7 @@ def metrics() -> str:
 
 
 def watch() -> None:
+    alerts.start(Faults())
     pages = {"/primary": primary, "/leave": leave, "/metrics": metrics}
     instance.watch(may_stop, {"/state": lambda: json.dumps(own_state()._asdict()), **pages})
 

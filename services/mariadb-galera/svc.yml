@@ -76,6 +76,9 @@ pods:
             port: {{#SST_PORT}}{{SST_PORT}}{{/SST_PORT}}{{^SST_PORT}}4444{{/SST_PORT}}
         configs: &files
           mariadb: {template: mariadb.py, dest: mariadb.py, render: false}
+          state: {template: mariadb_state.py, dest: mariadb_state.py, render: false}
+          faults: {template: galera_alerts.py, dest: galera_alerts.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           settings: {template: mariadb.cnf, dest: mariadb.cnf}
         # A server that does not answer is healthy: it may copy its data.
@@ -86,7 +89,7 @@ pods:
           max-consecutive-failures: 2
           delay: 0
           timeout: 10
-        readiness-check: &ready
+        readiness-check:
           cmd: exec python3 mariadb.py ready
           interval: 2
           delay: 0
@@ -104,7 +107,12 @@ pods:
             port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}9104{{/WATCH_PORT}}
             advertise: true
         configs: *files
-        readiness-check: *ready
+        # This task writes the warnings.
+        readiness-check:
+          cmd: cat warnings 2>/dev/null; exec python3 mariadb.py ready
+          interval: 2
+          delay: 0
+          timeout: 10
 clients:
   mariadb:
     pod: mariadb

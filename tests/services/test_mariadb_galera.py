@@ -4,7 +4,7 @@ import os
 import ssl
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pymysql
@@ -12,7 +12,7 @@ import pytest
 from pymysql.connections import Connection
 
 from tests.cluster.running_service import holdfast, wait_until
-from tests.services import harness
+from tests.services import harness, looks
 from tests.services.harness import Service, Write, Writes
 
 PASSWORD = "pass # 'word\" \\"
@@ -87,6 +87,39 @@ def test_ready_servers_replicate_and_one_that_is_cut_off_is_not_ready(service: S
 
 
 @pytest.mark.slow
+def test_a_server_that_serves_warns_of_its_faults(service: Service) -> None:
+    def faults(instance: str = "mariadb-0") -> dict[str, str]:
+        return looks.faults(service, instance, "galera_alerts")
+
+    wait_until("no server has a fault", lambda: not any(map(faults, service.instances())))
+    wait_until("it is the primary", lambda: primary(service) == "mariadb-0")
+    assert not looks.warned(service)
+    with connected(service) as client, client.cursor() as cursor:
+        cursor.execute("FLUSH TABLES WITH READ LOCK")
+        assert "Donor/Desynced" in faults()["not synced"]
+        cursor.execute("UNLOCK TABLES")
+        with ExitStack() as clients:
+            for _ in range(65):
+                clients.enter_context(connected(service))
+            looks.follow(service, faults()["connections"])
+        cursor.execute("SET GLOBAL read_only=ON, GLOBAL innodb_flush_log_at_trx_commit=2")
+    looks.follow(service, faults()["innodb_flush_log_at_trx_commit"])
+    reject = (
+        "connect",
+        "--instance",
+        "mariadb-2",
+        "--",
+        "-e",
+        "SET GLOBAL wsrep_reject_queries=ALL",
+    )
+    holdfast(service.url, *reject)
+    looks.follow(service, faults("mariadb-2")["wsrep_reject_queries"])
+    wait_until("it warns", lambda: "read_only is ON" in looks.warned(service), 90, 1)
+    looks.follow(service, looks.warned(service))
+    wait_until("the warning ends", lambda: not looks.warned(service), 90, 1)
+
+
+@pytest.mark.slow
 def test_no_acknowledged_commit_is_lost(service: Service) -> None:
     with connected(service) as client, client.cursor() as cursor:
         cursor.execute("CREATE DATABASE test")
@@ -142,6 +175,7 @@ def test_deleted_rows_come_back_from_a_backup(service: Service) -> None:
         cursor.execute("CREATE DATABASE shop")
         cursor.execute("CREATE TABLE shop.orders (number INT PRIMARY KEY)")
         cursor.execute("INSERT INTO shop.orders VALUES (1), (2)")
+        cursor.execute("ALTER USER root@'%' IDENTIFIED BY 'not that of the secret'")
         harness.return_to_backup(service, lambda: cursor.execute("DROP DATABASE shop"))
     holdfast(service.url, "backup", "verify", "--watch", "--timeout", "100")
     with connected(service) as client, client.cursor() as cursor:

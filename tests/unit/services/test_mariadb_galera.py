@@ -105,3 +105,44 @@ def test_a_server_is_not_ready_while_an_operator_has_desynced_it(server, monkeyp
     with pytest.raises(SystemExit):
         server.ready()
     assert "SET GLOBAL wsrep_desync=OFF" in capsys.readouterr().err
+
+
+@pytest.fixture
+def faults(program, monkeypatch):
+    """Return the grace times by key of the faults that a server with this status has."""
+    alerts = program("mariadb-galera", "galera_alerts")
+    look = alerts.Faults()
+    variables = {name: normal for name, (normal, _) in alerts.NORMAL.items()}
+    variables |= {"max_connections": "151", "wsrep_desync": "OFF", "read_only": "ON"}
+    monkeypatch.setenv("SETTINGS", "read-only=ON")
+    hosts = {"node-0": "10.0.0.5", "node-1": "127.0.0.1", "node-2": "10.0.0.7"}
+
+    def found(members=tuple(hosts), serving=tuple(hosts), **changed):
+        status = {"ready": "ON", "local_state_comment": "Synced", "flow_control_sent": 0}
+        status |= {"flow_control_paused_ns": 0, **changed}
+        told = {f"wsrep_{name}": value for name, value in status.items()}
+        states = {at: alerts.State(int(n[-1]), serves=n in serving) for n, at in hosts.items()}
+        monkeypatch.setattr(alerts, "ask", lambda _: {"Threads_connected": 3, **variables, **told})
+        monkeypatch.setattr(alerts, "members", lambda: {name: hosts[name] for name in members})
+        monkeypatch.setattr(alerts, "state_of", states.get)
+        return {each.key: each.grace for each in look()}
+
+    return found
+
+
+def test_a_server_that_serves_outside_the_cluster_is_a_fault_and_one_that_restarts_is_none(faults):
+    two = ("node-0", "node-1")
+    assert faults() == faults(members=two, serving=two) == {}
+    assert faults(members=two) == {"two clusters": 30}
+
+
+def test_a_donor_gets_hours_while_another_server_copies_its_data(faults):
+    state = {"local_state_comment": "Donor/Desynced"}
+    assert faults(**state) == {"not synced": 600}
+    assert faults(serving=("node-0", "node-1"), **state) == {"donor": 6 * 3600}
+
+
+def test_only_the_server_that_asks_for_flow_control_warns(faults):
+    assert faults() == faults(flow_control_paused_ns=10**10) == {}
+    assert faults(flow_control_paused_ns=10**10, flow_control_sent=9) == {"flow control": 120}
+    assert faults(flow_control_requested="true") == {"flow control": 120}

@@ -1,0 +1,100 @@
+"""Finds the faults of a MariaDB server that serves, and of its Galera cluster.
+
+The readiness check itself reports a lost majority, and `wsrep_desync`.
+It needs Python 3.8 or later and nothing else.
+"""
+
+from contextlib import suppress
+from typing import Dict, Iterator, Mapping
+
+import instance
+from alerts import NEAR, Alert, Growth
+from mariadb_state import State, ask, members, state_of
+
+NORMAL = {
+    "wsrep_on": ("ON", "it does not replicate its writes, so the servers may differ"),
+    "read_only": ("OFF", "it refuses the writes of applications, also as the primary"),
+    "wsrep_reject_queries": ("NONE", "it refuses the queries of clients"),
+    "innodb_flush_log_at_trx_commit": ("1", "a loss of power can cost acknowledged commits"),
+}
+"""Variables that are changed for a while and then forgotten: their value, and what others mean."""
+MOST_PAUSED = 0.1
+"""Of the time, by flow control."""
+
+
+class Faults:
+    """Looks at this instance's server."""
+
+    def __init__(self) -> None:
+        self._growth = Growth(60)
+
+    def __call__(self) -> Iterator[Alert]:
+        names = ", ".join(f"'{name}'" for name in (*NORMAL, "max_connections", "wsrep_desync"))
+        variables = ask(f"SHOW GLOBAL VARIABLES WHERE variable_name IN ({names})")
+        status = ask("SHOW GLOBAL STATUS WHERE variable_name RLIKE '^(wsrep_|Threads_connected)'")
+        yield from of_variables(variables)
+        if int(status["Threads_connected"]) > NEAR * int(variables["max_connections"]):
+            text = (
+                f"it has over {NEAR:.0%} of its {variables['max_connections']} connections, at"
+                " which it refuses new ones. Raise max_connections in SETTINGS, or find the client"
+                f" that leaks them: {command('SHOW PROCESSLIST')}"
+            )
+            yield Alert("connections", text, 30)
+        if status["wsrep_ready"] != "ON" or variables["wsrep_reject_queries"] != "NONE":
+            return  # it answers no more than SHOW
+        yield from self.of_flow_control(status)
+        hosts = members()
+        peers = states({**instance.peers(), **hosts})
+        state = status["wsrep_local_state_comment"]
+        if state != "Synced" and variables["wsrep_desync"] == "OFF":
+            text = (
+                f"it stays in the state {state}: it may lag, and no other server may stop. Unless"
+                " it still copies data or makes a backup, end the session that holds a lock, such"
+                f" as FLUSH TABLES WITH READ LOCK: {command('SHOW PROCESSLIST')}"
+            )
+            is_donor = any(name not in peers or not peers[name].serves for name in hosts)
+            yield Alert("donor" if is_donor else "not synced", text, 6 * 3600 if is_donor else 600)
+        apart = [name for name, each in peers.items() if each.serves and name not in hosts]
+        if apart:
+            text = (
+                f"{', '.join(apart)} serves, but is not in its cluster of {len(hosts)}. There are"
+                " two clusters, and their data differ. Stop the clients, and see 'Two clusters' in"
+                " the README"
+            )
+            yield Alert("two clusters", text, 30)
+
+    def of_flow_control(self, status: Mapping[str, str]) -> Iterator[Alert]:
+        """Only the server that asks for the pauses warns."""
+        paused = self._growth.of("paused", int(status["wsrep_flow_control_paused_ns"])) / 1e9
+        asked = self._growth.of("asked", int(status["wsrep_flow_control_sent"]))
+        is_slow = asked > 0 and paused > MOST_PAUSED * self._growth.seconds
+        if is_slow or status.get("wsrep_flow_control_requested") == "true":
+            text = (
+                f"it applies writes too slowly, and holds up those of all servers for over"
+                f" {MOST_PAUSED:.0%} of the time (flow control). Look for a slow disk, a lock, or a"
+                f" table without a primary key: {command('SHOW PROCESSLIST')}"
+            )
+            yield Alert("flow control", text, 120)
+
+
+def of_variables(variables: Mapping[str, str]) -> Iterator[Alert]:
+    wanted = {name.replace("-", "_") for name in instance.settings()}
+    for name, (normal, meaning) in NORMAL.items():
+        if variables[name] != normal and name not in wanted:
+            undo = command(f"SET GLOBAL {name}={normal}")
+            yield Alert(name, f"{name} is {variables[name]}: {meaning}. Type {undo}", 20)
+
+
+def command(statement: str) -> str:
+    return f"`holdfast connect --instance {instance.NAME} -- -e '{statement}'`"
+
+
+def states(hosts: Mapping[str, str]) -> Dict[str, State]:
+    """Return the states of those instances that answer. The scheduler reports the others."""
+    found = {}
+    for name, host in hosts.items():
+        with suppress(OSError):
+            state = state_of(host)
+            if name.endswith(f"-{state.number}"):  # another one may have got the address
+                found[name] = state
+    return found
