@@ -157,3 +157,8 @@ def test_a_restart_during_a_backup_is_no_failure():
     outcome = run(302331, story, service=BACKUPS)
     assert outcome.violations == ()
     assert any("task backup-data has stopped: restarted" in line for line in outcome.trace)
+
+
+def test_a_restarted_server_starts_before_the_check_of_its_backup():
+    story = [Fault(DEPLOYED, "backup_now", 0), Fault(17.0, "pod_restart", 0)]
+    assert run(0, story, service=BACKUPS).violations == ()

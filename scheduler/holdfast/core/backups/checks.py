@@ -22,6 +22,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from holdfast.core.backups.tasks import end_task, forgive, task_of
+from holdfast.core.instances.availability import is_down
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod
@@ -181,6 +182,8 @@ class BackupChecks:
             return "is paused"
         if pod.reservation.hostname in ledger.cordons:
             return "is on a host in maintenance"
+        if question.source is None and is_down(ledger, pod) and not is_stopped_for_backup(pod):
+            return "does not serve"  # the check would start before its server, and hold that up
         return ""
 
     def _is_free(self, question: _Question) -> bool:

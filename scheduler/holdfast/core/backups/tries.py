@@ -111,6 +111,8 @@ def _wait(
     assert run is not None
     answer = checks.known(name, book.backup.name) if book.stops else None
     why = book.why_down(name)
+    if why and answer is not None and answer.trouble is Trouble.UNDECIDED:
+        answer = None  # it is checked again when it serves
     if answer is not None and answer.trouble is Trouble.LEFT_TO_ANOTHER:
         checks.forget(name, of_restores=False)
         _finish(book, name, replace(result, code=ResultCode.LEFT, ended=now))

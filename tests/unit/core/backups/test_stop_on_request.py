@@ -77,3 +77,14 @@ def test_a_server_is_not_stopped_for_the_backup_a_second_time():
     assert result(world, 0).code is ResultCode.CANCELLED
     (condition,) = told(world)
     assert (condition.severity, "restarted by the operator" in condition.text) == (INFO, True)
+
+
+def test_a_restart_during_the_check_before_a_stop_is_no_failure():
+    world = deployed(service(count=1, method="snapshot: stop"))
+    world.order(ev.Verb.PLAN_START, PLAN)
+    started(world, 0)
+    REQUESTS["restart"](world)
+    for _ in range(4):
+        assert told(world.settle(1)) == []
+    succeed(world, 0), succeed(world, 0)
+    assert world.settle(4).status(PLAN) is Status.COMPLETE
