@@ -12,6 +12,7 @@ It needs Python 3.8 or later and nothing else.
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -22,21 +23,24 @@ from contextlib import contextmanager, suppress
 from datetime import datetime, timezone
 from functools import lru_cache
 from pathlib import Path
-from typing import Callable, Dict, Iterator, List, Mapping, Optional, Sequence, Tuple
+from typing import Any, Callable, Dict, Iterator, List, Mapping, Optional, Sequence, Tuple
 
+import alone
 import damage
 import instance
+import patroni_settings
 import wal
 import wal_rules
 from instance import say
 from member import (
+    DAMAGED,
     DATABASE,
     RESTORED,
     WAITING,
     become_user,
-    connection_string,
     forget_members,
     here,
+    leader,
     program,
     psql,
     psql_command,
@@ -44,6 +48,7 @@ from member import (
 from wal_rules import Refused
 
 ARCHIVE_SECONDS = 600.0
+RETRY_SECONDS = 5.0
 CHECK_SECONDS = 60.0  # the whole check has five minutes
 LABEL_BYTES = 2048
 ON_TRIAL = bool(os.environ.get("RESTORE_TRIAL"))
@@ -51,6 +56,11 @@ WITH_WARNINGS = "options='-c client_min_messages=warning -c lc_messages=C'"
 LAST_WRITE = "last completed transaction was at log time"
 LAST_RECORD = "redo done at"
 LOG_ENDS = "recovery ended before configured recovery target was reached"
+ENDS_ON = re.compile(r"Min recovery ending loc's timeline: *(\d+)")
+NO_IDLE_LIMIT = (
+    "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'"
+)
+"""PostgreSQL 13 lacks that setting."""
 TOO_EARLY = "requested recovery stop point is before consistent recovery point"
 
 
@@ -63,8 +73,21 @@ def backup() -> None:
     notes = {"VERSION": version, "SYSTEM_ID": wal.system_of(DATABASE), **notes}
     with open(os.environ["BACKUP_NOTES"], "a") as file:
         file.writelines(f"{name}={value}\n" for name, value in notes.items())
-    if wal.ARCHIVE and not archive_all(ARCHIVE_SECONDS):
-        sys.exit(f"the leader has not archived its WAL in {ARCHIVE_SECONDS:g} s. Its log says why")
+    if wal.ARCHIVE:
+        wait_for_archive()
+
+
+def wait_for_archive() -> None:
+    """End the program unless a leader archives all in time. A failover must not cost the backup."""
+    deadline = time.monotonic() + ARCHIVE_SECONDS
+    while (left := deadline - time.monotonic()) > 0:
+        try:
+            if archive_all(left):
+                return
+        except subprocess.SubprocessError:
+            say("no leader answers, so it is not known yet whether all WAL is archived")
+            time.sleep(RETRY_SECONDS)
+    sys.exit(f"no leader has archived its WAL in {ARCHIVE_SECONDS:g} s. `holdfast status` says why")
 
 
 def pass_on(command: Sequence[str]) -> Dict[str, str]:
@@ -94,6 +117,8 @@ def pass_on(command: Sequence[str]) -> Dict[str, str]:
         sys.stdout.buffer.flush()
         listener.join()
     if found := damage.in_backup(messages, DATABASE):
+        with suppress(OSError):  # the failure of the backup names it, too
+            DAMAGED.write_text(found)
         sys.exit(
             f"DAMAGED data: {found}. If others are sound, type"
             f" `holdfast pod replace {instance.NAME}`"
@@ -101,6 +126,7 @@ def pass_on(command: Sequence[str]) -> Dict[str, str]:
     if copy.returncode:
         errors = [line for line in messages if "error: " in line] or messages[-1:]
         sys.exit(f"pg_basebackup ended with exit code {copy.returncode}: {' '.join(errors)}")
+    DAMAGED.unlink(missing_ok=True)
     return wal_rules.notes_of(beginning)
 
 
@@ -112,17 +138,11 @@ def keeping_wal() -> Iterator[None]:
     with subprocess.Popen(psql_command(here()), stdin=pipe, stdout=pipe, text=True) as session:
         assert session.stdin is not None
         assert session.stdout is not None
-        session.stdin.write(slot)
+        session.stdin.write(f"{NO_IDLE_LIMIT} \\g /dev/null\n{slot}")
         session.stdin.flush()
         if not session.stdout.readline():
             sys.exit("no replication slot could be made for the backup")
         yield  # the slot is gone with the session
-
-
-def leader() -> str:
-    """Return how to connect to the member that leads."""
-    hosts = ",".join((instance.HOST, *instance.peers().values()))
-    return connection_string(hosts) + " target_session_attrs=read-write"
 
 
 def archive_all(seconds: float) -> bool:
@@ -230,7 +250,7 @@ def restore(until: str) -> None:
     """Make the database from a backup, as it was at that time, if one is given."""
     require_archive(until)
     as_owner()
-    read_backup(until)
+    read_backup(until, {} if ON_TRIAL else settings_in_force())
     # A real restore goes on: damaged data may be all that is left.
     if ON_TRIAL and (found := damage.in_copy(program("pg_checksums"), DATABASE)):
         sys.exit(f"the backup has DAMAGED data: {found}")
@@ -240,18 +260,48 @@ def restore(until: str) -> None:
         forget_members(os.environ["FRAMEWORK_NAME"])
 
 
-def read_backup(until: str) -> None:
-    """Read a base backup, and repeat what was written after it."""
+def settings_in_force() -> Mapping[str, Any]:
+    try:
+        return patroni_settings.in_zookeeper()
+    except OSError as error:
+        sys.exit(f"nothing was restored: ZooKeeper has Patroni's settings, and is away: {error}")
+
+
+def keep_settings(in_force: Mapping[str, Any]) -> None:
+    """Give the restored data the settings that are in force. Without any, the backup's stay."""
+    of_backup = patroni_settings.saved(DATABASE)
+    if not in_force:
+        say("Patroni gets the settings of the backup, and MAX_CONNECTIONS")
+    elif changed := patroni_settings.differences(in_force, of_backup):
+        say(f"Patroni keeps its settings. The backup has other values of {', '.join(changed)}")
+    if in_force or of_backup:
+        patroni_settings.save(DATABASE, in_force or of_backup)
+
+
+def read_backup(until: str, settings: Mapping[str, Any]) -> None:
+    """Read a base backup, and repeat what was written after it. `settings` are Patroni's."""
     if DATABASE.exists():  # left by an interrupted run
         shutil.rmtree(DATABASE)
     DATABASE.mkdir(mode=0o700)
     subprocess.run(("tar", "--extract", "--directory", str(DATABASE)), check=True)
     (DATABASE / "standby.signal").unlink(missing_ok=True)
     (DATABASE / "recovery.signal").touch()
+    keep_settings(settings)
     if until:
         repeat_log(until)
-        return
-    finish_backup("current")  # PostgreSQL would want a way from the backup to the newest timeline
+    else:
+        finish_backup(last_timeline())
+    alone.finish(os.environ["SUPERUSER_PASSWORD"])
+
+
+def last_timeline() -> str:
+    """Return the timeline on which the backup ends. A standby can follow a failover meanwhile.
+
+    By itself, PostgreSQL would want a way from the backup to the newest timeline of the archive.
+    """
+    found = ENDS_ON.search(patroni_settings.control_data(DATABASE))
+    first = int(wal_rules.notes_of((DATABASE / "backup_label").read_bytes())["TIMELINE"])
+    return found[1] if found and int(found[1]) > first else "current"
 
 
 def finish_backup(timeline: str) -> Tuple[Optional[datetime], str]:
@@ -322,55 +372,31 @@ class LogEnds(Exception):
         )
 
 
-def recover(**settings: str) -> Tuple[Optional[datetime], str]:
-    """Have PostgreSQL repeat the log up to a target, set the password, and end.
+def recover(**target: str) -> Tuple[Optional[datetime], str]:
+    """Have PostgreSQL repeat the log up to a target, and end.
 
     Return the time of the last write, and the position of the last record that it has read.
-    Raises LogEnds and TooEarly.
+    Raises LogEnds and TooEarly. In single-user mode it would keep all WAL, and fill the volume.
     """
     # On trial there is no network. Otherwise the archive tells which timelines there are, too.
     archived = bool(wal.ARCHIVE) and not ON_TRIAL
-    usual = {
-        # That of Patroni has recovery settings of its own.
-        "config_file": str((DATABASE / "postgresql.base.conf").absolute()),
-        "hot_standby": "off",  # otherwise it asks for as many connections as the leader had
-        "archive_mode": "always" if wal.ARCHIVE else "off",  # notes what is to be archived later
-        "recovery_target_action": "promote",
-        "restore_command": (
-            wal.strict_restore_command(os.environ["RESTORE_FROM"]) if archived else "false"
-        ),
-        "shared_buffers": "64MB",  # it shares the backup's `memory` with barman-cloud
-        "synchronous_standby_names": "",
-        "lc_messages": "C",
-        "log_timezone": "UTC",
-    }
-    options = [
-        word for name, value in {**usual, **settings}.items() for word in ("-c", f"{name}={value}")
-    ]
-    command = (program("postgres"), "--single", "-D", str(DATABASE), *options, "postgres")
-    password = os.environ["SUPERUSER_PASSWORD"].replace("'", "''")
-    pipe, last, position, ends, is_early = subprocess.PIPE, None, "", False, False
-    with subprocess.Popen(
-        command, stdin=pipe, stdout=subprocess.DEVNULL, stderr=pipe, text=True
-    ) as server:
-        assert server.stdin is not None
-        assert server.stderr is not None
-        with suppress(BrokenPipeError):  # it has ended, and says why
-            server.stdin.write(f"ALTER ROLE postgres PASSWORD '{password}'\n")
-            server.stdin.close()
-        for line in server.stderr:
-            sys.stderr.write(line)
-            if LAST_WRITE in line:
-                last = wal.read_time(line.partition(LAST_WRITE)[2])
-            if LAST_RECORD in line:
-                position = line.partition(LAST_RECORD)[2].split()[0]
-            ends = ends or LOG_ENDS in line
-            is_early = is_early or TOO_EARLY in line
-    if ends:
+    fetch = wal.strict_restore_command(os.environ["RESTORE_FROM"]) if archived else "false"
+    settings = {"recovery_target_action": "promote", "restore_command": fetch, **target}
+    told: Dict[str, str] = {}
+
+    def read(line: str) -> None:
+        for words in (LAST_WRITE, LAST_RECORD, LOG_ENDS, TOO_EARLY):
+            if words in line:
+                told[words] = line.partition(words)[2].strip()
+
+    with alone.running(settings, read) as is_recovered:
+        last = wal.read_time(told.get(LAST_WRITE, ""))
+        position = told.get(LAST_RECORD, "").partition(" ")[0]
+    if LOG_ENDS in told:
         raise LogEnds(last, position)
-    if is_early:
+    if TOO_EARLY in told:
         raise TooEarly
-    if server.returncode:
+    if not is_recovered:
         sys.exit("nothing was restored: PostgreSQL tells why")
     return last, position
 

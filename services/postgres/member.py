@@ -4,7 +4,7 @@ Usage: python3 member.py create|users|run|ready|watch|replica
 
 create   hook of a first instance: only the first of all may make a database, the others copy it
 users    called by Patroni in a new database: makes the user for clients
-run      Patroni, which runs PostgreSQL, and `watch`
+run      Patroni, which runs PostgreSQL, and beside it `watch` and survey.py
 ready    readiness check: this member leads, or the leader streams to it; and it serves clients
 watch    answers the disruption check, and has metrics of the archive
 replica  succeeds on a standby that is ready: backups are made there
@@ -37,10 +37,11 @@ from typing import (
 from urllib.error import HTTPError
 
 import instance
+import patroni_settings
 import serving
 import wal
 from instance import HOST, end_with_parent, in_own_group, say
-from wal_rules import SEGMENT_MB
+from wal_rules import MOST_BEHIND, SEGMENT_MB
 
 USER = "postgres"  # of the agent's machine
 SETTINGS = Path("patroni")
@@ -54,12 +55,15 @@ RESTORED = Path("data/restored")
 HELD = SETTINGS / "undo.yml"
 """Keeps Patroni from making this member the leader, until undo.py lets it. That removes the file
 when the choice of a leader is over."""
-SAVED_SETTINGS = DATABASE / "patroni.dynamic.json"
-"""Patroni's copy of the settings in ZooKeeper. It uses them if there are none."""
+DAMAGED = Path("data/damaged")
+"""Names the damage that the last backup of this member has found."""
+WARNINGS = Path("warnings")
+"""Written by survey.py, and printed by the health check."""
+SURVEY = ("sh", "-c", 'sleep 5; exec "$0" survey.py', sys.executable)
+"""The pause leaves the processor to Patroni at its start, and if survey.py keeps failing."""
 UNDO = (sys.executable, "undo.py")
 
 PR_SET_DUMPABLE, PR_SET_CHILD_SUBREAPER = 4, 36
-MOST_BEHIND = 16 << 20  # bytes
 SECONDS = 5.0
 CHECKPOINT_SECONDS = 120.0
 AWAY_SECONDS = 600.0
@@ -82,6 +86,7 @@ def program(name: str) -> str:
 def psql(connection: str, sql: str, timeout: Optional[float] = None) -> str:
     """Run statements and return their result. Raises SubprocessError."""
     command, pipe = psql_command(connection), subprocess.PIPE
+    sql = f"SET statement_timeout = 0;\n{sql}"  # the operator's is for clients
     done = subprocess.run(command, input=sql, stdout=pipe, text=True, check=True, timeout=timeout)
     return done.stdout.strip()
 
@@ -137,12 +142,13 @@ def run() -> NoReturn:
     write_settings()
     HELD.unlink(missing_ok=True)
     if (DATABASE / "PG_VERSION").exists():
-        set_max_connections()
+        if not RESTORED.exists():  # a restore removes the settings from ZooKeeper
+            set_max_connections()
         wal.drop_reservations(DATABASE)
         if not NEW.exists() and not RESTORED.exists() and subprocess.call((*UNDO, "check")):
             HELD.write_text(json.dumps({"tags": {"nofailover": True}}))
         if RESTORED.exists() or HELD.exists():
-            forget_pause()
+            prepare_saved_settings()
     elif NEW.exists():
         shutil.copy(BOOTSTRAP, SETTINGS)
     else:
@@ -151,9 +157,12 @@ def run() -> NoReturn:
         )
     # So PostgreSQL is a child of this process, and not of the executor, which would signal it, too.
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    WARNINGS.unlink(missing_ok=True)
+    WARNINGS.touch()
     patroni = start("patroni", str(SETTINGS))
     signal.signal(signal.SIGINT, lambda *_: stop(patroni))
     watching = start(sys.executable, __file__, "watch")
+    surveying = start(*SURVEY)
     electing = start(*UNDO, "elect", str(patroni)) if HELD.exists() else None
     while True:
         ended, status = os.wait()
@@ -163,19 +172,18 @@ def run() -> NoReturn:
             sys.exit(1 if status else 0)
         if ended == watching:
             watching = start(sys.executable, __file__, "watch")
+        if ended == surveying:
+            surveying = start(*SURVEY)
         if ended == electing:
             electing = start(*UNDO, "elect", str(patroni)) if status else None
 
 
-def forget_pause() -> None:
-    """Remove a pause that came with restored data. Patroni would not start PostgreSQL, and
-    `patronictl resume` ends only a pause that is in ZooKeeper."""
-    try:
-        settings = json.loads(SAVED_SETTINGS.read_text())
-    except (FileNotFoundError, ValueError):  # Patroni reads no pause from it either
-        return
-    if settings.pop("pause", None):
-        wal.replace_file(SAVED_SETTINGS, json.dumps(settings).encode())
+def prepare_saved_settings() -> None:
+    """Prepare the settings that Patroni uses if ZooKeeper has none."""
+    settings = patroni_settings.saved(DATABASE)
+    if settings:
+        patroni_settings.save(DATABASE, settings)
+    if settings.get("pause"):
         say("Patroni was paused when this data was saved. That pause is not restored")
 
 
@@ -264,6 +272,12 @@ def connection_string(hosts: str) -> str:
 
 def here() -> str:
     return connection_string(HOST)
+
+
+def leader() -> str:
+    """Return how to connect to the member that leads."""
+    hosts = ",".join((HOST, *instance.peers().values()))
+    return connection_string(hosts) + " target_session_attrs=read-write"
 
 
 def stop(patroni: int) -> None:

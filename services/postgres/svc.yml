@@ -133,6 +133,30 @@ pods:
             template: undo.py
             dest: undo.py
             render: false
+          survey:
+            template: survey.py
+            dest: survey.py
+            render: false
+          alert-rules:
+            template: alert_rules.py
+            dest: alert_rules.py
+            render: false
+          alone:
+            template: alone.py
+            dest: alone.py
+            render: false
+          trial:
+            template: trial.py
+            dest: trial.py
+            render: false
+          patroni-settings:
+            template: patroni_settings.py
+            dest: patroni_settings.py
+            render: false
+          zookeeper:
+            template: ../shared/zookeeper_client.py
+            dest: zookeeper_client.py
+            render: false
           patroni:
             template: patroni.yml
             dest: patroni/member.yml
@@ -140,11 +164,16 @@ pods:
             template: bootstrap.yml
             dest: bootstrap.yml
         # Alive is Patroni, which looks after PostgreSQL: without ZooKeeper it must be left running.
+        # It also prints the warnings that survey.py has found.
         health-check:
           cmd: |
-            curl -fs --noproxy '*' --cacert member.ca -o /dev/null "https://$MESOS_CONTAINER_IP:$PATRONI_PORT/liveness" && exit
-            echo "Patroni has not started, or hangs (code $?)"
-            exit 1
+            curl -fs --noproxy '*' --cacert member.ca -o /dev/null "https://$MESOS_CONTAINER_IP:$PATRONI_PORT/liveness" || {
+              echo "Patroni has not started, or hangs (code $?)"
+              exit 1
+            }
+            [ -n "$(find warnings -mmin -3)" ] ||
+              echo "holdfast-warning: it is not known whether archiving and replication work: survey.py has stopped. See \`holdfast logs $POD_INSTANCE\`"
+            cat warnings || true
           interval: 10
           grace-period: 60
           max-consecutive-failures: 6
@@ -193,6 +222,8 @@ backups:
     command: exec python3 ./backups.py backup
     restore-check: exec python3 ./backups.py check "$RESTORE_TIME"
     restore: exec python3 ./backups.py restore "$RESTORE_TIME"
+    # A member that an update has not restarted yet lacks trial.py. `restore` has started its backup, too.
+    verify: {every: 7d, command: 'test ! -e trial.py || exec python3 trial.py'}
     # Members know each other by the name of the service, and clients by the password in its secret.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}

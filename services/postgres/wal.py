@@ -18,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 import zlib
+from contextlib import suppress
 from datetime import datetime, timezone
 from pathlib import Path
 from shlex import quote
@@ -49,6 +50,9 @@ another database of the same name cannot write there."""
 FSTAB = Path("/etc/fstab")
 USED = Path("holdfast_archive")
 """In the folder of the database, and so in its copies: the folder to which it has archived."""
+
+LAST_ERROR = Path(__file__).with_name("archive-error")
+"""Why the last try to archive a file has failed, for survey.py."""
 
 NO_LINKS = (errno.EPERM, errno.ENOTSUP, errno.ENOSYS)
 RESERVED = b"# The archive has this timeline. It is no part of the history of this database.\n"
@@ -446,8 +450,15 @@ if __name__ == "__main__":
         "restore": restore,
         "upload": upload,
     }
+    archives = sys.argv[1] in ("archive", "upload")
     try:
         commands[sys.argv[1]](*sys.argv[2:])
     except (OSError, EOFError, zlib.error, Refused, Unreachable) as error:
         print(f"wal.py: {error}", file=sys.stderr)
+        if archives:
+            with suppress(OSError):  # the log has it
+                LAST_ERROR.write_text(str(error))
         sys.exit(2)
+    if archives:
+        with suppress(OSError):  # the file is archived all the same
+            LAST_ERROR.unlink()

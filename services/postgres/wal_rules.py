@@ -22,6 +22,8 @@ from typing import (
 )
 
 SEGMENT_MB = 16
+MOST_BEHIND = 16 << 20
+"""A standby that lacks more bytes of WAL does not follow closely."""
 PER_LOG = (1 << 32) // (SEGMENT_MB << 20)
 """The last part of a segment's name counts up to this."""
 

@@ -4,9 +4,12 @@ import getpass
 import json
 import os
 import re
+import shlex
 import shutil
 import tempfile
+import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from functools import partial
@@ -41,6 +44,7 @@ def settings(store: str) -> dict[str, str]:
     return {
         **{"FRAMEWORK_USER": getpass.getuser(), "BACKUP_REPOSITORY": "archive"},
         **{"FRAMEWORK_NAME": NAME, "NODE_CPUS": "0.5", "NODE_MEM": "512", "NODE_DISK": "512"},
+        "MAX_CONNECTIONS": "30",
         **{"WAL_ARCHIVE": "s3://wal/archive", "WAL_ARCHIVE_OPTIONS": f"--endpoint-url {store}"},
     }
 
@@ -156,6 +160,38 @@ def replicating(service: Scheduler) -> set[str]:
         return {leader(service), *(name for (name,) in client.execute(query))}
 
 
+def warnings(service: Scheduler) -> list[str]:
+    found = service.get("conditions")["conditions"]
+    return [each["text"] for each in found if each["code"] == "service-warns"]
+
+
+@contextmanager
+def without_warnings(service: Scheduler) -> Iterator[None]:
+    """Fail if a member warns at any time meanwhile."""
+    ended = threading.Event()
+
+    def watch() -> set[str]:
+        seen = set()
+        while not ended.wait(2):
+            seen.update(warnings(service))
+        return seen
+
+    with ThreadPoolExecutor(1) as thread:
+        watching = thread.submit(watch)
+        try:
+            yield
+        finally:
+            ended.set()
+    assert watching.result() == set()
+
+
+@pytest.fixture
+def _normal(service: Scheduler) -> Iterator[None]:
+    with without_warnings(service):
+        yield
+
+
+@pytest.mark.usefixtures("_normal")
 def test_ready_standbys_replicate_and_keep_their_settings(service: Scheduler) -> None:
     assert len(NAME) == len(harness.longest_name("postgres", {}))
     assert replicating(service) == set(service.instances())
@@ -199,9 +235,27 @@ def test_a_standby_that_cannot_replicate_is_not_ready(service: Scheduler) -> Non
     wait_until("the condition is over", lambda: not lost(), 90, 1)
     assert service.task_ids() == tasks
     wait_until("it replicates again", lambda: may_stop(service, leading))
+    wait_until("no member warns", lambda: not warnings(service), 90, 1)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+def test_a_warning_ends_with_the_command_that_it_names(service: Scheduler) -> None:
+    standby, _ = sorted(set(service.instances()) - {leader(service)})
+    tasks = service.task_ids()
+    holdfast(service.url, "connect", "patronictl", "--", "pause")
+    holdfast(service.url, "connect", "--instance", standby, given="SELECT pg_wal_replay_pause()")
+    wait_until("both are told", lambda: len(warnings(service)) == 2, 120, 1)
+    assert all(each["ready"] for each in service.get("status")["instances"])
+    for text in warnings(service):
+        (command,) = re.findall("`holdfast (connect [^`]*)`", text)
+        holdfast(service.url, *shlex.split(command))
+    wait_until("no member warns", lambda: not warnings(service), 90, 1)
+    assert service.task_ids() == tasks
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.usefixtures("_normal")
 def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
     with inserts(service) as writes:
         lost = agent_of(service, leader(service))
@@ -213,7 +267,7 @@ def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
         wait_until("load balancers lead to the leader", lambda: primary(service) == leader(service))
 
         before = processes(service)
-        changed = settings(f"http://{own_address()}:8333") | {"MAX_CONNECTIONS": "120"}
+        changed = settings(f"http://{own_address()}:8333") | {"MAX_CONNECTIONS": "60"}
         holdfast(service.url, "update", "start", str(SERVICE), variables=changed)
         wait_until(
             "all members were restarted",
@@ -222,7 +276,7 @@ def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
         )
         writes.note("rolling update")
         with psycopg.connect(connection(service)) as client:
-            assert client.execute("SHOW max_connections").fetchone() == ("120",)
+            assert client.execute("SHOW max_connections").fetchone() == ("60",)
 
         replaced = leader(service)
         former = service.instances()[replaced]["volumes"][0]["id"]
@@ -268,6 +322,7 @@ def is_complete(service: Scheduler, plan: str) -> bool:
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.usefixtures("_normal")
 def test_deleted_rows_come_back_from_the_second_before(service: Scheduler) -> None:
     with psycopg.connect(connection(service), autocommit=True) as client:
         client.execute("CREATE TABLE accounts AS SELECT generate_series(1, 1000) AS number")
@@ -285,11 +340,16 @@ def test_deleted_rows_come_back_from_the_second_before(service: Scheduler) -> No
             client.execute("DELETE FROM accounts WHERE number > 500")
     assert backup["verified"] is True
     after_the_accident = datetime.now(UTC).isoformat()
+    later = ("edit-config", "--force", "--pg", "work_mem=5MB")
+    holdfast(service.url, "connect", "patronictl", "--", *later)
     order = ("restore", backup["id"], "--time", moment.isoformat(), "--yes-all", "postgres")
     holdfast(service.url, *order)
     wait_until("it is restored", service.is_well, DEPLOY_SECONDS)
     with psycopg.connect(connection(service)) as client:
         assert client.execute("SELECT count(*) FROM accounts").fetchone() == (2000,)
+        assert client.execute("SHOW work_mem").fetchone() == ("5MB",)
+        limit = holdfast(service.url, "exec", "postgres-0", "--", "printenv", "MAX_CONNECTIONS")
+        assert client.execute("SHOW max_connections").fetchone() == (limit.strip(),)
     assert not acknowledged - written(service)
     assert [each["state"] for each in cluster(service)["members"]] == ["running"] * 3
 

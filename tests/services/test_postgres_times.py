@@ -38,9 +38,10 @@ class Database:
         self.notes: dict[str, str] = {}
         self.began = 0
         self.variables: dict[str, str] = {}
+        self.in_zookeeper: dict[str, object] = {}
         self.data.mkdir(parents=True)
         self.archive.mkdir()
-        for program in (*SERVICE.glob("*.py"), "../shared/instance.py"):
+        for program in (*SERVICE.glob("*.py"), *SERVICE.glob("../shared/*.py")):
             shutil.copy(SERVICE / program, self.sandbox)
         if USER:
             subprocess.run(("chown", "--recursive", USER, folder), check=True)
@@ -60,7 +61,8 @@ class Database:
             **{"POSTGRES_BIN": str(BIN), "WAL_ARCHIVE": str(self.archive), "POD_INSTANCE": "one"},
             **{"SUPERUSER_PASSWORD": "it's", "RESTORE_FROM": "ledger", "PYTHONPATH": "."},
             **{"POD_INSTANCE_INDEX": "0", "MESOS_CONTAINER_IP": "127.0.0.1"},
-            **{"FRAMEWORK_NAME": "ledger", "BACKUP_NOTES": "notes", **self.variables},
+            **{"FRAMEWORK_NAME": "ledger", "BACKUP_NOTES": "notes", "MAX_CONNECTIONS": "30"},
+            **self.variables,
         }
         done = subprocess.run(
             [str(word) for word in command],
@@ -126,14 +128,22 @@ class Database:
 
     def restore(self, until: str = "") -> str:
         """Restore the backup to a time; return all words."""
+        self.read_backup(until)
+        self.start()
+        return self.words()
+
+    def read_backup(self, until: str = "") -> None:
         if (self.data / "postmaster.pid").exists():
             self.stop()
         self.run("rm", "-rf", self.data)
         with self.backup.open("rb") as copy:
-            text = f"import backups as b; b.forget_members = print; b.restore({until!r})"
-            self.python(text, stdin=copy)
-        self.start()
-        return self.words()
+            text = f"b.settings_in_force = lambda: {self.in_zookeeper}; b.restore({until!r})"
+            self.python(f"import backups as b; b.forget_members = print; {text}", stdin=copy)
+
+    def control(self, name: str) -> str:
+        """Return a value of the control file."""
+        told = self.run(BIN / "pg_controldata", self.data)
+        return told.partition(f"{name}:")[2].split()[0]
 
     def words(self) -> str:
         return self.sql("SELECT string_agg(word, ' ') FROM words")
@@ -159,6 +169,18 @@ class Database:
 
 @pytest.fixture(scope="module")
 def database() -> Iterator[Database]:
+    yield from backed_up()
+
+
+@pytest.fixture
+def fresh() -> Iterator[Database]:
+    """A running database that no other test uses."""
+    for made in backed_up():
+        made.start()
+        yield made
+
+
+def backed_up() -> Iterator[Database]:
     with tempfile.TemporaryDirectory(prefix="holdfast-") as folder:
         os.chmod(folder, 0o711)
         made = Database(Path(folder))
@@ -206,7 +228,7 @@ def test_a_log_that_ends_too_early_is_told_and_not_taken_for_all(database: Datab
     assert database.refusal(last) == ""
     assert database.restore(last) == "four five six"
 
-    database.stop()  # it archives again what it has restored
+    database.stop()
     (kept,) = database.archive.glob(f"*/{middle}.gz")
     kept.unlink()
     assert f"lacks segment {middle}" in database.refusal(words[-1])
@@ -328,7 +350,7 @@ def test_a_backup_of_an_idle_standby_is_restored_without_the_archive(database: D
         database.run(BIN / "pg_ctl", "stop", "-w", "-m", "immediate", "-D", standby)
     database.stop()
     with backup.open("rb") as copy:
-        text = "import backups, wal; wal.ARCHIVE = ''; backups.read_backup('')"
+        text = "import backups, wal; wal.ARCHIVE = ''; backups.read_backup('', {})"
         database.python(text, stdin=copy)
     options = ("-o", "-c archive_mode=off", "-l", "log2")  # its timeline may be in use there
     database.run(BIN / "pg_ctl", "start", "-w", "-D", database.data, *options)
@@ -405,6 +427,130 @@ def test_former_data_continues_beside_an_undone_restore(
     assert database.restore(after) == "early late after"
     assert database.restore(undone) == "early undone"
     assert database.restore(late) == "early late"
+
+
+@pytest.mark.slow
+def test_replayed_wal_does_not_fill_the_volume(fresh: Database) -> None:
+    for _ in range(20):
+        fresh.write("a")
+        fresh.sql("CHECKPOINT; SELECT pg_switch_wal()")
+    fresh.read_backup(fresh.write("last"))
+    assert len(list(fresh.data.glob(f"pg_wal/{'?' * 24}"))) < 12
+    fresh.start()
+    assert fresh.words() == "a " * 20 + "last"
+
+
+@pytest.mark.slow
+def test_a_restore_keeps_the_settings_that_are_in_force(fresh: Database) -> None:
+    def settings(**parameters: object) -> dict[str, object]:
+        return {"postgresql": {"parameters": parameters}}
+
+    saved = fresh.data / "patroni.dynamic.json"
+    saved.write_text(json.dumps(settings(max_connections=200, work_mem="1MB") | {"pause": True}))
+    fresh.sql("ALTER SYSTEM SET logging_collector = on")
+    fresh.sql("ALTER SYSTEM SET log_statement = 'all'")
+    fresh.sql("ALTER DATABASE postgres SET default_transaction_read_only = on")
+    fresh.back_up()
+
+    fresh.read_backup()
+    assert json.loads(saved.read_text()) == settings(max_connections=30, work_mem="1MB")
+    assert fresh.control("max_connections setting") == "30", "Patroni starts it with no less"
+
+    fresh.in_zookeeper = settings(work_mem="8MB", wal_level="logical") | {"pause": True}
+    fresh.restore()
+    kept = settings(max_connections=30, work_mem="8MB", wal_level="logical")
+    assert json.loads(saved.read_text()) == kept
+    assert fresh.sql("SELECT rolpassword IS NOT NULL FROM pg_authid WHERE rolname = user") == "t"
+
+
+@pytest.mark.slow
+def test_a_prepared_transaction_is_restored(fresh: Database) -> None:
+    fresh.stop()
+    options = ("-o", "-c max_prepared_transactions=2", "-l", "log")
+    fresh.run(BIN / "pg_ctl", "start", "-w", "-D", fresh.data, *options)
+    fresh.sql("BEGIN; INSERT INTO words VALUES ('prepared'); PREPARE TRANSACTION 'one'")
+    fresh.back_up()
+    fresh.read_backup()
+    fresh.run(BIN / "pg_ctl", "start", "-w", "-D", fresh.data, *options)
+    fresh.sql("COMMIT PREPARED 'one'")
+    assert fresh.words() == "prepared"
+
+
+@pytest.mark.slow
+def test_a_backup_during_which_its_standby_follows_a_failover(fresh: Database) -> None:
+    standby, at = fresh.sandbox / "standby", ("-h", fresh.sandbox, "-U", "postgres")
+    ask = (BIN / "psql", *at, "-p", "5433", "-XAtc")
+    fresh.run(BIN / "pg_basebackup", *at, "-D", standby, "-R", "-c", "fast", "--no-sync")
+    fresh.run(BIN / "pg_ctl", "start", "-w", "-D", standby, "-o", "-p 5433", "-l", "log2")
+    fresh.run(*ask, "SELECT pg_create_physical_replication_slot('backup', true)")
+    options = ("-p", "5433", "-D", "-", "-Ft", "-X", "fetch", "-c", "fast")
+    try:
+        with subprocess.Popen(
+            (BIN / "pg_basebackup", *at, *options), stdout=subprocess.PIPE
+        ) as copy:
+            beginning = copy.stdout.read(4096)  # it waits until the rest is read
+            fresh.stop()
+            fresh.run("touch", fresh.data / "standby.signal")
+            fresh.start()
+            fresh.run(BIN / "pg_ctl", "promote", "-w", "-D", fresh.data)
+            fresh.write("new")
+            fresh.sql("CHECKPOINT")
+            end = fresh.sql("SELECT pg_current_wal_lsn()")
+            replayed = f"SELECT pg_last_wal_replay_lsn() >= '{end}'"
+            wait_until("the standby follows", lambda: fresh.run(*ask, replayed) == "t\n")
+            fresh.run(*ask, "CHECKPOINT")
+            fresh.backup.write_bytes(beginning + copy.stdout.read())
+        assert copy.returncode == 0
+    finally:
+        fresh.run(BIN / "pg_ctl", "stop", "-w", "-m", "immediate", "-D", standby)
+    assert fresh.restore() == "new"
+
+
+@pytest.mark.slow
+def test_a_backup_outlasts_timeouts_for_clients_and_a_failover(fresh: Database) -> None:
+    fresh.sql("ALTER SYSTEM SET idle_session_timeout = 300")
+    fresh.sql("SELECT pg_reload_conf()")
+    here = f"host={fresh.sandbox} user=postgres"
+    slots = fresh.python(
+        f"import backups as b, time; b.here = lambda: {here!r}; b.RETRY_SECONDS = 0\n"
+        "with b.keeping_wal():\n"
+        "    time.sleep(1); print(b.psql(b.here(), 'SELECT count(*) FROM pg_replication_slots'))\n"
+        f"lost = ['host={fresh.archive}']; b.leader = lambda: lost.pop() if lost else b.here()\n"
+        "b.wait_for_archive()"
+    )
+    assert slots == "1\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("relation", ["", "reltoastrelid", "'long_pkey'::regclass"])
+def test_a_test_restore_reads_all(fresh: Database, relation: str) -> None:
+    """The files have lost whole pages, so that all checksums are right."""
+    fresh.sql("CREATE ROLE patroni SUPERUSER LOGIN")
+    fresh.sql('CREATE DATABASE "a=b c"')
+    fresh.sql('ALTER DATABASE "a=b c" SET statement_timeout = 1')
+    fresh.sql(
+        "CREATE TABLE long (number int PRIMARY KEY, value text);"
+        " ALTER TABLE long ALTER value SET STORAGE EXTERNAL;"
+        " INSERT INTO long SELECT generate_series(1, 3), repeat('x', 9000);"
+        " CREATE UNLOGGED TABLE lost (number int PRIMARY KEY);"
+        " CREATE MATERIALIZED VIEW filled AS SELECT 1;"
+        " CREATE MATERIALIZED VIEW unfilled AS SELECT 1 WITH NO DATA"
+    )
+    fresh.back_up()
+    if relation:
+        file = fresh.sql(
+            f"SELECT pg_relation_filepath({relation}) FROM pg_class WHERE relname = 'long'"
+        )
+    fresh.stop()
+    fresh.variables = {"RESTORE_TRIAL": "true"}
+    fresh.read_backup()
+    if relation:
+        os.truncate(fresh.data / file, 8192)
+        with pytest.raises(RuntimeError, match="postgres of the backup cannot be read: ERROR"):
+            fresh.run("/usr/bin/python3", "trial.py")
+    else:
+        fresh.run("/usr/bin/python3", "trial.py")
+    assert not (fresh.data / "postmaster.pid").exists()
 
 
 @pytest.mark.slow

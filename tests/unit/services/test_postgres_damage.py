@@ -77,11 +77,15 @@ def test_with_postgresql(
         monkeypatch.setenv("BACKUP_NOTES", str(server.folder / "notes"))
         monkeypatch.setattr(backups, "DATABASE", server.data)
         monkeypatch.setattr(backups, "here", lambda: server.connection)
+        monkeypatch.setattr(backups, "DAMAGED", server.folder / "damaged")
+        backups.DAMAGED.write_text("by an earlier backup")
         if of_backup:
             with pytest.raises(SystemExit, match=f"DAMAGED data: .*{name} {of_backup}"):
                 backups.backup()
+            assert of_backup in backups.DAMAGED.read_text()
         else:
             backups.backup()
+            assert not backups.DAMAGED.exists()
         assert b"skipping special file" in capfdbinary.readouterr().err
         server.stop()
         found = damage.in_copy(str(server.bin / "pg_checksums"), server.data)

@@ -38,7 +38,9 @@ def test_a_member_that_is_not_ready_names_the_pause(member, monkeypatch, capsys,
 )
 def test_a_pause_ends_with_its_records(member, monkeypatch, restored, records_fit, stays):
     (member.DATABASE / "PG_VERSION").touch()
-    member.SAVED_SETTINGS.write_text('{"pause": true, "ttl": 20}')
+    saved = member.DATABASE / "patroni.dynamic.json"
+    saved.write_text('{"pause": true, "ttl": 20}')
+    monkeypatch.setenv("MAX_CONNECTIONS", "30")
     if restored:
         member.RESTORED.touch()
     for step in ("become_user", "write_settings", "set_max_connections"):
@@ -49,8 +51,8 @@ def test_a_pause_ends_with_its_records(member, monkeypatch, restored, records_fi
     monkeypatch.setattr(member, "start", lambda *_: sys.exit())
     with pytest.raises(SystemExit):
         member.run()
-    left = json.loads(member.SAVED_SETTINGS.read_text())
-    assert left == ({"pause": True, "ttl": 20} if stays else {"ttl": 20})
+    limited = {"postgresql": {"parameters": {"max_connections": 30}}}
+    assert json.loads(saved.read_text()) == {"ttl": 20} | ({"pause": True} if stays else limited)
 
 
 def test_a_server_that_patroni_has_left_is_stopped(member):

@@ -1,0 +1,148 @@
+"""Looks for troubles that need a person, and writes them to a file that the health check prints.
+
+Usage: python3 survey.py
+
+It runs beside Patroni, so that it can neither delay nor fail a check. The health check warns if the
+file is no longer written.
+
+It needs Python 3.8 or later and nothing else.
+"""
+
+import json
+import os
+import re
+import subprocess
+import time
+import traceback
+from pathlib import Path
+from typing import Any, List, Optional
+
+import alert_rules
+import instance
+import patroni_settings
+import wal
+import wal_rules
+from alert_rules import Alert, Facts, Leader, Member, Timer
+from member import DAMAGED, DATABASE, WARNINGS, ask_patroni, here, leader, psql_command
+
+ROUND_SECONDS = 10.0
+ASK_SECONDS = 15.0
+MARK = "holdfast-warning: "
+BARMAN_TIME = re.compile(r"^\S+ \S+ \[\d+\] ERROR: ")
+LEADER = """
+SELECT json_build_array(pg_walfile_name(pg_current_wal_lsn()), min(substr(name, 9)))
+  FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
+"""
+
+
+def ask(connection: str, sql: str) -> Any:
+    """Return the JSON that a query gives. Raises OSError."""
+    try:
+        done = subprocess.run(
+            psql_command(connection),
+            input=sql,
+            capture_output=True,
+            errors="replace",
+            timeout=ASK_SECONDS,
+        )
+    except subprocess.TimeoutExpired:
+        raise OSError(f"PostgreSQL does not answer within {ASK_SECONDS:g} s") from None
+    if done.returncode:
+        raise OSError(done.stderr.strip().partition("\n")[0].rpartition("failed: ")[2])
+    return json.loads(done.stdout)
+
+
+def ask_leader() -> Optional[Leader]:
+    """Return None if none answers."""
+    try:
+        current, first = ask(leader(), LEADER)
+    except OSError:
+        return None
+    number = wal_rules.segment_named(current[:8] + first).number
+    return Leader(int(current[:8], 16), number * (wal_rules.SEGMENT_MB << 20))
+
+
+def noted(file: Path) -> str:
+    """Return what another program has written to the file; "" without one."""
+    try:
+        return file.read_text(errors="replace").strip()
+    except FileNotFoundError:
+        return ""
+
+
+class Survey:
+    """Asks Patroni and PostgreSQL. What was found stays until they answer that it is over."""
+
+    def __init__(self, member: Member) -> None:
+        self._member, self._timer = member, Timer()
+        self._has_replicated = False
+        self._of_patroni: List[Alert] = []
+        self._of_postgres: List[Alert] = []
+        self._told: List[str] = []
+
+    def warnings(self, now: float) -> List[str]:
+        found: List[Alert] = []
+        try:
+            if damage := noted(DAMAGED):
+                found.append(alert_rules.damaged(self._member, f"a backup has found that {damage}"))
+            self._ask()
+        except Exception as error:  # noqa: BLE001 - whatever it is, it becomes a warning
+            if not isinstance(error, OSError):
+                traceback.print_exc()
+            found.append(alert_rules.unknown(self._member, str(error) or repr(error)))
+            self._of_postgres = self._already_told(self._of_postgres)
+        everything = (*found, *self._of_patroni, *self._of_postgres)
+        self._told = self._timer.due(everything, now)
+        return self._told
+
+    def _already_told(self, alerts: List[Alert]) -> List[Alert]:
+        """Return those that stay without an answer: no grace time runs out meanwhile."""
+        return [each for each in alerts if each.text in self._told]
+
+    def _ask(self) -> None:
+        try:
+            status, shared = ask_patroni("patroni"), patroni_settings.saved(DATABASE)
+        except OSError:
+            self._of_patroni = self._already_told(self._of_patroni)
+            raise
+        self._of_patroni = list(alert_rules.of_patroni(status, shared))
+        if status["state"] not in ("running", "unknown"):
+            # It copies the leader, recovers, or is stopped. The readiness check says so.
+            self._of_postgres = []
+            return
+        state = ask(here(), alert_rules.STATE)
+        streams = state["behind"] is not None
+        self._has_replicated |= streams or alert_rules.has_synchronous(state)
+        facts = Facts(
+            *(status, shared, state),
+            leader=ask_leader() if state["standby"] and not streams else None,
+            has_replicated=self._has_replicated,
+            archive_error=BARMAN_TIME.sub("", noted(wal.LAST_ERROR)),
+        )
+        self._of_postgres = list(alert_rules.of_postgres(self._member, facts))
+
+
+def this_member() -> Member:
+    service = os.environ["FRAMEWORK_NAME"]
+    return Member(
+        *(instance.NAME, service, int(os.environ["MAX_CONNECTIONS"]), int(os.environ["DISK_MB"])),
+        archive_command=wal.archive_command(service) if wal.ARCHIVE else "",
+    )
+
+
+def write(warnings: List[str]) -> None:
+    partial = WARNINGS.with_suffix(".tmp")
+    lines = (f"{MARK}{' '.join(text.split())}\n" for text in warnings)
+    partial.write_text("".join(lines), encoding="utf-8")
+    partial.replace(WARNINGS)
+
+
+def main() -> None:
+    survey = Survey(this_member())
+    while True:
+        write(survey.warnings(time.monotonic()))
+        time.sleep(ROUND_SECONDS)
+
+
+if __name__ == "__main__":
+    main()
