@@ -12,7 +12,6 @@ It needs Python 3.8 or later and nothing else.
 
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -56,7 +55,6 @@ WITH_WARNINGS = "options='-c client_min_messages=warning -c lc_messages=C'"
 LAST_WRITE = "last completed transaction was at log time"
 LAST_RECORD = "redo done at"
 LOG_ENDS = "recovery ended before configured recovery target was reached"
-ENDS_ON = re.compile(r"Min recovery ending loc's timeline: *(\d+)")
 NO_IDLE_LIMIT = (
     "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'"
 )
@@ -290,18 +288,8 @@ def read_backup(until: str, settings: Mapping[str, Any]) -> None:
     if until:
         repeat_log(until)
     else:
-        finish_backup(last_timeline())
+        finish_backup("current")  # PostgreSQL would want a way to the newest timeline
     alone.finish(os.environ["SUPERUSER_PASSWORD"])
-
-
-def last_timeline() -> str:
-    """Return the timeline on which the backup ends. A standby can follow a failover meanwhile.
-
-    By itself, PostgreSQL would want a way from the backup to the newest timeline of the archive.
-    """
-    found = ENDS_ON.search(patroni_settings.control_data(DATABASE))
-    first = int(wal_rules.notes_of((DATABASE / "backup_label").read_bytes())["TIMELINE"])
-    return found[1] if found and int(found[1]) > first else "current"
 
 
 def finish_backup(timeline: str) -> Tuple[Optional[datetime], str]:

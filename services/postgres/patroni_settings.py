@@ -72,7 +72,7 @@ def differences(one: Mapping[str, Any], other: Mapping[str, Any]) -> List[str]:
     return found
 
 
-def control_data(database: Path) -> str:
+def _control_data(database: Path) -> str:
     """Return what pg_controldata prints."""
     command = (f"{os.environ['POSTGRES_BIN']}/pg_controldata", str(database))
     return subprocess.check_output(command, text=True, env={**os.environ, "LC_ALL": "C"})
@@ -83,7 +83,7 @@ def for_recovery(database: Path) -> Dict[str, str]:
     wanted = parameters(saved(database))
     # Recovery fails at a prepared transaction for which it has no room.
     rooms = (
-        *PREPARED.findall(control_data(database)),
+        *PREPARED.findall(_control_data(database)),
         wanted.get("max_prepared_transactions") or 0,
     )
     return {
