@@ -24,7 +24,13 @@ node of the same name for one that still knows what it voted for."""
 DATABASE = Path("data/database")
 FEATURE_FLAGS = Path("data/feature_flags")
 HOSTS = Path("hosts")
-COMMANDS = ("rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues", "rabbitmq-streams")
+COMMANDS = (
+    "rabbitmqctl",
+    "rabbitmq-diagnostics",
+    "rabbitmq-queues",
+    "rabbitmq-streams",
+    "rabbitmq-upgrade",
+)
 MONITOR = "holdfast"  # the user of this program
 LAST_WITH_MNESIA = (4, 2)
 

@@ -8,9 +8,10 @@ replace  hook of an instance that takes over from a lost one: removes the lost n
 run      starts the node
 ready    readiness check: the node serves clients, and has caught up with its quorum queues; a new
          one first gets members of them
-health   health check: fails only if Erlang runs, and RabbitMQ in it has stopped for good
+health   health check: fails only if Erlang runs, and RabbitMQ in it has stopped for good; warns of
+         maintenance mode
 alive    succeeds while the node answers
-watch    answers the disruption check
+watch    answers the disruption check, and looks for faults
 manifest before a backup: notes on the volume which nodes and queues the cluster has
 verify   checks a backup that was restored on trial
 restore-check
@@ -24,16 +25,17 @@ It needs Python 3.8 or later and nothing else but RabbitMQ.
 
 import json
 import os
-import re
 import subprocess
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Callable, Dict, Iterable, List, Mapping, NamedTuple, Set
+from typing import Any, Callable, Dict, Iterable, Mapping, Set
 from urllib.error import HTTPError
 
+import alerts
 import instance
 import rabbitmq_backup as backup
+from rabbitmq_alerts import REVIVE, Faults
 from rabbitmq_node import (
     DATABASE,
     FEATURE_FLAGS,
@@ -51,15 +53,21 @@ from rabbitmq_node import (
     use_node,
     without_clients,
 )
+from rabbitmq_queues import led_without_quorum
 
 SERVED = Path("data/served")  # this volume has served clients
 NEW = Path("data/new")  # the node is in the cluster, but not yet in its queues
 STARTING = Path("starting")  # not ready since its start; afterwards the check must be cheap
 
 AT_WORK = """
-rabbit:is_running() orelse rabbit:is_booting() orelse is_pid(whereis(rabbit_outside_app_process)).
+case catch (rabbit:is_running() andalso rabbit_maintenance:is_being_drained_local_read(node())) of
+    true -> drained;
+    _ -> rabbit:is_running() orelse rabbit:is_booting()
+        orelse is_pid(whereis(rabbit_outside_app_process))
+end.
 """
-"""Returns whether RabbitMQ serves, starts, or pauses until it reaches a majority."""
+"""Returns `drained` in maintenance mode, which also closes the port of the API. Otherwise whether
+RabbitMQ serves, starts, or pauses until it reaches a majority."""
 
 JOIN_STREAMS = """
 {All, Running} = {rabbit_nodes:all(), rabbit_nodes:all_running()},
@@ -280,7 +288,10 @@ def health() -> None:
         ask(instance.HOST, "whoami")
     except OSError:
         with suppress(OSError):  # Erlang does not run yet, or is busy
-            if evaluate(AT_WORK) == "false":
+            state = evaluate(AT_WORK)
+            if state == "drained":
+                print(f"{alerts.PREFIX}it is in maintenance mode, and takes no clients. {REVIVE}")
+            elif state == "false":
                 instance.fail("RabbitMQ has stopped, and does not wait for other nodes either")
 
 
@@ -307,42 +318,6 @@ def may_stop(question: instance.Question) -> str:
     return ""
 
 
-class Queue(NamedTuple):
-    vhost: str
-    name: str
-
-    @property
-    def folders(self) -> Set[str]:
-        """The names that its folder may have if it is a stream, without the time at their end.
-
-        Release 3.10 has `_` for each byte of an unusual character, 4.2 for each character.
-        """
-        name = f"{self.vhost}_{self.name}"
-        spellings = (name, name.encode().decode("latin-1"))
-        return {re.sub(r"[^A-Za-z0-9=-]", "_", each) for each in spellings}
-
-
-def queue_of(metric: str) -> Queue:
-    """Return the queue that the labels of a line name. Other Raft groups have no names."""
-    pairs = re.findall(r'(\w+)=("(?:[^"\\]|\\.)*")', metric)
-    labels = {name: json.loads(value, strict=False) for name, value in pairs}
-    return Queue(labels.get("vhost", ""), labels.get("queue", ""))
-
-
-def led_without_quorum(host: str) -> List[Queue]:
-    """Return the classic queues and streams with messages that the node there leads.
-
-    The API tells of queues only to users with permissions for their virtual host, these numbers of
-    all. A node has those of quorum queues of which it has a copy, and of all queues that it leads.
-    """
-    page = f"http://{host}:{os.environ['METRICS_PORT']}/metrics/detailed"
-    lines = instance.get(f"{page}?family=ra_metrics&family=queue_coarse_metrics").splitlines()
-    terms = (line for line in lines if line.startswith("rabbitmq_detailed_raft_term"))
-    counts = (line for line in lines if line.startswith("rabbitmq_detailed_queue_messages{"))
-    filled = {queue_of(line) for line in counts if not line.endswith(" 0")}
-    return sorted(filled - set(map(queue_of, terms)))
-
-
 def streams_at(hosts: Iterable[str]) -> Set[str]:
     """Return the streams that the volumes there have, as `Queue.folders` names them."""
     port = os.environ["WATCH_PORT"]
@@ -351,15 +326,18 @@ def streams_at(hosts: Iterable[str]) -> Set[str]:
     return {each.name.rpartition("_")[0] for each in folders if each.parent.name == "stream"}
 
 
+def watch() -> None:
+    alerts.start(Faults(), every=10)
+    instance.watch(may_stop, {"/node": NODE.read_text, "/volume": backup.describe})
+
+
 if __name__ == "__main__":
     instance.run_command(
         "server.py",
         {
             **{"create": create, "replace": replace, "run": run, "ready": ready, "health": health},
             "alive": lambda: ask(instance.HOST, "overview?columns=node"),
-            "watch": lambda: instance.watch(
-                may_stop, {"/node": NODE.read_text, "/volume": backup.describe}
-            ),
+            "watch": watch,
             "manifest": backup.before,
             "verify": backup.verify,
             "restore-check": backup.check_release,

@@ -88,6 +88,9 @@ pods:
           server: {template: server.py, dest: server.py, render: false}
           node: {template: rabbitmq_node.py, dest: rabbitmq_node.py, render: false}
           backup: {template: rabbitmq_backup.py, dest: rabbitmq_backup.py, render: false}
+          queues: {template: rabbitmq_queues.py, dest: rabbitmq_queues.py, render: false}
+          faults: {template: rabbitmq_alerts.py, dest: rabbitmq_alerts.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           rabbitmq: {template: rabbitmq.conf, dest: rabbitmq.conf}
         # A node that waits for the others, or is busy, passes this check.
@@ -112,6 +115,7 @@ pods:
         memory: 32
         kill-grace-period: 1
         env:
+          CLIENT_PORT: {{#CLIENT_PORT}}{{CLIENT_PORT}}{{/CLIENT_PORT}}{{^CLIENT_PORT}}5671{{/CLIENT_PORT}}
           METRICS_PORT: {{#METRICS_PORT}}{{METRICS_PORT}}{{/METRICS_PORT}}{{^METRICS_PORT}}15692{{/METRICS_PORT}}
           MANAGEMENT_PORT: {{#MANAGEMENT_PORT}}{{MANAGEMENT_PORT}}{{/MANAGEMENT_PORT}}{{^MANAGEMENT_PORT}}15671{{/MANAGEMENT_PORT}}
         transport-encryption:
@@ -125,10 +129,13 @@ pods:
           server: {template: server.py, dest: server.py, render: false}
           node: {template: rabbitmq_node.py, dest: rabbitmq_node.py, render: false}
           backup: {template: rabbitmq_backup.py, dest: rabbitmq_backup.py, render: false}
+          queues: {template: rabbitmq_queues.py, dest: rabbitmq_queues.py, render: false}
+          faults: {template: rabbitmq_alerts.py, dest: rabbitmq_alerts.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
-        # It can tell something as soon as its node answers.
+        # It can tell something as soon as its node answers. It writes the warnings.
         readiness-check:
-          cmd: exec python3 server.py alive
+          cmd: cat warnings 2>/dev/null; exec python3 server.py alive
           interval: 2
           delay: 0
           timeout: 10
@@ -136,6 +143,7 @@ clients:
   rabbitmqctl: {pod: rabbitmq, cmd: 'exec ./rabbitmqctl "$@"'}
   rabbitmq-diagnostics: {pod: rabbitmq, cmd: 'exec ./rabbitmq-diagnostics "$@"'}
   rabbitmq-queues: {pod: rabbitmq, cmd: 'exec ./rabbitmq-queues "$@"'}
+  rabbitmq-upgrade: {pod: rabbitmq, cmd: 'exec ./rabbitmq-upgrade "$@"'}
 endpoints:
   connect: {template: connect.txt}
 plans:

@@ -15,7 +15,7 @@ import requests
 from pika.exceptions import AMQPError
 
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
-from tests.services import harness
+from tests.services import harness, looks
 from tests.services.harness import Service, Write, Writes, change_volumes
 
 PASSWORD = "pass # 'word\" \\"
@@ -146,6 +146,41 @@ def test_ready_nodes_replicate_also_after_a_restart(service: Service) -> None:
     members = "[element(1, ra:members({'%2F_early', N}, 5000)) || N <- [node() | nodes()]]."
     assert rabbitmqctl(service, "eval", members) == "[ok,ok,ok]\n"
     rabbitmqctl(service, "delete_queue", "early")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_a_node_that_serves_warns_of_its_faults(service: Service) -> None:
+    def faults() -> dict[str, str]:
+        return looks.faults(service, "rabbitmq-0", "rabbitmq_alerts")
+
+    def found(key: str) -> str:
+        return str(wait_until(f"it finds {key}", lambda: faults().get(key), 180, 2))
+
+    declare(service, "watched", "quorum")
+    await_copies(service, "watched")
+    wait_until("it has no fault", lambda: not faults(), 90, 2)
+    assert not looks.warned(service)
+
+    rabbitmqctl(service, "set_vm_memory_high_watermark", "absolute", "20MB")
+    rabbitmqctl(service, "set_disk_free_limit", "1000000GB")
+    for words in ("memory alarm", "disk alarm"):
+        wait_until(words, lambda words=words: words in looks.warned(service), 120, 1)
+    looks.follow(service, found("memory alarm"))
+    rabbitmqctl(service, "set_vm_memory_high_watermark", "0.6")
+    rabbitmqctl(service, "set_disk_free_limit", "51MB")
+
+    upgrade = ("connect", "rabbitmq-upgrade", "--instance", "rabbitmq-0", "--")
+    holdfast(service.url, *upgrade, "drain", warns=True)
+    wait_until("it warns", lambda: "maintenance mode" in looks.warned(service), 120, 1)
+    looks.follow(service, looks.warned(service).rpartition("maintenance mode")[2].split("|")[0])
+
+    members = "[ra:{}_server(quorum_queues, {{'%2F_watched', N}}) || N <- {}]."
+    rabbitmqctl(service, "eval", members.format("stop", "nodes()"))
+    assert "watched" in found("members")
+    rabbitmqctl(service, "eval", members.format("restart", "nodes()"))
+    wait_until("it has no fault", lambda: not faults() and not looks.warned(service), 120, 2)
+    delete(service, "watched")
 
 
 @pytest.mark.slow

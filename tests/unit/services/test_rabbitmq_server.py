@@ -42,7 +42,7 @@ def may_stop(server: ModuleType, monkeypatch: pytest.MonkeyPatch) -> MayStop:
         monkeypatch.setenv("WATCH_PORT", "15670")
         monkeypatch.setattr(server, "ask", ask)
         monkeypatch.setattr(server.instance, "get_json", lambda _url: {"copies": [copy]})
-        monkeypatch.setattr(server.instance, "get", lambda _url: metrics)
+        monkeypatch.setattr("rabbitmq_queues.metrics", lambda _host: metrics.splitlines())
         return str(server.may_stop(server.instance.Question("node-1", action, HOSTS)))
 
     return answer
@@ -180,3 +180,23 @@ def test_others_start_without_a_lost_node_only_if_all_of_them_are_there(
     with pytest.raises(ConnectionError):
         server.start_without_lost()
     assert len(asked) == 1
+
+
+def test_only_nodes_that_no_instance_starts_again_are_strangers(program):
+    running = {"rabbit@node-0": False, "rabbit@node-1": False, "rabbit-17@node-1": True}
+    running |= {"rabbit@test": False, "rabbit@guest": True}
+    nodes = [{"name": name, "running": runs} for name, runs in running.items()]
+    found = program("rabbitmq", "rabbitmq_alerts").of_strangers(nodes)
+    assert [each.key for each in found] == ["stranger rabbit@node-1", "stranger rabbit@test"]
+
+
+def test_a_node_warns_near_its_limits(program):
+    def keys(**changed):
+        node = {"mem_alarm": False, "mem_used": 85, "mem_limit": 100, "disk_free_alarm": False}
+        node |= {"fd_used": 80, "fd_total": 100, "proc_used": 80, "proc_total": 100, **changed}
+        found = program("rabbitmq", "rabbitmq_alerts").of_resources(node)
+        return [each.key for each in found if each.tells]
+
+    assert keys() == []
+    assert keys(mem_used=91, fd_used=81, proc_used=81) == ["memory", "fd", "proc"]
+    assert keys(mem_used=101, mem_alarm=True) == ["memory alarm"]
