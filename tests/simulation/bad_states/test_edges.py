@@ -131,6 +131,20 @@ def test_a_restore_that_begins_with_a_former_leader_is_no_dispute(healthy):
     assert severity(restored, withheld=("db-0", "db-2")) is CRITICAL
 
 
+def test_a_last_leader_that_has_just_become_ready_is_asked_before_a_dispute(healthy):
+    def severity(last, starting):
+        role = replace(healthy.roles["primary"], leader=None, withheld=("db-0",), elected="db-1")
+        roles = {"primary": replace(role, starting=frozenset(starting))}
+        view = replace(healthy, roles=roles, pods={**healthy.pods, "db-1": last})
+        return next(endpoints.of_endpoints(view, UNKNOWN, ())).severity
+
+    ready = healthy.pods["db-1"]
+    unready = replace(ready, tasks=tuple(replace(task, ready=False) for task in ready.tasks))
+    assert severity(ready, ["db-1"]) is INFO
+    assert severity(ready, []) is CRITICAL, "it is silent, or its answer has settled nothing"
+    assert severity(unready, ["db-1"]) is CRITICAL
+
+
 def test_a_pause_is_planned_for_a_day(stage):
     stage.install(pod={"count": 1})
     stage.type("holdfast pod pause db-0")

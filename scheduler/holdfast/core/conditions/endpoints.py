@@ -49,10 +49,10 @@ def _of_leader(
     view: View, spec: EndpointSpec, role: RoleStatus, planned: Collection[str]
 ) -> Iterator[Condition]:
     subject = Subject(About.ENDPOINT, spec.name)
-    if _waits_for_restore(view, role, planned):
+    if awaited := _awaited(view, role, planned):
         text = (
             f"{subject}: {role.withheld[0]} gets the clients when {role.elected}, the last leader,"
-            " is restored and follows it"
+            f" {awaited}"
         )
         yield condition(Code.LEADER_MISSING, subject, role.since, text, "", INFO)
     elif role.withheld:
@@ -75,13 +75,22 @@ def _of_leader(
         yield condition(Code.LEADER_MISSING, subject, since, text, command, severity)
 
 
-def _waits_for_restore(view: View, role: RoleStatus, planned: Collection[str]) -> bool:
-    """Return whether one instance alone says that it leads, and only waits for the last leader to
-    be restored. A restore may begin with any instance, also with a former leader."""
+def _awaited(view: View, role: RoleStatus, planned: Collection[str]) -> str:
+    """Return what the last leader is about to do, if one instance alone says that it leads and
+    waits only for that; else "". A restore may begin with any instance, also a former leader."""
     last = view.pods.get(role.elected or "")
-    if last is None or last.name not in planned or role.leader or len(role.withheld) != 1:
-        return False
-    return last.source is not None or last.home is not None
+    if last is None or role.leader or len(role.withheld) != 1:
+        return ""
+    if last.name in planned and (last.source is not None or last.home is not None):
+        return "is restored and follows it"
+    if last.name in role.starting and _is_ready(last):
+        return "says that it follows. It has just become ready"
+    return ""
+
+
+def _is_ready(pod: Pod) -> bool:
+    running = [task for task in pod.tasks if task.running]
+    return bool(running) and all(task.ready and not task.stopping for task in running)
 
 
 def _runs_since(pod: Pod | None) -> float:

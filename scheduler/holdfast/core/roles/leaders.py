@@ -92,7 +92,8 @@ class EndpointLeaders:
             if election.known
         }
         for name, each in status.items():
-            if each == self.status.get(name):
+            told = self.status.get(name)
+            if told is not None and each == replace(told, starting=each.starting):
                 continue
             if each.withheld:
                 yield ef.Log(each.alarm(name), warning=True)
@@ -110,7 +111,13 @@ def _status(election: Election, before: RoleStatus | None, now: float) -> RoleSt
         for name in election.running
         if name not in seen or seen[name].silent
     }
-    return RoleStatus(leader, withheld, election.elected, before.since if same else now, silent)
+    starting = frozenset(
+        name
+        for name, each in seen.items()
+        if each.ready is False and not (each.leads or each.silent)
+    )
+    since = before.since if same else now
+    return RoleStatus(leader, withheld, election.elected, since, silent, starting)
 
 
 def _of_pod(election: Election, spec: EndpointSpec) -> Election:

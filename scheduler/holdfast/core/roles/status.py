@@ -8,13 +8,15 @@ from dataclasses import dataclass, field
 class RoleStatus:
     """`leader` gets the clients. `withheld` say that they lead, and get none. `elected` had the
     clients last. `since` is when the leader, or whether it is disputed, last changed. `silent` are
-    the running instances that do not answer, each since when."""
+    the running instances that do not answer, each since when. `starting` said no when they were
+    last asked, but were not ready then."""
 
     leader: str | None
     withheld: tuple[str, ...] = ()
     elected: str | None = None
     since: float = field(default=0.0, compare=False)
     silent: Mapping[str, float] = field(default_factory=dict, compare=False)
+    starting: frozenset[str] = frozenset()
 
     def alarm(self, endpoint: str) -> str:
         """Return what an operator must know of withheld claims; "" without any."""

@@ -82,6 +82,18 @@ def test_an_instance_of_the_first_deployment_replaces_a_leader_that_it_followed(
     assert view(world).roles["primary"].leader == "node-1"
 
 
+def test_an_instance_is_starting_only_until_its_next_answer(world):
+    def starting(leads, ready):
+        answer = Answer("node-0", view(world).pods["node-0"].task("server").id, leads, ready)
+        world.step(ev.RoleAnswered("db", "primary", answer))
+        return view(world).roles["primary"].starting
+
+    assert starting(False, False) == {"node-0"}
+    assert starting(None, False) == set()
+    assert starting(False, False) == {"node-0"}
+    assert starting(False, True) == set()
+
+
 def test_a_leader_is_stored_in_the_step_that_shows_it(world):
     assert view(world).roles["primary"].leader == "node-1"
     assert world.store.load()["db:roles"]["endpoints"]["primary"]["elected"] == "node-1"
