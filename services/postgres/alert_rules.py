@@ -8,10 +8,22 @@ It needs Python 3.8 or later and nothing else.
 
 import re
 from shlex import quote
-from typing import Any, Dict, Hashable, Iterable, Iterator, List, Mapping, NamedTuple, Optional
+from typing import (
+    Any,
+    Dict,
+    Hashable,
+    Iterable,
+    Iterator,
+    List,
+    Mapping,
+    NamedTuple,
+    Optional,
+    Sequence,
+)
 
 from wal_rules import MOST_BEHIND
 
+LONGEST = 300
 MINUTE = 60.0
 ARCHIVE_SECONDS = 600.0
 OLD_AGE = 1_000_000_000  # half of the way to wraparound
@@ -37,6 +49,9 @@ SELECT row_to_json(state) FROM (SELECT
   (SELECT coalesce(json_agg(json_build_object('name', slot_name, 'is_lost', wal_status = 'lost',
       'held', pg_current_wal_lsn() - restart_lsn) ORDER BY slot_name), '[]')
     FROM pg_replication_slots WHERE NOT active AND NOT pg_is_in_recovery()) AS idle_slots,
+  (SELECT coalesce(json_agg(json_build_object('oid', s.oid::text, 'name', quote_ident(subname),
+      'database', datname, 'has_slot', subslotname IS NOT NULL)), '[]')
+    FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE NOT subenabled) AS disabled,
   (SELECT json_build_object('name', datname, 'age', greatest(age(datfrozenxid),
       mxid_age(datminmxid))) FROM pg_database WHERE datconnlimit <> -2 AND datallowconn
     ORDER BY greatest(age(datfrozenxid), mxid_age(datminmxid)) DESC, datname LIMIT 1) AS oldest,
@@ -97,6 +112,7 @@ class Facts(NamedTuple):
     leader: Optional[Leader] = None
     has_replicated: bool = True
     archive_error: str = ""
+    disabled_by_restore: Sequence[Mapping[str, Any]] = ()
 
 
 class Timer:
@@ -231,6 +247,7 @@ def _why_no_stream(member: Member, facts: Facts) -> str:
 def _of_leader(member: Member, facts: Facts) -> Iterator[Alert]:
     state = facts.state
     yield from _of_commits(member, facts)
+    yield from map(_disabled_subscription, facts.disabled_by_restore)
     oldest, freezes_at = state["oldest"], int(_setting(state, "autovacuum_freeze_max_age"))
     if oldest["age"] > max(OLD_AGE, freezes_at + OLD_AGE // 20):
         vacuum = _psql(member, "VACUUM (FREEZE)", database=oldest["name"])
@@ -254,6 +271,24 @@ def _of_leader(member: Member, facts: Facts) -> Iterator[Alert]:
         is_large = (slot["held"] or 0) > (member.disk_mb << 20) // 8
         if (slot["is_lost"] or is_large) and not MEMBER_SLOT.fullmatch(slot["name"]):
             yield _idle_slot(member, slot, facts.shared)
+
+
+def _disabled_subscription(subscription: Mapping[str, Any]) -> Alert:
+    """The command drops no slot: an original, or the data from before the restore, may need it."""
+    name, database = subscription["name"], subscription["database"]
+    drop = f"DROP SUBSCRIPTION {name}"
+    if subscription["has_slot"]:
+        cause = "enabled, it would miss rows"
+        drop = f"ALTER SUBSCRIPTION {name} SET (slot_name = NONE); {drop}"
+    else:
+        cause = "it gets no rows"
+    told = f"a restore has disabled subscription {name}"
+    readme = 'See "Subscriptions after a restore" in the README'
+    command = f"`holdfast connect -- -d {quote(database)} -c {quote(drop)}`"
+    text = f"{told}: {cause}. {readme}. To drop it, but not its slot, type {command}"
+    if len(text) > LONGEST:
+        text = f"{told} of database {database}: {cause}. {readme}"
+    return Alert(("subscription", subscription["oid"]), 0, text)
 
 
 def _of_commits(member: Member, facts: Facts) -> Iterator[Alert]:

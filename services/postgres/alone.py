@@ -9,7 +9,7 @@ import sys
 import threading
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Callable, Iterator, List, Mapping
+from typing import Callable, Iterator, List, Mapping, Sequence
 
 import patroni_settings
 import wal
@@ -32,6 +32,7 @@ def options(changed: Mapping[str, str]) -> List[str]:
         "hot_standby": "off",  # otherwise it asks for as many connections as the leader had
         # Notes what is to be archived later. `always` would keep all replayed WAL until then.
         **{"archive_mode": "on" if wal.ARCHIVE else "off", "archive_command": ""},
+        **{"archive_cleanup_command": "", "recovery_end_command": ""},
         "shared_buffers": "64MB",  # it shares the backup's `memory` with barman-cloud
         # Replayed WAL is removed after each restartpoint, so make those early and quickly.
         **{"max_wal_size": "64MB", "min_wal_size": "32MB", "checkpoint_completion_target": "0"},
@@ -55,7 +56,8 @@ def running(changed: Mapping[str, str], read: Callable[[str], None]) -> Iterator
     ACCESS.write_text("local all patroni trust\n")  # only the owner can enter the socket's folder
     decided, ready = threading.Event(), threading.Event()
     server = subprocess.Popen(
-        (program("postgres"), *options(changed)),
+        # Without workers no subscription and no job of an extension runs.
+        (program("postgres"), *options({**changed, "max_worker_processes": "0"})),
         stdin=subprocess.DEVNULL,
         stderr=subprocess.PIPE,
         errors="replace",
@@ -89,20 +91,24 @@ def running(changed: Mapping[str, str], read: Callable[[str], None]) -> Iterator
 
 def finish(password: str) -> None:
     """Write the time to the log, set the password of the role postgres, and shut down cleanly."""
+    quoted = password.replace("'", "''")
+    execute(("SELECT pg_current_xact_id()", f"ALTER ROLE postgres PASSWORD '{quoted}'"))
+
+
+def execute(statements: Sequence[str], **changed: str) -> None:
+    """Run statements in single-user mode, which has no workers, and shut down cleanly."""
     for_this_session = {
         **{"default_transaction_read_only": "off", "statement_timeout": "0"},
         **{"password_encryption": "scram-sha-256", "log_min_duration_statement": "-1"},
         **{"log_statement": "none", "log_min_error_statement": "panic"},
         "shared_preload_libraries": "",  # such as pgaudit, which would log the password
+        **{"search_path": "pg_catalog", **changed},
     }
-    quoted = password.replace("'", "''")
     done = subprocess.run(
         (program("postgres"), "--single", "-j", *options(for_this_session), "postgres"),
-        input=f"SELECT pg_current_xact_id();\n\nALTER ROLE postgres PASSWORD '{quoted}'\n",
+        input=";\n\n".join(statements) + "\n",
         stdout=subprocess.DEVNULL,
         text=True,
     )
     if done.returncode:
-        sys.exit(
-            "nothing was restored: PostgreSQL does not start after its recovery, and tells why"
-        )
+        sys.exit("nothing was restored: PostgreSQL fails after its recovery, and tells why")

@@ -27,6 +27,7 @@ from typing import Any, Callable, Dict, Iterator, List, Mapping, Optional, Seque
 import alone
 import damage
 import instance
+import outside
 import patroni_settings
 import wal
 import wal_rules
@@ -285,11 +286,15 @@ def read_backup(until: str, settings: Mapping[str, Any]) -> None:
     (DATABASE / "standby.signal").unlink(missing_ok=True)
     (DATABASE / "recovery.signal").touch()
     keep_settings(settings)
+    is_copy = os.environ["RESTORE_FROM"] != os.environ["FRAMEWORK_NAME"]
+    if is_copy:
+        outside.drop_settings()
     if until:
         repeat_log(until)
     else:
         finish_backup("current")  # PostgreSQL would want a way to the newest timeline
     alone.finish(os.environ["SUPERUSER_PASSWORD"])
+    outside.disable_subscriptions(is_copy)
 
 
 def finish_backup(timeline: str) -> Tuple[Optional[datetime], str]:

@@ -57,6 +57,9 @@ HELD = SETTINGS / "undo.yml"
 when the choice of a leader is over."""
 DAMAGED = Path("data/damaged")
 """Names the damage that the last backup of this member has found."""
+DISABLED = DATABASE / "holdfast_disabled"
+"""Has an empty file for each subscription that a restore has disabled, named by its oid. Standbys
+copy it with the database. survey.py removes a file when its subscription is enabled or dropped."""
 WARNINGS = Path("warnings")
 """Written by survey.py, and printed by the health check."""
 SURVEY = ("sh", "-c", 'sleep 5; exec "$0" survey.py', sys.executable)

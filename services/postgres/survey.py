@@ -15,7 +15,7 @@ import subprocess
 import time
 import traceback
 from pathlib import Path
-from typing import Any, List, Optional
+from typing import Any, List, Mapping, Optional, Sequence
 
 import alert_rules
 import instance
@@ -23,7 +23,7 @@ import patroni_settings
 import wal
 import wal_rules
 from alert_rules import Alert, Facts, Leader, Member, Timer
-from member import DAMAGED, DATABASE, WARNINGS, ask_patroni, here, leader, psql_command
+from member import DAMAGED, DATABASE, DISABLED, WARNINGS, ask_patroni, here, leader, psql_command
 
 ROUND_SECONDS = 10.0
 ASK_SECONDS = 15.0
@@ -68,6 +68,18 @@ def noted(file: Path) -> str:
         return file.read_text(errors="replace").strip()
     except FileNotFoundError:
         return ""
+
+
+def still_disabled(subscriptions: Sequence[Mapping[str, Any]]) -> List[Mapping[str, Any]]:
+    """Return those of the disabled subscriptions that a restore has marked. Remove other marks."""
+    by_number = {each["oid"]: each for each in subscriptions}
+    found = []
+    for mark in sorted(DISABLED.glob("*")):
+        if mark.name in by_number:
+            found.append(by_number[mark.name])
+        else:
+            mark.unlink()
+    return found
 
 
 class Survey:
@@ -118,6 +130,7 @@ class Survey:
             leader=ask_leader() if state["standby"] and not streams else None,
             has_replicated=self._has_replicated,
             archive_error=BARMAN_TIME.sub("", noted(wal.LAST_ERROR)),
+            disabled_by_restore=still_disabled(state["disabled"]),
         )
         self._of_postgres = list(alert_rules.of_postgres(self._member, facts))
 

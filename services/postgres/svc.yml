@@ -145,6 +145,10 @@ pods:
             template: alone.py
             dest: alone.py
             render: false
+          outside:
+            template: outside.py
+            dest: outside.py
+            render: false
           trial:
             template: trial.py
             dest: trial.py
@@ -225,6 +229,7 @@ backups:
     # A member that an update has not restarted yet lacks trial.py. `restore` has started its backup, too.
     verify: {every: 7d, command: 'test ! -e trial.py || exec python3 trial.py'}
     # Members know each other by the name of the service, and clients by the password in its secret.
+    # `restore` has cut a copy off from the subscriptions and the archive of its original.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
     prune: exec python3 ./backups.py prune

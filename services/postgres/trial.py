@@ -61,8 +61,7 @@ def main() -> None:
     if not ON_TRIAL:
         sys.exit("this is only for a test restore: type `holdfast backup verify`")
     as_owner()
-    changed = {"archive_mode": "off", "max_worker_processes": "0"}  # no job of an extension runs
-    with alone.running(changed, lambda _: None) as is_ready:
+    with alone.running({"archive_mode": "off"}, lambda _: None) as is_ready:
         if not is_ready:
             sys.exit("PostgreSQL does not start with the backup, and tells why")
         databases = json.loads(ask("postgres", DATABASES, subprocess.PIPE))

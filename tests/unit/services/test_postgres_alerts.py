@@ -3,7 +3,6 @@
 import itertools
 import os
 import re
-import shlex
 import subprocess
 import time
 from contextlib import ExitStack, suppress
@@ -28,7 +27,7 @@ LEADS = {
     **{"standby": False, "replay_paused": None, "replayed": None, "behind": None},
     **{"standbys": ["sync", "async"], "archive_wait": 3, "archive_fails": None, "idle_slots": []},
     **{"oldest": {"name": "shop", "age": 250_000_000}, "prepared": None, "idler": None},
-    **{"clients": 87, "damaged": None, "pending": []},
+    **{"clients": 87, "damaged": None, "pending": [], "disabled": []},
 }
 FOLLOWS = {"standby": True, "replay_paused": False, "replayed": 500, "behind": 0, "standbys": []}
 ALONE = FOLLOWS | {"behind": None}
@@ -47,6 +46,11 @@ def slot(name, held=200 << 20):
     return {"idle_slots": [{"name": name, "held": held, "is_lost": held is None}]}
 
 
+def restored(name, has_slot, **more):
+    disabled = {"oid": "16390", "name": name, "database": name, "has_slot": has_slot}
+    return facts(disabled_by_restore=[disabled], **more)
+
+
 @pytest.mark.parametrize(
     "normal",
     [
@@ -58,8 +62,9 @@ def slot(name, held=200 << 20):
         facts(slot("postgres_2")),
         facts(slot("search", 1 << 20)),
         facts({"oldest": {"name": "a", "age": 15e8}}, {"autovacuum_freeze_max_age": "1500000000"}),
+        restored("orders", True, state=FOLLOWS),
     ],
-    ids=range(8),
+    ids=range(9),
 )
 def test_what_is_normal_has_no_warning(normal):
     assert list(of_postgres(MEMBER, normal)) == []
@@ -88,6 +93,9 @@ def test_what_is_normal_has_no_warning(normal):
         (facts(slot("kept", None)), 300, "lost its WAL.*slots.kept=null"),
         (facts({"oldest": {"name": "my shop", "age": 11e8}}), 0, "-d 'my shop' -c 'VACUUM"),
         (facts({"prepared": {"name": "a", "database": "shop"}}), 60, "ROLLBACK PREPARED 'a'"),
+        (restored("shop_orders", True), 0, r"miss rows.*= NONE\); DROP SUBSCRIPTION shop_orders"),
+        (restored("orders", False), 0, "no rows.*-d orders -c 'DROP SUBSCRIPTION orders'"),
+        (restored("n" * 63, True), 0, "of database n+: .*README$"),
         (facts({"idler": 4711}), 0, r"pg_terminate_backend\(4711\)"),
         (facts({"clients": 88}), 120, "of 97 connections"),
         (facts(FOLLOWS | {"damaged": "shop"}), 0, "DAMAGED.*shop.*pod replace postgres-1"),
@@ -211,8 +219,9 @@ class Watched:
     def obey(self, words):
         """Wait for that warning, type its command, and see it end."""
         command = re.search("`holdfast connect [^`]*?-- ([^`]*)`", self.wait_for(words))[1]
-        script = f"exec {self.server.bin}/psql -X {shlex.quote(self.server.connection)} {command}"
-        subprocess.run(("sh", "-c", script), check=True)
+        own = {"PGHOST": str(self.server.folder), "PGUSER": "postgres"}  # as `holdfast connect`
+        script = f"exec {self.server.bin}/psql -X {command}"
+        subprocess.run(("sh", "-c", script), env=own, check=True)
         self.wait_well()
 
     def wait_well(self):
@@ -273,6 +282,30 @@ def test_with_a_leader(alerts, monkeypatch):
 
         server.stop()
         watched.wait_for("it is not known")
+
+
+@pytest.mark.slow
+def test_a_restored_subscription_is_told_until_it_is_enabled_or_dropped(alerts, monkeypatch):
+    with running() as server:
+        server.sql("CREATE DATABASE shop")
+        shop = Server(server.folder)
+        shop.connection = server.connection.replace("dbname=postgres", "dbname=shop")
+        # Dropping a slot there would fail.
+        away = f"CONNECTION 'host={server.folder}/away' PUBLICATION p WITH (connect = false)"
+        server.sql(f'CREATE SUBSCRIPTION "A b" {away}')
+        shop.sql(f"CREATE SUBSCRIPTION orders {away}")
+        watched = Watched(alerts, monkeypatch, server)
+        assert watched.warnings() == [], "the operator has disabled them"
+        alerts.DISABLED.mkdir(parents=True)
+        for number in server.sql("SELECT oid FROM pg_subscription").split():
+            (alerts.DISABLED / number).touch()
+        assert len(watched.warnings()) == 2
+
+        shop.sql("ALTER SUBSCRIPTION orders ENABLE")
+        assert len(watched.warnings()) == 1
+        shop.sql("ALTER SUBSCRIPTION orders DISABLE")
+        watched.obey('disabled subscription "A b"')
+        assert server.sql("SELECT subname FROM pg_subscription") == "orders"
 
 
 @pytest.mark.slow
