@@ -5,9 +5,11 @@
 #   replace  hook of an instance that takes over from a lost one: always joins, never starts a
 #            cluster, so that an unreachable cluster is not mistaken for one that has no data
 #   backup   writes a snapshot; sound: succeeds in a member that should make it
+#   prove    FILE OWNER: fails if that snapshot of that instance is damaged
 #   restore  reads a snapshot: its data becomes that of a new cluster, which the others then join
 #   run      the member itself
 #   alive    health check; ready: readiness check. Neither needs a user
+#   warnings prints what `prove` has found, as `ready` does
 #
 # A new member joins as a learner and votes once it has caught up (etcd 3.4, "Learner"), so that
 # adding one never costs the cluster its quorum, whatever becomes of the new member.
@@ -28,6 +30,9 @@ VOTED=data/voted     # this store belongs to a voting member
 SERVED=served        # in the sandbox: etcd has answered since it was started
 QUOTA=data/quota     # the quota of the last start, in bytes
 GROWN=grown          # in the sandbox: etcd was started with a larger quota than before
+DAMAGED=data/damaged # what was wrong with the last snapshot of this store
+UNPROVEN=unproven    # in the sandbox: why the last snapshot could not be checked
+TRIAL_KEYS=100000    # etcd 3.4 restores with about 500 bytes of memory for each key and revision
 JOIN_WAIT_S=${JOIN_WAIT_S:-120}
 START_WAIT_S=${START_WAIT_S:-20}
 REFUSED=77           # status of `admin`: etcd wants a login that this service does not have
@@ -235,27 +240,102 @@ sound() {
     no_corruption
 }
 
+# The program that reads snapshots: etcdutl exists from 3.5 on, and from 3.6 on etcdctl cannot.
+# For a command that it does not have, etcdctl may print its help and succeed.
+snapshot_tool() {
+    command -v etcdutl && return
+    etcdctl snapshot --help 2>&1 | grep -qE '^\s*(snapshot )?restore\s' && echo etcdctl
+}
+
+# The line with the cause, of the output $1 of that program, which has ended with the status $2.
+cause() {
+    line=$(echo "$1" | grep -m1 -E '^(panic|fatal error|Error): |"level":"(fatal|panic)"' |
+        sed 's/^{.*"msg":"\([^"]*\)"\(,"error":"\([^"]*\)"\)\{0,1\}.*/\1 \3/' | cut -c1-160)
+    echo "${line:-exit code $2}"
+}
+
+# Succeeds if that output $1 and status $2 tell of a fault of the agent, and not of the snapshot.
+is_agents_fault() {
+    [ "$2" -gt 125 ] || echo "$1" | grep -qiE \
+        'no space left|quota exceeded|file too large|cannot allocate|permission denied|read-only file'
+}
+
+# Succeeds if the snapshot $1 with the status $2 can be restored beside the member. etcd's log takes 128 MB.
+trial_fits() {
+    free_kb=$(df -Pk "$1" | awk 'NR == 2 { print $4 }')
+    [ "$(number totalKey "$2")" -le $TRIAL_KEYS ] && [ "$free_kb" -gt $(($(wc -c <"$1") / 1024 + 256 * 1024)) ]
+}
+
+# Lets the tool $1 read the snapshot $2. `status` checks the tree of pages. In 3.4 only `restore` decodes the values.
+examine() {
+    summary=$("$1" snapshot status "$2" --write-out=json) || return
+    trial_fits "$2" "$summary" || return 0
+    rm -rf "$2.trial"
+    "$1" snapshot restore "$2" --data-dir "$2.trial"
+    ended=$?
+    rm -rf "$2.trial"
+    return $ended
+}
+
+# A snapshot that cannot be checked is better than none.
+unproven() {
+    say "the snapshot is NOT checked: $*"
+    echo "$*" >"$UNPROVEN"
+}
+
+# Checks the snapshot $1 of the instance $2. It is a copy of the database's pages, and its checksum covers damaged ones, too.
+prove() {
+    tool=$(snapshot_tool) || { unproven "from etcd 3.6 on, agents need etcdutl in PATH"; return 0; }
+    told=$(examine "$tool" "$1" 2>&1)
+    ended=$?
+    if [ $ended = 0 ]; then
+        rm -f "$UNPROVEN"
+        [ "$2" != "$NAME" ] || rm -f "$DAMAGED"
+    elif is_agents_fault "$told" $ended; then
+        unproven "$(cause "$told" $ended). Give the backup more disk or memory"
+    else
+        [ "$2" != "$NAME" ] || cause "$told" $ended >"$DAMAGED"
+        fail "DAMAGED database: $(cause "$told" $ended). If others are sound, type 'holdfast pod replace $2'"
+    fi
+}
+
+warnings() {
+    [ ! -f "$DAMAGED" ] || echo "holdfast-warning: a backup has found this member's etcd database DAMAGED." \
+        "If others are sound, type 'holdfast pod replace $NAME'. The cause: $(cat "$DAMAGED")"
+    [ ! -f "$UNPROVEN" ] ||
+        echo "holdfast-warning: the last snapshot of etcd was backed up without a check: $(cat "$UNPROVEN")"
+}
+
 backup() {
     no_corruption
     admin "$CLIENT_URL" snapshot save copy >&2 || return
     trap 'rm -f copy' EXIT
     no_corruption # the alarm may have come meanwhile
+    prove copy "$NAME"
     cat copy
 }
 
 restore() {
-    rm -rf "$STORE" "$JOIN" "$VOTED" # what an interrupted run has left
+    rm -rf "$STORE" "$JOIN" "$VOTED" "$DAMAGED" # what an interrupted run has left
     { cat >data/snapshot && sync data/snapshot; } || fail "cannot write to the volume"
-    # etcdutl exists from 3.5 on, and from 3.6 on etcdctl cannot restore.
-    tool=$(command -v etcdutl) || tool=etcdctl
+    tool=$(snapshot_tool) || fail "etcdctl cannot restore. From etcd 3.6 on, agents need etcdutl in PATH."
     # The ids of a cluster and its members are made of its token and their addresses.
-    "$tool" snapshot restore data/snapshot --data-dir "$STORE" --name "$NAME" \
+    told=$("$tool" snapshot restore data/snapshot --data-dir "$STORE" --name "$NAME" \
         --initial-cluster "$NAME=$PEER_URL" --initial-advertise-peer-urls "$PEER_URL" \
-        --initial-cluster-token "${FRAMEWORK_NAME:?}-$(date +%s)" >&2 ||
-        fail "$tool cannot restore the snapshot. From etcd 3.6 on, agents need etcdutl in PATH."
-    # For a command that it does not have, etcdctl may print its help and succeed.
-    [ -d "$STORE/member" ] ||
-        fail "$tool has restored nothing. From etcd 3.6 on, agents need etcdutl in PATH."
+        --initial-cluster-token "${FRAMEWORK_NAME:?}-$(date +%s)" 2>&1)
+    ended=$?
+    echo "$told" | head -n 20 >&2
+    if [ $ended != 0 ]; then
+        remedy="The snapshot is damaged, or of a later etcd. Use another backup"
+        ! is_agents_fault "$told" $ended || remedy="Check the volume's free space, and BACKUP_MEM"
+        fail "$tool cannot restore the snapshot: $(cause "$told" $ended). $remedy"
+    fi
+    [ -d "$STORE/member" ] || fail "$tool has restored nothing"
+    # etcd does not start with a value that it cannot decode. In 3.6 only `status` tells of one.
+    told=$("$tool" snapshot status data/snapshot 2>&1)
+    case $told in
+    *"cannot unmarshal"*) fail "the snapshot is damaged: $(cause "$told" 1). Use another backup" ;;
+    esac
     rm data/snapshot
     # A snapshot has the free pages of the database, too, and they count for the quota.
     fits "$(wc -c <"$STORE/member/snap/db")" || "$tool" defrag --data-dir "$STORE" >&2 ||
@@ -330,6 +410,7 @@ alive() {
 }
 
 ready() {
+    warnings
     if ! why=$(serves "$CLIENT_URL"); then
         [ -f "$SERVED" ] || fail "etcd is still starting, or waits for a quorum"
         fail "etcd has no vote or no quorum: $why"
@@ -356,6 +437,7 @@ ready() {
 }
 
 case "${1:-}" in
-create | replace | sound | backup | restore | run | alive | ready) "$1" ;;
-*) fail "usage: sh member.sh create|replace|sound|backup|restore|run|alive|ready" ;;
+create | replace | sound | backup | restore | run | alive | ready | warnings) "$1" ;;
+prove) prove "${2:?the file of a snapshot}" "${3:?the instance that it is of}" ;;
+*) fail "usage: sh member.sh create|replace|sound|backup|restore|run|alive|ready|warnings|prove FILE OWNER" ;;
 esac

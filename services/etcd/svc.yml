@@ -124,7 +124,7 @@ backups:
     member: exec sh ./member.sh sound
     before: echo "VERSION=$(etcd --version | sed -n 1p)" >>"$BACKUP_NOTES"
     command: exec sh ./member.sh backup
-    after: rm -f copy copy.part
+    after: rm -rf copy copy.part copy.trial
     restore: exec sh ./member.sh restore
     verify: {every: 7d}
     # Restoring always makes a new cluster, with new ids and one member.

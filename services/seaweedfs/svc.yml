@@ -153,7 +153,7 @@ pods:
         # It is about all servers of the instance. None has a health check: one that is busy, or reads its files,
         # must not be killed for that.
         readiness-check:
-          cmd: exec python3 server.py ready
+          cmd: sh member.sh warnings; exec python3 server.py ready
           interval: 3
           delay: 0
           timeout: 15

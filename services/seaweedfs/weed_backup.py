@@ -160,6 +160,7 @@ def save_names(host: str, output: IO[bytes]) -> int:
     # A read waits until the member has all acknowledged writes. A snapshot does not.
     for command in (["get", "nothing"], ["snapshot", "save", str(snapshot)]):
         subprocess.run([*etcdctl, *command], stdout=sys.stderr, check=True)
+    prove(snapshot, host)
     output.write(b"%d\n" % snapshot.stat().st_size)
     with snapshot.open("rb") as file:
         shutil.copyfileobj(file, output)
@@ -168,13 +169,29 @@ def save_names(host: str, output: IO[bytes]) -> int:
     return revision
 
 
+def prove(snapshot: Path, host: str) -> None:
+    """End the program if the snapshot is damaged. Then another instance saves its own."""
+    names = {address: name for name, address in cluster.near_masters().items()}
+    owner = names.get(host, f"<the instance at {host}>")
+    if code := subprocess.call(["sh", "member.sh", "prove", snapshot, owner], stdout=sys.stderr):
+        sys.exit(code)  # its last line names the cause
+
+
+def source_of_names() -> Optional[str]:
+    """Return a member of etcd that reaches a majority: that of this instance if it does."""
+    hosts = sorted(cluster.masters(), key=lambda host: host != instance.HOST)
+    return next(filter(cluster.is_healthy, hosts), None)
+
+
 def revision_of(snapshot: Path) -> int:
     # etcdutl exists from 3.5 on, and from 3.6 on etcdctl cannot read snapshots.
     tool = shutil.which("etcdutl") or "etcdctl"
     command = [tool, "snapshot", "status", str(snapshot), "-w", "json"]
     try:
         return int(json.loads(subprocess.check_output(command))["revision"])
-    except (subprocess.CalledProcessError, ValueError):
+    except subprocess.CalledProcessError as error:
+        instance.fail(f"{tool} cannot read the snapshot: exit code {error.returncode}")
+    except ValueError:
         instance.fail(
             f"{tool} cannot read the snapshot. From etcd 3.6 on, agents need etcdutl in PATH."
         )
@@ -236,7 +253,7 @@ def back_up() -> None:
     remove_scratch()
     SCRATCH.mkdir(mode=0o700)
     cluster.set_etcd_variables()
-    host = next(filter(cluster.is_healthy, cluster.masters()), None)
+    host = source_of_names()
     if host is None:
         instance.fail("the names cannot be read: etcd has no majority. See `holdfast explain`.")
     output = sys.stdout.buffer
@@ -283,7 +300,7 @@ def restore_names(source: IO[bytes]) -> None:
         for start in range(0, size, MB):
             member.stdin.write(exactly(min(MB, size - start), source))
     if member.returncode != 0:
-        instance.fail("etcd cannot restore the names. The lines above tell why.")
+        sys.exit(member.returncode)  # its last line names the cause
 
 
 def restore() -> None:

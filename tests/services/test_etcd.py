@@ -1,5 +1,6 @@
 """The scripts of services/etcd with the real etcd, run as an executor runs them, without Mesos."""
 
+import hashlib
 import json
 import os
 import shutil
@@ -327,7 +328,77 @@ def test_a_snapshot_becomes_a_new_cluster_that_others_join(executor: Executor) -
     broken = executor.place(2, 4)
     done = executor.run(broken, "head -c 20000 /dev/zero | sh ./member.sh restore")
     assert "cannot restore the snapshot" in done.stderr
+    assert "need etcdutl" not in done.stderr
     assert executor.run(broken, executor.pod.tasks[0].cmd).returncode == 1
+
+
+def with_damage(database: bytes, whole_page: bool) -> bytes:
+    """Overwrite the page, or only the record, of the key `key20`."""
+    data = bytearray(database)
+    while (at := data.find(b"key20")) >= 0:
+        if whole_page:
+            data[at - at % 4096 : at - at % 4096 + 4096] = bytes(4096)
+        else:
+            data[at - 2 : at + 5] = b"\xff" * 7
+    return bytes(data)
+
+
+@pytest.mark.parametrize("whole_page", [True, False])
+def test_a_damaged_member_makes_no_backup_and_warns(executor: Executor, whole_page: bool) -> None:
+    member = executor.deploy(0, 1)
+    for number in range(40):
+        executor.ctl(member, "put", f"key{number:02}", "v" * 900)
+    database, saved = member.sandbox / "data/etcd/member/snap/db", member.sandbox / "saved"
+    wait_for(lambda: b"key39" in database.read_bytes(), "commit")
+    done = executor.run(member, "sh member.sh backup >saved")
+    assert done.returncode == 0, done.stderr
+    good, sound = saved.read_bytes(), database.read_bytes()
+    assert looks.MARK not in executor.run(member, "sh member.sh ready").stdout
+
+    with database.open("r+b") as file:
+        file.write(with_damage(sound, whole_page))
+    done = executor.run(member, "sh member.sh backup >saved")
+    assert (done.returncode, saved.read_bytes()) == (1, b"")
+    assert "DAMAGED database" in done.stderr.splitlines()[-1]
+    assert not list(member.sandbox.glob("copy*"))
+    done = executor.run(member, "sh member.sh ready")
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.startswith(looks.MARK)
+    assert "holdfast pod replace etcd-0" in done.stdout
+
+    saved.write_bytes(good)
+    prove = "sh member.sh prove saved {} && sh member.sh warnings"
+    assert "DAMAGED" in executor.run(member, prove.format("etcd-1")).stdout
+    done = executor.run(member, prove.format("etcd-0"))
+    assert (done.returncode, done.stdout) == (0, "")
+
+    bad = with_damage(good[:-32], whole_page)
+    saved.write_bytes(bad + hashlib.sha256(bad).digest())
+    done = executor.run(executor.place(1, 2), f"sh member.sh restore <{saved}")
+    assert done.returncode == 1
+    assert "snapshot is damaged" in done.stderr.splitlines()[-1]
+    assert "exit code" not in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize(
+    ("program", "script", "told"),
+    [
+        ("etcdutl", "echo 'Error: write: no space left on device' >&2; exit 1", "no space left"),
+        ("etcdutl", "kill -9 $$", "exit code 137"),
+        ("etcdctl", "echo Usage", "need etcdutl"),
+    ],
+)
+def test_a_check_that_cannot_run_costs_no_backup(executor, program, script, told):
+    if program == "etcdctl" and shutil.which("etcdutl"):
+        pytest.skip("etcdutl is installed")
+    member = executor.place(0, 1)
+    (member.sandbox / program).write_text(f"#!/bin/sh\n{script}\n")
+    (member.sandbox / program).chmod(0o755)
+    path = f"{member.sandbox}:{os.environ['PATH']}"
+    done = executor.run(member, "sh member.sh prove x etcd-0 && sh member.sh warnings", PATH=path)
+    assert done.returncode == 0, done.stderr
+    assert "without a check" in done.stdout
+    assert told in done.stdout
 
 
 def test_etcdutl_restores_where_etcdctl_cannot(executor: Executor) -> None:

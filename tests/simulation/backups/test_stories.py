@@ -1,10 +1,11 @@
 """Rules that chance seldom comes to. Each has a story that ends well, and a bug that it shows."""
 
+import re
 from dataclasses import replace
 
 import pytest
 
-from holdfast.core.backups import tries
+from holdfast.core.backups import runner, tries
 from holdfast.core.launch import backup_facts
 from holdfast.core.plans import actions
 from holdfast.core.repository import damage, restoring, retention
@@ -142,6 +143,27 @@ def test_a_backup_is_restored_though_its_index_is_lost(monkeypatch):
     assert is_restored()
     monkeypatch.setattr(damage, "mend_index", lambda repository, backup: False)
     assert not is_restored()
+
+
+def test_another_member_backs_up_after_a_test_restore_has_failed(monkeypatch):
+    """`member` succeeds in neither of the two, so that each could make the backup."""
+    story = (
+        (1.0, "other_member", 2),
+        (DEPLOYED, "backup_now", 0),
+        (80.0, "command_fails", 1000),
+        (81.0, "backup_verify", 0),
+        (150.0, "backup_now", 0),
+        (220.0, "wait", 0),
+    )
+
+    def makers():
+        outcome = run(MEMBERS, [Fault(*each) for each in story], service=BACKUPS)
+        assert outcome.violations == ()
+        return re.findall(r"ends with 0: backup \w+ of (db-\d)", "\n".join(outcome.trace))[:2]
+
+    assert makers() == ["db-0", "db-1"]
+    monkeypatch.setattr(runner, "suspects", lambda book: set())
+    assert makers() == ["db-0", "db-0"]
 
 
 def test_a_member_that_said_no_has_made_no_backup_also_if_the_method_changes_meanwhile():

@@ -2,6 +2,8 @@
 
 import gzip
 import json
+import os
+import shutil
 from base64 import b64decode, b64encode
 from io import BytesIO
 from pathlib import Path
@@ -130,6 +132,34 @@ def test_no_instance_is_restored_alone(settings: dict[str, str], least: int) -> 
     (pod,) = load(ready_made.SERVICES / "seaweedfs" / "svc.yml", settings).pods
     assert pod.first_fills_others("nightly")
     assert pod.min_serving_copies == least
+
+
+def test_each_instance_saves_the_names_of_its_own_member(backup, monkeypatch):
+    own = backup.instance.HOST
+    monkeypatch.setattr(backup.cluster, "masters", lambda: ["first", own])
+    monkeypatch.setattr(backup.cluster, "is_healthy", lambda _: True)
+    assert backup.source_of_names() == own
+    monkeypatch.setattr(backup.cluster, "is_healthy", lambda host: host != own)
+    assert backup.source_of_names() == "first"
+
+
+def test_a_damaged_snapshot_is_not_sent(backup, monkeypatch, tmp_path, capfd):
+    for name, script in (("etcdctl", ""), ("etcdutl", "echo 'panic: page 0' >&2; exit 2")):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+    shutil.copy(ready_made.SERVICES / "etcd" / "member.sh", tmp_path)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    for port in ("CLIENT_PORT", "PEER_PORT"):
+        monkeypatch.setenv(port, "1")
+    monkeypatch.setattr(backup.cluster, "near_masters", lambda: {"seaweedfs-2": "other"})
+    sent = BytesIO()
+    with pytest.raises(SystemExit):
+        backup.save_names("other", sent)
+    assert not sent.getvalue()
+    last = capfd.readouterr().err.splitlines()[-1]
+    assert "DAMAGED database: panic: page 0" in last
+    assert "holdfast pod replace seaweedfs-2" in last
 
 
 def test_snapshots_of_etcd_3_6_are_read_by_etcdutl(

@@ -34,7 +34,8 @@ def backup_faults(
             if trial.fault is not None:
                 text = (
                     f"{name} could not restore the last backup {backup.name} on trial,"
-                    f" {duration(now - trial.at)} ago: {trial.fault}"
+                    f" {duration(now - trial.at)} ago: {str(trial.fault).rstrip('.')}."
+                    f" {_if_damaged(backup)}"
                 )
                 yield Finding(
                     FindingKind.TRIAL_FAILED,
@@ -43,6 +44,17 @@ def backup_faults(
                     text,
                 )
         yield from _untested(service, record, now)
+
+
+def _if_damaged(backup: BackupSpec) -> str:
+    """Return the cause of a failed test restore that its output seldom names, and the way out."""
+    cause = "The data of the instance that made the backup may be damaged"
+    if not backup.member:
+        return f"{cause}. Keep its volume, and check it with the tools of its server"
+    return (
+        f"{cause}. If so, `holdfast backup now {backup.name}` asks the other members first."
+        " Replace that instance only after the backup of another one has passed its test"
+    )
 
 
 def _untested(service: ServiceSpec, record: BackupRecord, now: float) -> Iterator[Finding]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from holdfast.core.backups import limits, tries
 from holdfast.core.backups.checks import BackupChecks
 from holdfast.core.backups.run_book import RunBook
+from holdfast.core.backups.suspects import suspects
 from holdfast.core.backups.tasks import end_task, task_of
 from holdfast.core.plans.derive import step_name
 from holdfast.core.records.runs import Result, ResultCode, Run, RunLog
@@ -164,8 +165,7 @@ class Runner:
         book = self.book
         if not self._queue or self._is_held(run, now):
             return
-        while self._queue:
-            name = next(iter(self._queue))
+        for name in self._suspects_last(self._queue):
             del self._queue[name]
             if book.lacks_memory(name) and not book.is_asked_for(name, run):
                 words = "it is not tried again with the memory that it ran out of"
@@ -186,13 +186,17 @@ class Runner:
         running = (book.known(name).running for name in self._running)
         if self._queue or any(each is not None and each.run == run.number for each in running):
             return False
-        for name in book.names(run):
+        for name in self._suspects_last(book.names(run)):
             result = run.result(book.known(name))
             if result.code is ResultCode.LEFT and not result.anyone:
                 book.put(book.known(name), replace(result, code=ResultCode.WAITING, anyone=True))
                 self._queue[name] = None
                 return True
         return False
+
+    def _suspects_last(self, names: Iterable[str]) -> list[str]:
+        last = suspects(self.book)
+        return sorted(names, key=last.__contains__) if last else list(names)
 
     def _end(self, run: Run, now: float) -> None:
         book = self.book
