@@ -55,7 +55,7 @@ GROUPS = (
         6,
         1.8,
     ),
-    service("nats", "test_ready_servers_replicate", 3, 0.4),
+    service("nats", "test_ready_servers_replicate", 3.5, 0.4, ["nats", "nats_damage"]),
     service(
         "postgres",
         "test_ready_standbys_replicate_and_keep_their_settings",

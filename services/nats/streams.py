@@ -12,11 +12,13 @@ import secrets
 import shutil
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, ContextManager, Dict, Iterator, Mapping, Sequence, Tuple
+from typing import Any, ContextManager, Dict, Iterator, Mapping, NamedTuple, Sequence, Tuple
 
+import counts
 import instance
 from nats_client import CLIENT, SYSTEM, Client, answer
 
@@ -44,8 +46,23 @@ def backup(client: Client) -> None:
     # A mirror must not have messages that the backup of its origin lacks: it would miss others that
     # get their numbers.
     streams.sort(key=lambda each: (has_origin(each["config"]), each["created"]), reverse=True)
-    for each in streams:
-        save(client, each["config"], each["state"])
+    removed, doubt = 0, ""
+    for config in (each["config"] for each in streams):
+        info = f"$JS.API.STREAM.INFO.{config['name']}"
+        before = client.ask(info)["state"]
+        save(client, config, before)
+        after = client.ask(info)["state"]
+        removed += counts.removed(before, after)
+        if dropped := counts.dropped(config, before, after):
+            doubt = (
+                f"{dropped} messages of {config['name'][:40]} vanished while it was read. Unless a"
+                " client deleted them, its leader has a DAMAGED file: see the README"
+            )
+            instance.say(doubt)
+    with open(os.environ["BACKUP_NOTES"], "a") as notes:
+        notes.write(f"{counts.NOTE}={removed}\n")
+        if doubt:
+            notes.write(f"MAY_LACK_WRITES={doubt}\n")
 
 
 def has_origin(config: Mapping[str, Any]) -> bool:
@@ -113,10 +130,14 @@ def restore(program: str, limits: str) -> Dict[str, int]:
         if copies == 1:
             cluster.remove(helpers)
         with cluster.connect(CLIENT) as client:
-            found = dict(load(client, copies, **json.loads(line)) for line in sys.stdin.buffer)
+            found = [load(client, copies, **json.loads(line)) for line in sys.stdin.buffer]
         if copies > 1:
             cluster.remove(helpers)
-    return found
+    notes = json.loads(os.environ["RESTORE_NOTES"])
+    if damage := counts.damage({each.name: each.missing for each in found}, notes):
+        # A real restore goes on: damaged data may be all that is left.
+        (instance.fail if os.environ.get("RESTORE_TRIAL") else instance.say)(damage)
+    return {each.name: each.copies for each in found}
 
 
 class LocalCluster:
@@ -197,11 +218,17 @@ class LocalCluster:
                 system.ask(REMOVE, {"peer": name})
 
 
-def load(
-    client: Client, copies: int, config: Dict[str, Any], state: Mapping[str, Any]
-) -> Tuple[str, int]:
+class Loaded(NamedTuple):
+    """A restored stream, how many copies it had, and how many messages it lacks."""
+
+    name: str
+    copies: int
+    missing: int
+
+
+def load(client: Client, copies: int, config: Dict[str, Any], state: Mapping[str, Any]) -> Loaded:
     """Restore a stream, whose data comes next in the input. Then only the server on the volume has
-    it. Return its name, and how many copies it had."""
+    it."""
     name, wanted = config["name"], config["num_replicas"]
     config.pop("placement", None)  # it can name the cluster, which may be another one now
     question = {"config": {**config, "num_replicas": copies}, "state": state}
@@ -216,7 +243,7 @@ def load(
         client.ask(f"$JS.API.STREAM.UPDATE.{name}", {**config, "num_replicas": 1})
         wait_until_led_here(client, name, 1)
     instance.say(f"restored the stream {name} with {restored['state']['messages']} messages")
-    return name, wanted
+    return Loaded(name, wanted, counts.missing(config, state, restored["state"], time.time()))
 
 
 def wait_until_led_here(client: Client, name: str, copies: int) -> None:

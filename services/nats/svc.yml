@@ -86,6 +86,7 @@ pods:
           server: {template: server.py, dest: server.py, render: false}
           client: {template: nats_client.py, dest: nats_client.py, render: false}
           streams: {template: streams.py, dest: streams.py, render: false}
+          counts: {template: counts.py, dest: counts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           nats: {template: nats.conf, dest: nats.conf}
         # There is no health check: a server that reads large streams after a crash must not be killed for that.
@@ -112,6 +113,7 @@ pods:
           server: {template: server.py, dest: server.py, render: false}
           client: {template: nats_client.py, dest: nats_client.py, render: false}
           streams: {template: streams.py, dest: streams.py, render: false}
+          counts: {template: counts.py, dest: counts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
         # It can tell something as soon as its server is ready.
         readiness-check:
