@@ -118,6 +118,7 @@ class Agent:
         self.unmount_seconds = (1.0, 30.0)
         """For how long a container with external volumes outlasts its executor."""
         self.updates = Updates()
+        self.repeats_lost_at = 0.0
         self._held: list[tuple[int, Callable[[], None]]] = []
         self._arrival = {"in": 0.0, "out": 0.0}
         self._sessions = 0
@@ -669,6 +670,7 @@ class Agent:
         latest = task.state
         if self.updates.lose:
             self.updates.lose -= 1
+            self.repeats_lost_at = max(self.repeats_lost_at, self._clock.now + wait)
         else:
             self._tell(status, latest)
         if self.updates.double:

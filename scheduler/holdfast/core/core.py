@@ -495,6 +495,7 @@ class Core:
         self._tell_of_update()
         if self._coordinator.note_progress(self._errors):
             self._out.log("the service is deployed")
+            self._schedule.sum_up(now)  # from now on backups are due, also for the next scheduler
         for name, outcome in self._coordinator.moves(now).items():
             self._waits.note(name, outcome, now)
         self._schedule.observe(now)  # the deadline of a server that stops is stored with its stop

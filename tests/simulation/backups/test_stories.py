@@ -184,3 +184,11 @@ def test_a_restart_during_a_backup_is_no_failure():
 def test_a_restarted_server_starts_before_the_check_of_its_backup():
     story = [Fault(DEPLOYED, "backup_now", 0), Fault(17.0, "pod_restart", 0)]
     assert run(0, story, service=BACKUPS).violations == ()
+
+
+def test_backups_are_due_from_the_deployment_on_if_the_scheduler_ends_right_after_it():
+    assert run(500544, service=BACKUPS).violations == ()
+
+
+def test_an_instance_gets_its_backup_once_a_lost_update_of_the_last_one_is_repeated():
+    assert run(500217, service=BACKUPS).violations == ()

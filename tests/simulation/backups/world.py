@@ -180,6 +180,7 @@ class BackupWorld(World):
             and all(
                 (agent.reachable or now < 2 * LOOK_SECONDS)
                 and not (agent.fail_launches or agent.updates.lose or agent.orphans)
+                and now > agent.repeats_lost_at
                 for agent in self.agents
             )
         )

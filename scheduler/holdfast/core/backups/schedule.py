@@ -82,7 +82,7 @@ class BackupSchedule:
                 yield from self._start(runner.book, now)
                 runner.step(now)
         if deployed:
-            self._sum_up([runner.book for runner in self._runners], now)
+            self.sum_up(now)
 
     def take(self, seen: Mapping[BackupOf, Seen]) -> None:
         """Go by the backups that exist, from this step on."""
@@ -113,9 +113,11 @@ class BackupSchedule:
             self._refused[book.plan] = now + LOOK_SECONDS
         yield from (each for each in effects if not isinstance(each, Reply))
 
-    def _sum_up(self, books: list[RunBook], now: float) -> None:
+    def sum_up(self, now: float) -> None:
         """Bring the records of the last good backups up to date, and what is said of them."""
-        ledger = self._ledger
+        ledger, books = self._ledger, [runner.book for runner in self._runners or ()]
+        if not books:
+            return
         many = any(book.pod.count > MANY for book in books)
         logs = [book.log for book in books]
         urgent = logs != self._logs or (not many and ledger.results is not self._results)
