@@ -152,6 +152,35 @@ def streak_after(
     return streak._replace(failing_since=streak.began) if streak.failing_since is None else streak
 
 
+FLAPS, FLAP_RUNS = 5, 40
+"""A check flaps if it has gone from passing to failing FLAPS times in its last FLAP_RUNS runs.
+That ends after half as many successes in a row."""
+
+
+class Flapping(NamedTuple):
+    """The last `results` of a check, as + and -. It flaps from `since` on. `output` is that of its
+    last failure."""
+
+    results: str = ""
+    since: float | None = None
+    output: str = ""
+
+    def warning(self, kind: str) -> str:
+        """Return the line that says so; "" unless it flaps."""
+        if self.since is None:
+            return ""
+        return f"its {kind} check fails again and again between successes: {self.output}"
+
+
+def flapping_after(before: Flapping, now: float, passed: bool, output: str) -> Flapping:
+    """Return the state after one more result."""
+    results = (before.results + "-+"[passed])[-FLAP_RUNS:]
+    if results.endswith("+" * (FLAP_RUNS // 2)):
+        return Flapping("+")
+    begins = before.since is None and results.count("+-") >= FLAPS
+    return Flapping(results, now if begins else before.since, before.output if passed else output)
+
+
 def readiness_pause(interval: float, streak: Streak | None, now: float, took: float) -> float:
     """Return the seconds until a readiness check runs again. It has no `streak` until it passes."""
     if streak is None:

@@ -86,6 +86,7 @@ class Task:
         self._checks: dict[str, CheckRunner] = {}
         self._streaks: dict[str, checks.Streak] = {}
         self._warnings: dict[str, checks.Warnings] = {}
+        self._flapping: dict[str, checks.Flapping] = {}
         self._readiness = checks.ReadinessState()
         self._health = checks.HealthState(0.0)
         self._unhealthy = ""
@@ -196,10 +197,12 @@ class Task:
             if streak is not None and streak.failing_since is not None:
                 lasted = round(now - streak.failing_since, 1)
                 state = state._replace(failing_for=lasted, output=streak.output)
-            warnings = self._warnings.get(kind)
-            if warnings is not None and warnings.lines:
-                lasted = round(now - warnings.since, 1)
-                state = state._replace(warnings=warnings.lines, warning_for=lasted)
+            flapping = self._flapping.get(kind, checks.Flapping())
+            of_flaps = checks.Warnings(flapping.warning(kind), flapping.since or 0.0)
+            if found := [w for w in (self._warnings.get(kind), of_flaps) if w and w.lines]:
+                lasted = round(now - min(each.since for each in found), 1)
+                lines = "\n".join(each.lines for each in found)
+                state = state._replace(warnings=lines, warning_for=lasted)
             states[kind] = state
         return states
 
@@ -273,6 +276,12 @@ class Task:
         after = self._streaks[kind] = checks.streak_after(
             checks.PATIENCE[kind], before, self._reactor.now(), passed, explanation
         )
+        flapped = self._flapping.get(kind, checks.Flapping())
+        self._flapping[kind] = checks.flapping_after(
+            flapped, self._reactor.now(), passed, explanation
+        )
+        if self._flapping[kind].since != flapped.since:
+            self._owner.warnings_changed()
         changed = after.failing_since != before.failing_since
         if changed:
             self._owner.verdict_changed()

@@ -6,7 +6,7 @@ It needs Python 3.8 or later and nothing else.
 from typing import Iterator, Mapping
 
 import instance
-from alerts import NEAR, Alert, Growth
+from alerts import NEAR, Alert, Growth, of_files
 from etcd_members import Member, known_members, own_metrics, runs
 
 MOST_ELECTIONS = 4
@@ -23,6 +23,7 @@ class Faults:
 
     def __call__(self) -> Iterator[Alert]:
         told = own_metrics()
+        yield from of_files("data/etcd/member/snap/db", "data/etcd/member/wal/*.wal")
         yield from of_limits(told)
         yield from self.of_disk(told)
         cluster, members = known_members()

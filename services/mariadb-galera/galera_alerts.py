@@ -8,8 +8,8 @@ from contextlib import suppress
 from typing import Dict, Iterator, Mapping
 
 import instance
-from alerts import NEAR, Alert, Growth
-from mariadb_state import State, ask, members, state_of
+from alerts import NEAR, Alert, Growth, of_files
+from mariadb_state import DATABASE, State, ask, members, state_of
 
 NORMAL = {
     "wsrep_on": ("ON", "it does not replicate its writes, so the servers may differ"),
@@ -32,6 +32,7 @@ class Faults:
         names = ", ".join(f"'{name}'" for name in (*NORMAL, "max_connections", "wsrep_desync"))
         variables = ask(f"SHOW GLOBAL VARIABLES WHERE variable_name IN ({names})")
         status = ask("SHOW GLOBAL STATUS WHERE variable_name RLIKE '^(wsrep_|Threads_connected)'")
+        yield from of_files(f"{DATABASE}/ibdata1", f"{DATABASE}/ib_logfile*")
         yield from of_variables(variables)
         if int(status["Threads_connected"]) > NEAR * int(variables["max_connections"]):
             text = (

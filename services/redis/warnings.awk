@@ -15,6 +15,12 @@ END {
     if (told["aof_enabled"] == "0")
         print "it does not write its append-only file, so a restart loses the latest writes. First " \
             type("config set appendonly yes")
+    # Redis goes on writing to a file that was deleted.
+    files = "cd data/appendonlydir 2>/dev/null && ls *.manifest *.base.* *.incr.aof >/dev/null 2>&1"
+    rewrites = told["aof_rewrite_in_progress"] + told["aof_rewrite_scheduled"]
+    if (told["aof_enabled"] == "1" && !rewrites && system(files) != 0)
+        print "its append-only files are GONE from the volume, so its data ends with its next stop. First " \
+            type("bgrewriteaof")
     if (told["aof_last_write_status"] == "err")
         print "it cannot write its append-only file, and refuses writes until it can. " cause
     if (told["aof_last_bgrewrite_status"] == "err")

@@ -11,7 +11,7 @@ import time
 import traceback
 from collections import defaultdict, deque
 from pathlib import Path
-from typing import Callable, Deque, Dict, Iterable, List, NamedTuple, Tuple
+from typing import Callable, Deque, Dict, Iterable, Iterator, List, NamedTuple, Tuple
 from urllib.error import URLError
 
 import instance
@@ -92,6 +92,18 @@ def is_down(error: Exception) -> bool:
     """Return whether the server starts or has stopped, which its checks report."""
     cause = error.reason if isinstance(error, URLError) else error
     return isinstance(cause, (ConnectionError, FileNotFoundError))
+
+
+def of_files(*patterns: str) -> Iterator[Alert]:
+    """Yield the fault that a server which answers has lost files: it goes on with the open ones."""
+    gone = [each for each in patterns if not any(Path().glob(each))]
+    if gone:
+        text = (
+            f"{gone[0]} is GONE from its volume, so its data may end with its next stop. Do not"
+            " restart it. First type `holdfast backup now`, or export the data. If others have"
+            f" their files, then type `holdfast pod replace {instance.NAME}`"
+        )
+        yield Alert("files gone", text, 10)
 
 
 class Growth:

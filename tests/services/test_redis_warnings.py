@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import shutil
 import socket
 import subprocess
 from contextlib import ExitStack
@@ -64,6 +65,15 @@ def server(tmp_path):
             yield server
         finally:
             redis.kill()
+
+
+def test_deleted_files_warn_until_they_are_written_again(server):
+    server.type("set precious yes")
+    shutil.rmtree(server.sandbox / "data/appendonlydir")
+    server.follow("are GONE")
+    files = server.sandbox / "data/appendonlydir"
+    wait_until("it is saved", lambda: any(files.glob("*.base.*")))
+    assert b"precious" in next(files.glob("*.base.*")).read_bytes()
 
 
 def test_a_failed_save_and_changed_settings_warn_until_the_remedy_is_typed(server):

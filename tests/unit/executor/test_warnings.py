@@ -76,6 +76,26 @@ def test_warnings_that_keep_changing_cause_few_reports():
     assert ([seconds for seconds, _ in timers], len(sent)) == ([0, SOON_SECONDS], 2)
 
 
+@pytest.mark.parametrize(
+    ("results", "since"),
+    [
+        ("+-" * 4 + "+", None),
+        ("+-" * 30, 9),
+        ("++++++-" * 5, 34),
+        ("+" + "-" * 60, None),
+        (("+" * 10 + "-") * 9, None),
+        ("+-" * 5 + "+" * 19, 9),
+        ("+-" * 5 + "+" * 20, None),
+        ("+-" * 9 + "+" * 20 + "-", None),
+    ],
+)
+def test_a_check_flaps_until_it_has_passed_for_long(results, since):
+    state = checks.Flapping()
+    for now, result in enumerate(results):
+        state = checks.flapping_after(state, now, result == "+", "why")
+    assert state.since == since
+
+
 def reported(agent, kind):
     return decode(agent.messages[-1]).checks["t1"][kind] if agent.messages else CheckState()
 
@@ -91,6 +111,15 @@ def test_a_ready_task_warns_and_stays_ready(agent, executor):
     assert "correct-horse" not in warnings
     eventually(lambda: len(executor.read("runs")) >= 4, "it runs again")
     assert (len(agent.updates), len(agent.messages)) == (2, 1)
+
+
+def test_a_check_that_fails_every_other_time_warns(agent, executor):
+    command = "if [ -e fails ]; then rm fails; echo refused; exit 1; fi; touch fails"
+    executor.launch(TaskLaunch("sleep 300", {}), check=readiness(command))
+    warnings = eventually(lambda: reported(agent, READINESS).warnings, "it is reported")
+    assert warnings.startswith("its readiness check fails again and again")
+    assert warnings.endswith("refused")
+    assert reported(agent, READINESS).failing_for is None
 
 
 @pytest.mark.slow

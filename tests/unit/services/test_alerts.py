@@ -74,3 +74,11 @@ def test_the_warnings_of_an_earlier_start_are_dropped(alerts, monkeypatch, tmp_p
     alerts.start(lambda: [alerts.Alert("full", "full", 0)], every=1e6)
     wait_until("it is written", alerts.FILE.exists)
     assert alerts.FILE.read_text() == "holdfast-warning: full\n"
+
+
+def test_files_that_are_gone_are_named(alerts, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "1.wal").touch()
+    assert list(alerts.of_files("*.wal")) == []
+    (found,) = alerts.of_files("*.wal", "db")
+    assert found.text.startswith("db is GONE")

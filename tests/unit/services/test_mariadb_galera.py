@@ -108,10 +108,14 @@ def test_a_server_is_not_ready_while_an_operator_has_desynced_it(server, monkeyp
 
 
 @pytest.fixture
-def faults(program, monkeypatch):
+def faults(program, monkeypatch, tmp_path):
     """Return the grace times by key of the faults that a server with this status has."""
     alerts = program("mariadb-galera", "galera_alerts")
     look = alerts.Faults()
+    monkeypatch.chdir(tmp_path)
+    alerts.DATABASE.mkdir(parents=True)
+    for name in ("ibdata1", "ib_logfile0"):
+        (alerts.DATABASE / name).touch()
     variables = {name: normal for name, (normal, _) in alerts.NORMAL.items()}
     variables |= {"max_connections": "151", "wsrep_desync": "OFF", "read_only": "ON"}
     monkeypatch.setenv("SETTINGS", "read-only=ON")
@@ -146,3 +150,8 @@ def test_only_the_server_that_asks_for_flow_control_warns(faults):
     assert faults() == faults(flow_control_paused_ns=10**10) == {}
     assert faults(flow_control_paused_ns=10**10, flow_control_sent=9) == {"flow control": 120}
     assert faults(flow_control_requested="true") == {"flow control": 120}
+
+
+def test_a_deleted_system_tablespace_is_a_fault(faults, tmp_path):
+    (tmp_path / "data/mysql/ibdata1").unlink()
+    assert faults() == {"files gone": 10}
