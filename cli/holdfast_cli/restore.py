@@ -3,6 +3,7 @@
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from datetime import UTC, datetime
 from typing import Any
 
 import click
@@ -61,8 +62,9 @@ def restore(
     output.may_ask(not as_json)
     if moment == "":
         click.echo("Warning: --time is empty, so the data is that of the backup itself.", err=True)
+    in_utc = _in_utc(moment) if moment else None
     if yes_all is None and not yes:
-        yes_all = _confirm(api, id, moment)
+        yes_all = _confirm(api, id, in_utc)
     before = _instances(api) if watch else {}
     given = {"time": moment, "all": yes_all, "force": "true" if force else None}
     reply = _order(api, id, {name: value for name, value in given.items() if value is not None})
@@ -80,6 +82,20 @@ def restore(
     after = _instances(api)
     for line in _addresses({name: before.get(name, {}) for name in names}, after):
         click.echo(line, err=as_json)
+
+
+def _in_utc(moment: str) -> str:
+    """Return the time as the scheduler will read it. Raises Refused."""
+    try:
+        found = datetime.fromisoformat(moment)
+        found = (found if found.tzinfo else found.replace(tzinfo=UTC)).astimezone(UTC)
+    except (ValueError, OverflowError):
+        raise Refused(
+            "Nothing was changed: expected a time such as 2026-11-24T07:30:00Z, found"
+            f" {moment[:40]!r}. Names of zones are ambiguous: write an offset, as in"
+            " 2026-11-24T16:30:00+09:00."
+        ) from None
+    return f"{found.replace(tzinfo=None)} UTC"
 
 
 def _confirm(api: Connection, id: str, moment: str | None) -> str | None:

@@ -256,7 +256,8 @@ def watch(
 def _over(name: str, plan: Plan) -> bool:
     if plan["errors"]:
         kept = ". The former definition stays in use" if name in DEFINES else ""
-        raise Trouble(f"{name} has errors: {'; '.join(plan['errors'])}{kept}.")
+        errors = "; ".join(each.rstrip(". ") for each in plan["errors"])
+        raise Trouble(f"{name} has errors: {errors}{kept}.")
     return bool(plan["status"] == "COMPLETE")
 
 

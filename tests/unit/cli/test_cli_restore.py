@@ -198,3 +198,16 @@ def test_the_question_names_instances_that_lack_a_backup_of_the_run():
 def test_no_kept_volumes_are_promised_to_a_pod_without_any():
     pod = {"shared_volumes": [], "resource_sets": [], "tasks": [{"volumes": []}]}
     assert "volumes are kept" not in restore._effect(pod, "from 3 h ago")
+
+
+def test_a_time_with_the_name_of_a_zone_is_refused_before_the_question():
+    result = Scheduler(BEGUN).restore("--time", "2026-12-27 21:25:59 KST")
+    assert (result.exit_code, result.stdout) == (5, "")
+    assert "write an offset" in result.stderr
+
+
+def test_the_question_has_the_time_in_utc():
+    scheduler = Scheduler(BEGUN)
+    scheduler.listed = [LISTED]
+    result = scheduler.restore("--time", "2026-12-27 21:25:59+09", typed="n\n")
+    assert "as of 2026-12-27 12:25:59 UTC" in result.output

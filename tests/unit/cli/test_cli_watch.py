@@ -231,6 +231,11 @@ def test_a_plan_with_errors_ends_it(run: Run, then: Then) -> None:
     assert "deploy has errors: user: must not change." in result.stderr
 
 
+def test_an_error_ends_with_one_full_stop() -> None:
+    with pytest.raises(Trouble, match=r"errors: it cannot continue\.$"):
+        watch._over("verify-nightly", {"errors": ["it cannot continue."]})
+
+
 def test_a_plan_that_takes_too_long_ends_it(run: Run, source: Source) -> None:
     source.view = showing(BEGUN)
     result = run("plan", "show", "deploy", "--watch", "--timeout", "0.05")
