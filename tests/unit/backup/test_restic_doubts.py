@@ -225,6 +225,38 @@ def test_a_storage_that_refuses_the_credentials_is_not_called_unreachable(archiv
     assert str(failure).startswith("the storage refuses the credentials")
 
 
+class ReadOnly(http.server.BaseHTTPRequestHandler):
+    """An empty REST server that refuses to write."""
+
+    def do_GET(self):
+        self.send_error(404)
+
+    def do_HEAD(self):
+        self.send_error(404)
+
+    def do_POST(self):
+        self.send_error(403)
+
+
+def test_credentials_that_may_only_read_are_not_called_wrong(archive):
+    with serving(ReadOnly) as url:
+        archive.use(f"rest:{url}")
+        assert "the storage refuses to write" in archive.run("echo data")
+
+
+def test_an_unknown_certificate_authority_is_named(archive, rclone, tmp_path):  # noqa: F811
+    make = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=store -keyout key -out crt"
+    command = [*make.split(), "-addext", "subjectAltName=IP:127.0.0.1"]
+    subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+    tls = (f"--cert={tmp_path}/crt", f"--key={tmp_path}/key")
+    with rclone_serving("restic", archive.folder / "archive", *tls) as (number, _):
+        archive.use(f"rest:https://127.0.0.1:{number}")
+        failure = str(failure_of(archive.restic(limit=20).snapshots))
+        assert "unknown authority. Name that authority's file with SSL_CERT_FILE" in failure
+        archive.use(f"rest:https://127.0.0.1:{number}", SSL_CERT_FILE=f"{tmp_path}/crt")
+        assert archive.run("echo data") == ""
+
+
 def test_a_missing_rclone_is_named(archive):
     archive.use("rclone:remote:backups", PATH=str(archive.folder))
     assert "the agent has no program `rclone`" in archive.run("echo data")

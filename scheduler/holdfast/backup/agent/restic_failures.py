@@ -70,6 +70,9 @@ _BAD_KEY = re.compile(
 _SHORT_CONFIG = re.compile(r"config file has zero size|slice bounds out of .*\.SearchKey\(", re.S)
 _NOT_EMPTY = re.compile(r"^Fatal: .*repository already contains (keys|snapshots)$", re.MULTILINE)
 _NO_DELETING = re.compile(r"Remove\(<.*(403|Forbidden|Access ?Denied)", re.IGNORECASE)
+_NO_WRITING = re.compile(
+    r"(Save\(<|create (repository|key|lock)).*(403 Forbidden|\(403\)|Access ?Denied)", re.IGNORECASE
+)
 _NOT_LET_IN = re.compile(
     r"^Fatal: .*(\b401\b|403 Forbidden|Access ?Denied|Access Key Id you provided does not exist"
     r"|request signature we calculated does not match|AuthenticationFailed)",
@@ -118,6 +121,16 @@ def not_loaded(ended: Ended) -> list[str]:
 def may_not_delete(ended: Ended) -> bool:
     """Return whether the storage has refused to delete a file."""
     return _NO_DELETING.search(ended.errors) is not None
+
+
+def may_not_write(ended: Ended) -> bool:
+    """Return whether the storage has refused to write. restic reads before it tries that."""
+    return _NO_WRITING.search(ended.errors) is not None
+
+
+def has_unknown_authority(ended: Ended) -> bool:
+    """Return whether restic does not trust the certificate of the storage."""
+    return "certificate signed by unknown authority" in ended.errors
 
 
 def is_not_let_in(ended: Ended) -> bool:

@@ -137,6 +137,12 @@ class Runner:
         if failures.may_not_delete(ended):
             why = "the storage refuses to delete. Is it append-only, or do the credentials lack"
             return Failed(f"{why} that right? ({words})", trouble)
+        if failures.may_not_write(ended):
+            why = "the storage refuses to write. Give that right to the credentials in `env-file`"
+            return Failed(f"{why} or `url` ({words})", trouble)
+        if failures.has_unknown_authority(ended):
+            why = "the storage's certificate is of an unknown authority. Name that authority's file"
+            return Failed(f"{why} with SSL_CERT_FILE in `env-file` ({words})", trouble)
         if trouble is Trouble.UNREACHABLE and failures.is_not_let_in(ended):
             why = "the storage refuses the credentials. Check them in `env-file` or `url`"
             return Failed(f"{why} ({words})", trouble)
