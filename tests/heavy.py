@@ -54,6 +54,7 @@ GROUPS = (
         "test_ready_servers_replicate_and_one_that_is_cut_off_is_not_ready",
         6,
         1.8,
+        ["mariadb_galera", "mariadb_backup"],
     ),
     service("nats", "test_ready_servers_replicate", 3.5, 0.4, ["nats", "nats_damage"]),
     service(
@@ -79,7 +80,13 @@ GROUPS = (
         ["redis_sentinel", "redis_sentinel_processes"],
     ),
     service("seaweedfs", "test_ready_instances_replicate", 12, 1),
-    service("zookeeper", "test_ready_servers_vote_and_replicate", 4, 0.7),
+    service(
+        "zookeeper",
+        "test_ready_servers_vote_and_replicate",
+        4,
+        0.7,
+        ["zookeeper", "zookeeper_backup"],
+    ),
     Group(
         "package",
         (

@@ -34,6 +34,7 @@ DAMAGED=data/damaged # what was wrong with the last snapshot of this store
 UNPROVEN=unproven    # in the sandbox: why the last snapshot could not be checked
 TRIAL_KEYS=100000    # etcd 3.4 restores with about 500 bytes of memory for each key and revision
 JOIN_WAIT_S=${JOIN_WAIT_S:-120}
+CATCH_UP_WAIT_S=${CATCH_UP_WAIT_S:-30}
 START_WAIT_S=${START_WAIT_S:-20}
 REFUSED=77           # status of `admin`: etcd wants a login that this service does not have
 
@@ -306,8 +307,24 @@ warnings() {
         echo "holdfast-warning: the last snapshot of etcd was backed up without a check: $(cat "$UNPROVEN")"
 }
 
+# A snapshot has what this member has applied. The read of `serves` waits until that is all that the quorum has committed.
+catch_up() {
+    deadline=$(($(date +%s) + CATCH_UP_WAIT_S))
+    until why=$(serves "$CLIENT_URL"); do
+        if [ "$(date +%s)" -ge $deadline ]; then
+            ! peer_with_quorum >/dev/null ||
+                fail "is still behind after $CATCH_UP_WAIT_S s, so it makes no backup: $why"
+            say "the backup may lack the latest writes: no member reaches a quorum"
+            echo "MAY_LACK_WRITES=no member reaches a quorum" >>"${BACKUP_NOTES:?}"
+            return
+        fi
+        sleep 1
+    done
+}
+
 backup() {
     no_corruption
+    catch_up || return
     admin "$CLIENT_URL" snapshot save copy >&2 || return
     trap 'rm -f copy' EXIT
     no_corruption # the alarm may have come meanwhile

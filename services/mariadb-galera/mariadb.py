@@ -7,7 +7,7 @@ run      runs the server, which joins the cluster, or begins it if it has the ne
 ready    readiness check: the server has what the others have, and answers clients
 alive    health check: fails if the server has left the cluster, which only a restart mends
 watch    answers the disruption check, has metrics, looks for faults, and tells the primary
-replica  succeeds on a server that is not the primary: backups are made there
+replica  succeeds on a server that is not the primary, and has caught up: backups are made there
 backup   writes the data to the output
 restore  reads it into an empty volume, whose server then begins the cluster
 
@@ -28,7 +28,9 @@ from pathlib import Path
 from typing import Dict, Iterator, Mapping, Sequence
 
 import alerts
+import catch_up
 import instance
+import mariadb_backup
 from galera_alerts import Faults
 from mariadb_state import (
     DATABASE,
@@ -359,15 +361,9 @@ def replica() -> None:
     try:
         primary()
     except OSError:
-        return
-    instance.fail("is the primary, and has enough to do")
-
-
-def backup() -> None:
-    options = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}", "--datadir=.")
-    subprocess.run(
-        ("mariadb-backup", *options, "--backup", "--stream=mbstream"), cwd=DATABASE, check=True
-    )
+        catch_up.wait(mariadb_backup.lag)
+    else:
+        instance.fail("is the primary, and has enough to do")
 
 
 def restore() -> None:
@@ -387,6 +383,6 @@ if __name__ == "__main__":
         "mariadb.py",
         {
             **{"create": create, "run": run, "ready": ready, "alive": alive, "watch": watch},
-            **{"replica": replica, "backup": backup, "restore": restore},
+            **{"replica": replica, "backup": mariadb_backup.backup, "restore": restore},
         },
     )

@@ -80,6 +80,8 @@ pods:
           faults: {template: galera_alerts.py, dest: galera_alerts.py, render: false}
           alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
+          backup: {template: mariadb_backup.py, dest: mariadb_backup.py, render: false}
+          catch-up: {template: ../shared/catch_up.py, dest: catch_up.py, render: false}
           settings: {template: mariadb.cnf, dest: mariadb.cnf}
         # A server that does not answer is healthy: it may copy its data.
         health-check:
@@ -146,7 +148,14 @@ backups:
       echo "the backup is of MariaDB $made, and this agent has $here. Begin a new service with it on agents with $made, and copy the data with mariadb-dump"
       exit 1
     restore: exec python3 mariadb.py restore
-    verify: {every: 7d, command: 'find data/mysql -name "*.ibd" -exec innochecksum {} +'}
+    verify:
+      every: 7d
+      # One call for each file: innochecksum reads all its files in the format of the first.
+      command: |
+        exec find data/mysql -name '*.ibd' -exec sh -c '
+          for file; do
+            innochecksum "$file" || { echo "FATAL: DAMAGED data in ${file#data/mysql/}" >&2; exit 1; }
+          done' check {} +
     # The data names no other server, and clients know the password in the secret.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}

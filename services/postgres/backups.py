@@ -12,6 +12,7 @@ It needs Python 3.8 or later and nothing else.
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -25,6 +26,7 @@ from pathlib import Path
 from typing import Any, Callable, Dict, Iterator, List, Mapping, Optional, Sequence, Tuple
 
 import alone
+import catch_up
 import damage
 import instance
 import outside
@@ -44,6 +46,7 @@ from member import (
     program,
     psql,
     psql_command,
+    replay_lag,
 )
 from wal_rules import Refused
 
@@ -60,6 +63,7 @@ NO_IDLE_LIMIT = (
     "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'"
 )
 """PostgreSQL 13 lacks that setting."""
+WAL_IS_GONE = re.compile(r"WAL segment \w+ has already been removed|could not find (any )?WAL file")
 TOO_EARLY = "requested recovery stop point is before consistent recovery point"
 
 
@@ -67,6 +71,7 @@ def backup() -> None:
     """Write a base backup to the output. It can be restored without the archive, too."""
     copy = ("--pgdata=-", "--format=tar", "--wal-method=fetch", "--checkpoint=fast")
     version = psql(here(), "SHOW server_version").split()[0]
+    catch_up.before_backup(lambda: replay_lag(here(), leader(), for_backup=True))
     with keeping_wal():
         notes = pass_on((program("pg_basebackup"), *copy, f"--dbname={here()} {WITH_WARNINGS}"))
     notes = {"VERSION": version, "SYSTEM_ID": wal.system_of(DATABASE), **notes}
@@ -122,6 +127,11 @@ def pass_on(command: Sequence[str]) -> Dict[str, str]:
             f"DAMAGED data: {found}. If others are sound, type"
             f" `holdfast pod replace {instance.NAME}`"
         )
+    if copy.returncode and any(map(WAL_IS_GONE.search, messages)):
+        sys.exit(
+            "more WAL than max_slot_wal_keep_size was written during the backup. Raise NODE_DISK,"
+            " or set BACKUP_SCHEDULE to a quieter time"
+        )
     if copy.returncode:
         errors = [line for line in messages if "error: " in line] or messages[-1:]
         sys.exit(f"pg_basebackup ended with exit code {copy.returncode}: {' '.join(errors)}")
@@ -131,7 +141,10 @@ def pass_on(command: Sequence[str]) -> Dict[str, str]:
 
 @contextmanager
 def keeping_wal() -> Iterator[None]:
-    """Have this member keep all WAL from now on: the backup ends with it, however long it takes."""
+    """Have this member keep all WAL from now on: the backup ends with it.
+
+    PostgreSQL keeps at most max_slot_wal_keep_size.
+    """
     slot = f"SELECT pg_create_physical_replication_slot('backup_{os.getpid()}', true, true);\n"
     pipe = subprocess.PIPE
     with subprocess.Popen(psql_command(here()), stdin=pipe, stdout=pipe, text=True) as session:

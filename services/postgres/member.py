@@ -7,7 +7,7 @@ users    called by Patroni in a new database: makes the user for clients
 run      Patroni, which runs PostgreSQL, and beside it `watch` and survey.py
 ready    readiness check: this member leads, or the leader streams to it; and it serves clients
 watch    answers the disruption check, and has metrics of the archive
-replica  succeeds on a standby that is ready: backups are made there
+replica  succeeds on a standby that is ready, and has caught up: backups are made there
 
 It needs Python 3.8 or later and nothing else.
 """
@@ -36,12 +36,13 @@ from typing import (
 )
 from urllib.error import HTTPError
 
+import catch_up
 import instance
 import patroni_settings
 import serving
 import wal
 from instance import HOST, end_with_parent, in_own_group, say
-from wal_rules import MOST_BEHIND, SEGMENT_MB
+from wal_rules import MOST_BEHIND, SEGMENT_MB, segment_named
 
 USER = "postgres"  # of the agent's machine
 SETTINGS = Path("patroni")
@@ -369,6 +370,43 @@ def ready() -> None:
 def replica() -> None:
     if not require_ready():
         instance.fail("leads, and has enough to do")
+    catch_up.require(lambda: replay_lag(here(), leader()))
+
+
+def replay_lag(own: str, of_leader: str, for_backup: bool = False) -> catch_up.Lag:
+    """Ask the leader where its log ends. Return what tells how far the member `own` is behind.
+
+    A restore ends at the minimum recovery point of a standby's backup, which can be behind what
+    the standby has replayed. `for_backup` moves that point, too.
+    """
+
+    def ask(connection: str, sql: str, seconds: Optional[float] = 2 * SECONDS) -> str:
+        try:
+            return psql(connection, sql, seconds)
+        except subprocess.SubprocessError:
+            raise ConnectionError("PostgreSQL does not answer") from None
+
+    if ask(own, "SELECT pg_is_in_recovery()") == "f":
+        return lambda: ""
+    # Commits without synchronous_commit may not be flushed yet. The mark takes replay beyond them.
+    position = "SELECT at, pg_walfile_name(at) FROM pg_current_wal_insert_lsn() AS at"
+    end, segment = ask(of_leader, f"{position};\n{wal.MARK}").split()[0].split("|")
+    # The log of a former timeline can be longer, and lack commits all the same.
+    is_covered = (
+        f"SELECT min_recovery_end_lsn >= '{end}' AND min_recovery_end_timeline >="
+        f" {segment_named(segment).timeline} FROM pg_control_recovery()"
+    )
+
+    def lag() -> str:
+        behind = int(ask(own, f"SELECT '{end}' - coalesce(pg_last_wal_replay_lsn(), '0/0')"))
+        if behind > 0:
+            return f"{behind} bytes of WAL are not replayed. A long query may block that"
+        # A restartpoint moves that point as far as its pages need. One without work moves it fully.
+        if for_backup and ask(own, f"CHECKPOINT; CHECKPOINT; {is_covered}", None) != "t":
+            return f"its backup would end before the leader's position {end}"
+        return ""
+
+    return lag
 
 
 def watch() -> None:

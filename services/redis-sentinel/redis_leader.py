@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import List, Mapping, NamedTuple, Sequence
 from urllib.error import HTTPError
 
+import catch_up
 import instance
 from redis_client import (
     GROUP,
@@ -184,3 +185,26 @@ def fail_over(host: str) -> str:
 def replicas_have_all(told: Mapping[str, str]) -> bool:
     """Return whether there are replicas, and all have what the leader wrote."""
     return {each["offset"] for each in replicas_of(told)} == {told["master_repl_offset"]}
+
+
+def replication_lag() -> catch_up.Lag:
+    """Ask the leader for its offset. Return what tells how far this server is behind."""
+    answers = ask_sentinels([instance.HOST, *instance.peers().values()])
+    if why := answers.obstacle():
+        raise ConnectionError(why)
+    leader = max(answers.found).host
+    wanted = replication(leader)
+    if wanted["role"] != "master":
+        raise ConnectionError(f"{name_of(leader)} does not lead any more")
+
+    def lag() -> str:
+        if leader == instance.HOST:
+            return ""
+        own = replication(instance.HOST)
+        # The link is up only once the data is loaded. Offsets of other histories mean nothing.
+        if own.get("master_link_status") != "up" or own["master_replid"] != wanted["master_replid"]:
+            return f"it does not replicate from the leader {name_of(leader)}"
+        behind = int(wanted["master_repl_offset"]) - int(own["slave_repl_offset"])
+        return f"it lacks {behind} bytes of the leader {name_of(leader)}" if behind > 0 else ""
+
+    return lag

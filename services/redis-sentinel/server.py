@@ -9,7 +9,7 @@ run       runs the server, as the leader or as a replica of it
 ready     readiness check: the server leads, or has all that the leader has; else says why not
 watch     answers the disruption check, has metrics, looks for faults, and tells whether the server
           leads and how recent its data is
-replica   succeeds on a replica: backups are made there
+replica   succeeds on a replica that has caught up: backups are made there
 backup    writes the data to the output
 restore   reads it into an empty volume, whose server then leads first
 
@@ -27,6 +27,7 @@ from pathlib import Path
 from typing import Iterator, List, Mapping, NoReturn, Sequence
 
 import alerts
+import catch_up
 import instance
 from redis_client import (
     GROUP,
@@ -49,6 +50,7 @@ from redis_leader import (
     known_server,
     leader_by,
     leaders,
+    replication_lag,
 )
 from sentinel_alerts import Faults
 
@@ -307,13 +309,15 @@ def watch() -> None:
 def replica() -> None:
     if replication(instance.HOST)["role"] != "slave":
         instance.fail("leads, and has enough to do")
+    catch_up.require(replication_lag)
 
 
 def backup() -> None:
+    catch_up.before_backup(replication_lag)
     copy = Path("backup.rdb")
-    subprocess.run(
-        (*client(instance.HOST, "REDIS_PORT"), "--rdb", str(copy)), stdout=sys.stderr, check=True
-    )
+    command = (*client(instance.HOST, "REDIS_PORT"), "--rdb", str(copy))
+    if code := subprocess.call(command, stdout=sys.stderr):
+        sys.exit(code)  # its last line names the cause
     with copy.open("rb") as file, open(os.environ["BACKUP_NOTES"], "ab") as notes:
         notes.write(b"FORMAT=%s\n" % file.read(len("REDIS0010")))
         file.seek(0)

@@ -75,6 +75,7 @@ pods:
           warnings: {template: ../redis/warnings.awk, dest: warnings.awk, render: false}
           alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
+          catch-up: {template: ../shared/catch_up.py, dest: catch_up.py, render: false}
           redis: {template: ../redis/redis.conf, dest: redis.conf}
         # There is no health check: Sentinel looks after the servers, and one that reads its data must not be killed.
         readiness-check: &ready

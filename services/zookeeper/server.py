@@ -9,7 +9,7 @@ run      starts the server
 ready    readiness check: the server answers, and votes
 alive    succeeds while the server answers, which it does with a leader alone
 watch    answers the disruption check, and has metrics
-backup   writes the data to the output
+backup   writes the data to the output, once it has all that the leader has committed
 restore  reads it into an empty volume, and begins an ensemble with it
 
 A new server first follows the leader without a vote, so that an empty one never decides anything.
@@ -29,10 +29,12 @@ import struct
 import subprocess
 import sys
 import tarfile
+import zlib
 from contextlib import suppress
 from pathlib import Path
 from typing import Dict, NamedTuple
 
+import catch_up
 import instance
 from zookeeper_client import ZooKeeper, buffer
 
@@ -44,10 +46,11 @@ SETTINGS = Path("data/zoo.cfg")
 MEMBERS = Path("data/members")
 """The list of members that a hook has left for the first start."""
 
-RECONFIGURE, AUTHENTICATE, CLOSE = 16, 100, -11
+SYNC, RECONFIGURE, AUTHENTICATE, CLOSE = 9, 16, 100, -11
 CONFIGURATION = "/zookeeper/config"
 WORDS = "mntr"
 MOST_HEAP_MB = 4096
+LOG_HEADER_BYTES, MOST_ENTRY_BYTES = 16, 1 << 27
 
 
 # The protocol --------------------------------------------------------------------------------
@@ -95,6 +98,14 @@ class Session(ZooKeeper):
         """Refused if the list has changed since it was read."""
         version = struct.pack(">q", members.version)
         self._do(RECONFIGURE, buffer(None) * 2 + buffer(str(members).encode()) + version)
+
+    def last_commit(self) -> int:
+        """Return the zxid of the server, once it has applied all that the leader has committed."""
+        answer = self._exchange(struct.pack(">ii", 1, SYNC) + buffer(b"/"))
+        zxid, error = struct.unpack_from(">4xqi", answer)
+        if error:
+            raise ConnectionError(f"{self._host} refused: error {error} of ZooKeeper")
+        return int(zxid)
 
     def _do(self, kind: int, body: bytes, xid: int = 1) -> None:
         error, _ = self.request(kind, body, xid)
@@ -252,8 +263,44 @@ def metrics() -> str:
     return "\n".join(f"{name} {value}" for name, value in told if re.fullmatch(r"-?[\d.]+", value))
 
 
+def log_lag() -> catch_up.Lag:
+    """Ask the quorum for its last commit. Return what tells whether the files here lack it.
+
+    A follower serves what the others have committed before that is in its own log.
+    """
+    last = OSError()
+    for host in (instance.HOST, *instance.peers().values()):
+        try:
+            with Session(host) as session:
+                zxid = session.last_commit()
+        except OSError as error:
+            last = error
+        else:
+            return lambda: "" if last_logged() >= zxid else f"its log ends before zxid {zxid:#x}"
+    raise last
+
+
+def last_logged() -> int:
+    """Return the zxid of the last complete transaction in the logs; 0 without one."""
+    for path in sorted(DATA.glob("log.*"), key=lambda each: -int(each.suffix[1:], 16)):
+        zxid = 0
+        with path.open("rb") as log:
+            log.seek(LOG_HEADER_BYTES)
+            while len(head := log.read(12)) == 12:
+                checksum, size = struct.unpack(">qi", head)
+                # The file is filled with zeros in advance.
+                entry = log.read(size) if 0 < size < MOST_ENTRY_BYTES else b""
+                if not entry or zlib.adler32(entry) != checksum or log.read(1) != b"B":
+                    break
+                (zxid,) = struct.unpack_from(">12xq", entry)  # after the session and its counter
+        if zxid:
+            return zxid
+    return 0
+
+
 def backup() -> None:
     """Write the snapshots, and the logs that complete them. Both can be copied while it runs."""
+    catch_up.before_backup(log_lag)
     with tarfile.open(fileobj=sys.stdout.buffer, mode="w|") as archive:
         for path in sorted(DATA.iterdir()):
             with path.open("rb") as file:

@@ -683,3 +683,21 @@ def test_a_member_warns_before_its_quota_is_full(executor: Executor) -> None:
 
     executor.enable_auth(member)
     assert executor.faults(member) == {}, "it needs no user"
+
+
+@pytest.mark.slow
+def test_a_member_outside_the_quorum_backs_up_only_if_there_is_none(executor: Executor) -> None:
+    first, second = (executor.deploy(index, index + 1) for index in range(2))
+    notes = second.sandbox / "notes"
+    backup = partial(executor.run, second, "sh ./member.sh backup >saved", BACKUP_NOTES="notes")
+    assert backup().returncode == 0
+    assert not notes.exists()
+    executor.stop(first)
+    assert backup(CATCH_UP_WAIT_S="0").returncode == 0
+    assert notes.read_text() == "MAY_LACK_WRITES=no member reaches a quorum\n"
+    # As in a partition: its peer has a quorum, of which it hears nothing.
+    executor.placed = {}
+    executor.deploy(0, 3)
+    done = backup(CATCH_UP_WAIT_S="0")
+    assert (done.returncode, (second.sandbox / "saved").read_bytes()) == (1, b"")
+    assert "is still behind" in done.stderr

@@ -67,6 +67,7 @@ class Servers:
             **{"MESOS_CONTAINER_IP": self.hosts[index], "POD_PEERS": ",".join(peers)},
             **{"FRAMEWORK_NAME": "redis", "PASSWORD": self.passwords[index], "SETTINGS": ""},
             **{"PATH": os.environ["PATH"], "MEMORY_MB": "64", "DOWN_AFTER_MS": "3000"},
+            **{"BACKUP_NOTES": "notes", "CATCH_UP_WAIT_S": "2"},
         }
         process = subprocess.Popen(
             [sys.executable, program, command],
@@ -217,3 +218,36 @@ def test_faults_of_servers_that_serve_are_found_and_none_leads_in_a_circle(serve
 
     servers.ask(0, "replicaof", servers.hosts[1], servers.ports[0])
     assert servers.leading() == []
+
+
+def test_a_replica_backs_up_only_with_all_writes_of_the_leader(servers):
+    def run(command):
+        process = servers.spawn(
+            1, command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, errors="replace"
+        )
+        output, said = process.communicate()
+        return process.returncode, said if process.returncode else output
+
+    notes = servers.sandbox(1) / "notes"
+    # Its link stays up, but it applies nothing.
+    servers.ask(1, "client", "pause", "100000", "write")
+    servers.ask(0, "set", "recent", "kept")
+    for command in ("replica", "backup"):
+        code, said = run(command)
+        assert (code, "bytes of the leader redis-0" in said) == (1, True), said
+    servers.ask(1, "client", "unpause")
+    wait_until("it has caught up", lambda: run("replica")[0] == 0)
+    assert "recent" in run("backup")[1]
+    assert "MAY_LACK_WRITES" not in notes.read_text()
+
+    servers.ask(1, "config", "set", "masterauth", "another")
+    servers.ask(1, "client", "kill", "type", "master")
+    assert "does not replicate from the leader redis-0" in run("replica")[1]
+    servers.ask(1, "config", "set", "masterauth", servers.passwords[1])
+    wait_until("it has caught up", lambda: run("replica")[0] == 0)
+
+    for index in (0, 2):
+        servers.running[index][0].kill()  # its Sentinel
+    assert "no leader could be asked" in run("replica")[1]
+    assert "recent" in run("backup")[1]
+    assert "MAY_LACK_WRITES=no leader" in notes.read_text()

@@ -77,6 +77,7 @@ def test_with_postgresql(
         monkeypatch.setenv("BACKUP_NOTES", str(server.folder / "notes"))
         monkeypatch.setattr(backups, "DATABASE", server.data)
         monkeypatch.setattr(backups, "here", lambda: server.connection)
+        monkeypatch.setattr(backups, "leader", lambda: server.connection)
         monkeypatch.setattr(backups, "DAMAGED", server.folder / "damaged")
         backups.DAMAGED.write_text("by an earlier backup")
         if of_backup:

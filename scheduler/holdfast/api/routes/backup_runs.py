@@ -27,8 +27,8 @@ router = new_router("backups")
 class WarningBody(TypedDict):
     """What is amiss with a success. `code` is `line-failed`, `server-killed`, `much-smaller`,
     `input-left`, `left-running`, `links-lead-out`, `repository-on-agent`, `keep-failed`,
-    `prune-failed`, `no-room-freed`, `older-damaged`, `notes-dropped`, `attributes-lost` or
-    `other`."""
+    `prune-failed`, `no-room-freed`, `older-damaged`, `notes-dropped`, `attributes-lost`,
+    `may-lack-writes` or `other`."""
 
     code: Annotated[str, Example("keep-failed")]
     message: Annotated[str, Example("`keep` cannot remove old backups, so the repository grows")]

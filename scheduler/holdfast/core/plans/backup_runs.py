@@ -38,6 +38,7 @@ CAVEAT_WORDS = {
     Caveat.SERVER_KILLED: "a task was killed or has ended, so files may be HALF WRITTEN",
     Caveat.LEFT_RUNNING: "processes of `restore` were killed, so data may be MISSING",
     Caveat.REPOSITORY_ON_AGENT: "the repository would be LOST together with the agent's data",
+    Caveat.MAY_LACK_WRITES: "writes that were committed before it began may be MISSING",
     Caveat.INPUT_LEFT: "`restore` ended before it had read all, so data may be MISSING",
 }
 """They do not depend on the last line of the task, which may be cut or masked."""

@@ -29,6 +29,7 @@ class Caveat(IntEnum):
     SERVER_KILLED = 2048
     LEFT_RUNNING = 4096
     REPOSITORY_ON_AGENT = 8192
+    MAY_LACK_WRITES = 16384
 
     @property
     def code(self) -> str:

@@ -185,3 +185,9 @@ def test_a_new_backup_does_not_hide_that_the_earlier_ones_are_gone(db, for_all):
     assert codes(db.do(run=3, last_run=2, for_all=for_all)) == []
     db.folders.clear()
     assert codes(db.do(run=4, last_run=3, for_all=for_all)) == ["older-damaged"]
+
+
+def test_a_command_can_note_that_its_data_may_be_behind(db):
+    db.notes = lambda: {"MAY_LACK_WRITES": "no leader could be asked"}
+    line = db.do()
+    assert (codes(line), "no leader could be asked" in line) == (["may-lack-writes"], True)
