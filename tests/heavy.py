@@ -62,7 +62,7 @@ GROUPS = (
         "test_ready_standbys_replicate_and_keep_their_settings",
         7,
         1,
-        ["postgres", "postgres_times", "postgres_outside"],
+        ["postgres", "postgres_times", "postgres_outside", "postgres_settings"],
     ),
     service("rabbitmq", "test_ready_nodes_replicate_also_after_a_restart", 11, 2.3),
     service(

@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Callable, Iterator, List, Mapping, Sequence
 
+import libraries
 import patroni_settings
 import wal
 from instance import end_with_parent
@@ -19,6 +20,8 @@ from member import DATABASE, program
 PORT = "5432"  # only names the socket, which is in the folder of the database
 ACCESS = Path("alone_hba.conf")
 READY = "database system is ready to accept connections"
+NEWER = {"archive_library": (15, ""), "transaction_timeout": (17, "0")}
+"""Options that earlier versions refuse: the first version that has one, and its value."""
 
 
 def options(changed: Mapping[str, str]) -> List[str]:
@@ -27,6 +30,7 @@ def options(changed: Mapping[str, str]) -> List[str]:
         # That of Patroni has recovery settings of its own, and paths of another sandbox.
         "config_file": str((DATABASE / "postgresql.base.conf").absolute()),
         **patroni_settings.for_recovery(DATABASE),
+        **libraries.for_recovery(DATABASE),
         **{"listen_addresses": "", "unix_socket_directories": ".", "port": PORT, "ssl": "off"},
         "hba_file": str(ACCESS.absolute()),
         "hot_standby": "off",  # otherwise it asks for as many connections as the leader had
@@ -42,7 +46,9 @@ def options(changed: Mapping[str, str]) -> List[str]:
         **{"logging_collector": "off", "log_destination": "stderr", "log_min_messages": "warning"},
         **{"lc_messages": "C", "log_timezone": "UTC"},
     }
-    chosen = {**usual, **changed}
+    version = patroni_settings.major_version(DATABASE)
+    newer = {name: value for name, (since, value) in NEWER.items() if version >= since}
+    chosen = {**usual, **newer, **changed}
     return ["-D", str(DATABASE), *(f"--{name}={value}" for name, value in chosen.items())]
 
 

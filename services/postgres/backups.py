@@ -29,6 +29,7 @@ import alone
 import catch_up
 import damage
 import instance
+import libraries
 import outside
 import patroni_settings
 import wal
@@ -214,9 +215,10 @@ def check(until: str) -> None:
         told = subprocess.check_output((program("postgres"), "--version"), text=True)
         wal_rules.require_same_major(notes["VERSION"], told.split()[2])
     require_archive(until)
+    as_owner()
+    libraries.require(settings_in_force(), DATABASE)
     if not wal.ARCHIVE:
         return
-    as_owner()
     system = notes.get("SYSTEM_ID") or wal.system_of(DATABASE)
     with archive_of(os.environ["RESTORE_FROM"], system) as archive:
         if not until:
@@ -302,12 +304,14 @@ def read_backup(until: str, settings: Mapping[str, Any]) -> None:
     is_copy = os.environ["RESTORE_FROM"] != os.environ["FRAMEWORK_NAME"]
     if is_copy:
         outside.drop_settings()
+    libraries.drop_missing(DATABASE)
     if until:
         repeat_log(until)
     else:
         finish_backup("current")  # PostgreSQL would want a way to the newest timeline
     alone.finish(os.environ["SUPERUSER_PASSWORD"])
     outside.disable_subscriptions(is_copy)
+    patroni_settings.make_room_for_origins(DATABASE)
 
 
 def finish_backup(timeline: str) -> Tuple[Optional[datetime], str]:

@@ -10,20 +10,29 @@ import re
 import subprocess
 from contextlib import closing
 from pathlib import Path
-from typing import Any, Dict, List, Mapping
+from typing import Any, Dict, List, Mapping, Tuple
 
 import wal
+from instance import say
 from zookeeper_client import ZooKeeper
 
 FILE = "patroni.dynamic.json"
 
-FOR_RECOVERY = (
-    # PostgreSQL notes these in its control file, and Patroni starts it with no less than that.
-    *("max_connections", "max_locks_per_transaction", "max_wal_senders", "max_worker_processes"),
-    # Without these it drops commit times, or cannot read the WAL of an extension.
-    *("track_commit_timestamp", "wal_level", "shared_preload_libraries"),
-)
+OWN_FILES = ("postgresql.base.conf", "postgresql.auto.conf")
+"""The files of settings that Patroni does not write."""
+ALL_FILES = (OWN_FILES[0], "postgresql.conf", OWN_FILES[1])
+"""In the order in which PostgreSQL reads them."""
+SETTING = re.compile(r"\s*([\w.]+)\s*=?\s*(?:'((?:[^']|'')*)'|([^\s#]*))")
+
+LIMITS = {
+    **{"max_connections": (25, 100), "max_locks_per_transaction": (32, 64)},
+    **{"max_wal_senders": (3, 10), "max_worker_processes": (2, 8)},
+    **{"max_prepared_transactions": (0, 0), "max_replication_slots": (4, 10)},
+    "max_active_replication_origins": (0, 10),
+}
+"""The least value that Patroni accepts, and the one that applies otherwise."""
 PREPARED = re.compile(r"max_prepared_xacts setting: *(\d+)")
+ORIGIN_BYTES = 16
 
 
 def saved(database: Path) -> Dict[str, Any]:
@@ -60,6 +69,14 @@ def save(database: Path, settings: Mapping[str, Any]) -> None:
     wal.replace_file(database / FILE, json.dumps({**kept, "postgresql": postgresql}).encode())
 
 
+def change(database: Path, name: str, value: object) -> None:
+    """Set one of PostgreSQL's settings in the copy."""
+    settings = saved(database)
+    changed = {**parameters(settings), name: value}
+    postgresql = {**(settings.get("postgresql") or {}), "parameters": changed}
+    save(database, {**settings, "postgresql": postgresql})
+
+
 def differences(one: Mapping[str, Any], other: Mapping[str, Any]) -> List[str]:
     """Return the names of the settings that differ. Their values may have passwords."""
     found = []
@@ -78,15 +95,67 @@ def _control_data(database: Path) -> str:
     return subprocess.check_output(command, text=True, env={**os.environ, "LC_ALL": "C"})
 
 
+def major_version(database: Path) -> int:
+    return int((database / "PG_VERSION").read_text())
+
+
+def in_files(database: Path, *files: str) -> Dict[str, str]:
+    """Return the settings of PostgreSQL in those of these files that exist. The last one counts."""
+    found = {}
+    for file in (database / name for name in files):
+        lines = file.read_text(errors="surrogateescape").split("\n") if file.exists() else []
+        for setting in filter(None, map(SETTING.match, lines)):
+            found[setting[1].lower()] = (setting[2] or setting[3] or "").replace("''", "'")
+    return found
+
+
+def _limit(values: Mapping[str, Any], name: str) -> int:
+    """Return the value with which Patroni starts PostgreSQL."""
+    least, usual = LIMITS[name]
+    try:
+        value = int(values[name])
+    except (KeyError, TypeError, ValueError):
+        return usual
+    return value if value >= least else usual
+
+
+def _origins(database: Path) -> Tuple[str, int]:
+    """Return the setting that limits replication origins, and how many the last checkpoint has."""
+    is_own = major_version(database) >= 18
+    name = "max_active_replication_origins" if is_own else "max_replication_slots"
+    file = database / "pg_logical/replorigin_checkpoint"
+    return name, file.stat().st_size // ORIGIN_BYTES if file.exists() else 0
+
+
+def make_room_for_origins(database: Path) -> None:
+    """Raise the saved limit if restored data has more origins: PostgreSQL would not start."""
+    name, count = _origins(database)
+    if count > _limit(parameters(saved(database)), name):
+        change(database, name, count)
+        say(f"{name} is raised to {count}: the restored data has so many replication origins")
+
+
 def for_recovery(database: Path) -> Dict[str, str]:
-    """Return the settings of PostgreSQL that must be in force while it replays WAL."""
-    wanted = parameters(saved(database))
-    # Recovery fails at a prepared transaction for which it has no room.
-    rooms = (
-        *PREPARED.findall(_control_data(database)),
-        wanted.get("max_prepared_transactions") or 0,
-    )
+    """Return the limits and levels that must be in force while PostgreSQL replays WAL.
+
+    It notes most of them in its control file, and Patroni starts it with no less than that. So
+    they are those that Patroni will use, unless the backup needs more.
+    """
+    today = parameters(saved(database))
+    limits = {name: _limit(today, name) for name in LIMITS}
+    # Recovery fails at a prepared transaction or a replication origin for which it has no room.
+    prepared = map(int, PREPARED.findall(_control_data(database)))
+    limits["max_prepared_transactions"] = max(limits["max_prepared_transactions"], *prepared)
+    for_origins, origins = _origins(database)
+    for name in {"max_replication_slots", for_origins}:
+        then = (_limit(in_files(database, file), name) for file in ALL_FILES)
+        limits[name] = max(limits[name], origins, *then)
+    if for_origins == "max_replication_slots":
+        del limits["max_active_replication_origins"]
+    is_logical = str(today.get("wal_level")).lower() == "logical"
+    has_times = str(today.get("track_commit_timestamp")).lower() in ("on", "true", "yes", "1")
     return {
-        **{name: str(wanted[name]) for name in FOR_RECOVERY if wanted.get(name) is not None},
-        "max_prepared_transactions": str(max(map(int, rooms))),
+        **{name: str(value) for name, value in limits.items()},
+        "wal_level": "logical" if is_logical else "replica",
+        "track_commit_timestamp": "on" if has_times else "off",  # `off` drops the commit times
     }

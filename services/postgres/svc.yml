@@ -149,6 +149,10 @@ pods:
             template: alone.py
             dest: alone.py
             render: false
+          libraries:
+            template: libraries.py
+            dest: libraries.py
+            render: false
           outside:
             template: outside.py
             dest: outside.py

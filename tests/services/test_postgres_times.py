@@ -108,7 +108,10 @@ class Database:
     def command(self, *words: str, stdout: Stream = subprocess.PIPE, **variables: str) -> None:
         """Run a command of backups.py. This server has no certificates, and is its own leader."""
         own = f"host={self.sandbox} user=postgres"
-        text = f"import backups as b; b.here = b.leader = lambda: {own!r}; b.main(*{words!r})"
+        text = (
+            f"import backups as b; b.here = b.leader = lambda: {own!r};"
+            f" b.settings_in_force = lambda: {self.in_zookeeper}; b.main(*{words!r})"
+        )
         self.variables = variables
         try:
             self.run("/usr/bin/python3", "-c", text, stdout=stdout)
