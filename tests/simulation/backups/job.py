@@ -80,6 +80,8 @@ class Job:
         self.installation = container.installation
         self.password = site.password
         self.began = site.storage.clock.now
+        self.saves_from = self.began
+        """When it begins to read the data, after its look at the repository."""
         self.read: tuple[bytes, ...] | None = None
         """The writes that the volume had, once all of them were read from a consistent copy;
         only the first if a line has failed."""
@@ -181,6 +183,7 @@ class Job:
 
     @contextmanager
     def data(self) -> Iterator[Iterator[bytes]]:
+        self.saves_from = self._site.storage.clock.now
         yield self._blocks()
 
     def _blocks(self) -> Iterator[bytes]:

@@ -105,4 +105,5 @@ def _is_no_later(one: Made, chosen: Made) -> bool:
     """A later backup may have the damage that the restore is to undo."""
     mine, other = one.job, chosen.job
     same_run = mine.work.run == other.work.run
-    return mine.installation == other.installation and (same_run or mine.began <= other.began)
+    is_earlier = mine.saves_from <= other.saves_from
+    return mine.installation == other.installation and (same_run or is_earlier)

@@ -192,3 +192,7 @@ def test_backups_are_due_from_the_deployment_on_if_the_scheduler_ends_right_afte
 
 def test_an_instance_gets_its_backup_once_a_lost_update_of_the_last_one_is_repeated():
     assert run(500217, service=BACKUPS).violations == ()
+
+
+def test_of_backups_that_overlap_the_one_that_read_its_data_first_is_the_earlier():
+    assert run(502194, service=BACKUPS).violations == ()
