@@ -28,6 +28,10 @@ BLOCKED = "All publishers of the cluster are blocked"
 REVIVE = (
     f"To end that, type `holdfast connect rabbitmq-upgrade --instance {instance.NAME} -- revive`"
 )
+OF_PROCESSES = {
+    "rabbit_stream_coordinator": "coordinator_status",
+    "rabbitmq_metadata": "metadata_store_status",
+}
 
 Node = Mapping[str, Any]
 
@@ -123,14 +127,17 @@ def of_strangers(nodes: Sequence[Node]) -> Iterator[Alert]:
 
 
 def of_members() -> Iterator[Alert]:
-    """Yield the node's quorum queues that have no majority, or would lose it with this node."""
+    """Yield what has no majority, or would lose it with this node.
+
+    Besides quorum queues, later versions list streams, their coordinator, and the metadata store.
+    """
     queues = failure_of("node-is-quorum-critical").get("queues", ())
     if queues:
-        first = min(queues, key=lambda each: each["readable_name"])
+        first = min(queues, key=lambda each: each["name"])  # the one that `few` names
         text = (
-            f"all nodes run, but these queues have no majority without this one, so it may not"
+            f"all nodes run, but these have no majority without this one, so it may not"
             f" stop: {few([each['name'] for each in queues])}. Add or restart their members:"
-            f" {status_command(first['virtual_host'], first['name'])}"
+            f" {status_command(first)}"
         )
         yield Alert("members", text, 600)  # a new node gets its members one after the other
 
@@ -146,8 +153,14 @@ def failure_of(check: str) -> Mapping[str, Any]:
     return {}
 
 
-def status_command(vhost: str, queue: str) -> str:
-    return f"`holdfast connect rabbitmq-queues -- quorum_status -p {shlex.join((vhost, queue))}`"
+def status_command(queue: Mapping[str, Any]) -> str:
+    """Return the command that shows the members of a queue, a stream or a part of RabbitMQ."""
+    if queue["type"] == "process":
+        command = OF_PROCESSES.get(queue["name"], "cluster_status")
+        return f"`holdfast connect rabbitmq-diagnostics -- {command}`"
+    command = "stream_status" if "stream" in queue["type"] else "quorum_status"
+    words = shlex.join((command, "-p", queue["virtual_host"], queue["name"]))
+    return f"`holdfast connect rabbitmq-queues -- {words}`"
 
 
 def few(names: Collection[str]) -> str:

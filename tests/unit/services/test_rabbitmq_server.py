@@ -190,6 +190,25 @@ def test_only_nodes_that_no_instance_starts_again_are_strangers(program):
     assert [each.key for each in found] == ["stranger rabbit@node-1", "stranger rabbit@test"]
 
 
+@pytest.mark.parametrize(
+    ("kind", "name", "command"),
+    [
+        ("quorum", "a b", "queues -- quorum_status -p / 'a b'"),
+        ("rabbit_quorum_queue", "rabbitmq_metadata", "quorum_status -p / rabbitmq_metadata"),
+        ("rabbit_stream_queue", "log", "queues -- stream_status -p / log"),
+        ("process", "rabbit_stream_coordinator", "diagnostics -- coordinator_status"),
+        ("process", "rabbitmq_metadata", "diagnostics -- metadata_store_status"),
+        ("process", "other", "diagnostics -- cluster_status"),
+    ],
+)
+def test_the_advice_for_too_few_members_fits_the_type(program, monkeypatch, kind, name, command):
+    alerts = program("rabbitmq", "rabbitmq_alerts")
+    listed = [{"type": kind, "name": name, "readable_name": name, "virtual_host": "/"}]
+    monkeypatch.setattr(alerts, "failure_of", lambda _: {"queues": listed})
+    (found,) = alerts.of_members()
+    assert found.text.endswith(f"{command}`")
+
+
 def test_a_node_warns_near_its_limits(program):
     def keys(**changed):
         node = {"mem_alarm": False, "mem_used": 85, "mem_limit": 100, "disk_free_alarm": False}
