@@ -4,7 +4,6 @@ It needs Python 3.8 or later and nothing else.
 """
 
 import csv
-import re
 from pathlib import Path
 from typing import Any, Dict, List, Mapping, Set
 
@@ -12,7 +11,9 @@ import alone
 import patroni_settings
 import wal
 from instance import say
+from libraries import PRELOADED
 from member import DATABASE, DISABLED
+from patroni_settings import OWN_FILES, SETTING
 
 PARAMETERS = (
     *("archive_mode", "archive_command", "archive_library", "archive_cleanup_command"),
@@ -21,11 +22,8 @@ PARAMETERS = (
 """Settings of PostgreSQL that lead to an archive or to another server. member.py sets its own."""
 OF_PATRONI = ("recovery_conf", "callbacks", "pre_promote", "before_stop", "create_replica_methods")
 """Keys below `postgresql` in Patroni's settings that run the operator's commands."""
-PRELOADED = "shared_preload_libraries"
 WORKERS = ("pg_cron", "pglogical", "spock")
 """Extensions that run jobs or subscriptions by themselves. Tables are readable without them."""
-FILES = ("postgresql.auto.conf", "postgresql.base.conf")
-SETTING = re.compile(r"\s*([\w.]+)\s*=?\s*(?:'((?:[^']|'')*)'|([^\s#]*))")
 
 FOUND = Path("subscriptions.csv")
 LIST = """COPY (SELECT s.oid, subname, datname, subenabled, subslotname
@@ -33,14 +31,26 @@ LIST = """COPY (SELECT s.oid, subname, datname, subenabled, subslotname
   TO '{}' (FORMAT csv)"""
 # All databases share this catalog, so it also reaches those that allow no connections.
 DISABLE = "UPDATE pg_subscription SET subenabled = false WHERE subenabled"
-DETACH = "UPDATE pg_subscription SET subenabled = false, subslotname = NULL"
+NO_CONNECTION = "sslmode=detached_by_restore"
+"""At the end of a connection string, this is valid syntax with which libpq connects nowhere."""
+DETACH = f"""UPDATE pg_subscription SET subenabled = false, subslotname = NULL,
+  subconninfo = subconninfo || CASE
+    WHEN subconninfo ~ '{NO_CONNECTION}$' THEN ''
+    WHEN subconninfo ~ '^postgres(ql)?://' THEN CASE
+      WHEN regexp_replace(subconninfo, '^[a-z]+://[^@/]*@', '') !~ '[?]' THEN '?'
+      WHEN subconninfo ~ '[?&]$' THEN '' ELSE '&' END || '{NO_CONNECTION}'
+    -- A last key without a value takes the next word for one.
+    WHEN subconninfo ~ '=[[:space:]]*$' OR right(subconninfo, 1) = chr(92)
+      THEN ' {NO_CONNECTION} {NO_CONNECTION}'
+    ELSE ' {NO_CONNECTION}' END"""
 
 
 def disable_subscriptions(is_copy: bool) -> None:
     """Disable all subscriptions, and mark those that were enabled for survey.py.
 
     A publisher sends each change of a slot once. A copy would take changes from its original, and
-    data that went back would miss some. A copy forgets the slots: DROP SUBSCRIPTION drops them.
+    data that went back would miss some. A copy forgets the slots, and cannot connect:
+    DROP SUBSCRIPTION would drop them, and also those of tables that were still being copied.
     """
     listing = LIST.format(str(FOUND.absolute()).replace("'", "''"))
     alone.execute((listing, DETACH if is_copy else DISABLE), exit_on_error="on")
@@ -69,7 +79,7 @@ def drop_settings() -> None:
     dropped: Set[str] = set()
     if settings := patroni_settings.saved(DATABASE):
         patroni_settings.save(DATABASE, _of_patroni(settings, dropped))
-    for file in (DATABASE / name for name in FILES):
+    for file in (DATABASE / name for name in OWN_FILES):
         if file.exists():
             lines = file.read_bytes().decode(errors="surrogateescape").split("\n")
             kept = "\n".join(_of_file(lines, dropped))

@@ -1,7 +1,9 @@
 """A restored PostgreSQL leaves the publishers and the archive of its original alone."""
 
 import json
+import re
 from collections.abc import Iterator
+from urllib.parse import quote
 
 import pytest
 
@@ -112,6 +114,36 @@ def test_only_a_copy_loses_the_settings_for_outside(original: Database, service:
     kept = {"parameters": {**parameters, "shared_preload_libraries": "auto_explain"}}
     of_copy = {"slots": settings["slots"], "postgresql": kept}
     assert json.loads(saved.read_text()) == (of_copy if is_copy else settings)
+
+
+def test_a_copy_cannot_drop_the_slot_of_a_table(original: Database, publisher: Server) -> None:
+    """Each table has a slot of its own while it is first copied."""
+    uri = f"postgresql://postgres:a?b@{quote(str(publisher.folder), safe='')}/postgres"
+    sources = (
+        *(publisher.connection, f"{publisher.connection} sslmode=disable password="),
+        *(uri, f"{uri}?sslmode=disable"),
+    )
+    for number, source in enumerate(sources):
+        original.sql(
+            f"CREATE SUBSCRIPTION s{number} CONNECTION '{source}' PUBLICATION p"
+            " WITH (enabled = false, create_slot = false)"
+        )
+    slots = original.sql(
+        "SELECT concat_ws('_', 'pg', srsubid, 'sync', srrelid, system_identifier)"
+        " FROM pg_subscription_rel, pg_control_system()"
+    )
+    for slot in slots.split():
+        publisher.sql(f"SELECT pg_create_logical_replication_slot('{slot}', 'pgoutput')")
+    original.back_up()
+    original.stop()
+
+    restore(original, "copy")
+
+    kept = original.sql("SELECT subconninfo FROM pg_subscription ORDER BY subname").splitlines()
+    for number in range(len(sources)):
+        original.sql(f"DROP SUBSCRIPTION s{number}")
+    assert publisher.sql("SELECT count(*) FROM pg_replication_slots") == str(len(sources))
+    assert [re.sub("[ ?&]sslmode=detached_by_restore", "", each) for each in kept] == [*sources]
 
 
 def test_no_worker_starts_beside_a_restore(original: Database) -> None:
