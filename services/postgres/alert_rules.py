@@ -21,21 +21,25 @@ from typing import (
     Sequence,
 )
 
+from serving import NO_TIMEOUTS
 from wal_rules import MOST_BEHIND
 
 LONGEST = 300
 MINUTE = 60.0
 ARCHIVE_SECONDS = 600.0
+CRASH_SECONDS = 30 * MINUTE
 OLD_AGE = 1_000_000_000  # half of the way to wraparound
 MOST_CONNECTIONS = 0.9
 PATRONICTL = "holdfast connect patronictl --"
 MEMBER_SLOT = re.compile(r"postgres_\d+")
 """Patroni keeps one for each member that runs, and drops the others."""
 
-STATE = """
-SET statement_timeout = 0; SET search_path = pg_catalog;
+STATE = f"""{NO_TIMEOUTS}
+SET search_path = pg_catalog;
 SELECT row_to_json(state) FROM (SELECT
   pg_is_in_recovery() AS standby,
+  extract(epoch FROM pg_postmaster_start_time()) AS started,
+  (SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer') AS checkpointer,
   CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END AS replay_paused,
   pg_last_wal_replay_lsn() - '0/0' AS replayed,
   (SELECT coalesce(latest_end_lsn - pg_last_wal_replay_lsn(), 0) FROM pg_stat_wal_receiver
@@ -67,9 +71,10 @@ SELECT row_to_json(state) FROM (SELECT
   ARRAY(SELECT name FROM pg_settings WHERE pending_restart ORDER BY name) AS pending,
   (SELECT json_object_agg(name, json_build_object('value', setting, 'source',
       CASE WHEN sourcefile LIKE '%postgresql.auto.conf' THEN 'ALTER SYSTEM' ELSE source END))
-    FROM pg_settings WHERE name IN ('archive_command', 'archive_mode', 'autovacuum_freeze_max_age',
-      'default_transaction_read_only', 'fsync', 'max_connections', 'reserved_connections',
-      'superuser_reserved_connections', 'synchronous_standby_names')) AS settings) state
+    FROM pg_settings WHERE name IN ('archive_command', 'archive_library', 'archive_mode',
+      'autovacuum_freeze_max_age', 'default_transaction_read_only', 'fsync', 'max_connections',
+      'recovery_min_apply_delay', 'reserved_connections', 'superuser_reserved_connections',
+      'synchronous_standby_names')) AS settings) state
 """
 """`behind` is null unless this member streams. The limit -2 marks a half dropped database."""
 
@@ -126,6 +131,39 @@ class Timer:
         alerts = list(found)
         self._since = {each.key: self._since.get(each.key, now) for each in alerts}
         return [each.text for each in alerts if now - self._since[each.key] >= each.grace]
+
+
+class Crashes:
+    """Remembers the recent crashes of PostgreSQL.
+
+    If one of its processes dies, the first one starts all others again, also the checkpointer.
+    """
+
+    def __init__(self) -> None:
+        self._last: Optional[Mapping[str, Any]] = None
+        self._times: List[float] = []
+
+    def add(self, now: float) -> None:
+        self._times = [*self._times[-1:], now]
+
+    def look(self, state: Mapping[str, Any], now: float) -> None:
+        """Take a result of STATE."""
+        if state["checkpointer"] is None:
+            return
+        last, self._last = self._last or state, state
+        if last["started"] == state["started"] and last["checkpointer"] != state["checkpointer"]:
+            self.add(now)
+
+    def alerts(self, member: Member, now: float) -> Iterator[Alert]:
+        if count := sum(now - each < CRASH_SECONDS for each in self._times):
+            yield Alert(
+                "crash",
+                0,
+                f"PostgreSQL has crashed {'once' if count == 1 else 'repeatedly'} in the last"
+                f" {CRASH_SECONDS / MINUTE:g} minutes, and dropped all its clients. See `holdfast"
+                f" logs {member.name}`. Signal 9 usually means a lack of memory: raise NODE_MEM, or"
+                " lower work_mem",
+            )
 
 
 def unknown(member: Member, cause: str) -> Alert:
@@ -204,7 +242,7 @@ def _setting(state: Mapping[str, Any], name: str) -> str:
 
 
 def _of_standby(member: Member, facts: Facts) -> Iterator[Alert]:
-    state, logs = facts.state, f"`holdfast logs {member.name}`"
+    state = facts.state
     if state["replay_paused"]:
         resume = _psql(member, "SELECT pg_wal_replay_resume()")
         text = f"WAL replay is paused, so this standby serves old data. Type {resume}"
@@ -212,7 +250,21 @@ def _of_standby(member: Member, facts: Facts) -> Iterator[Alert]:
     elif state["behind"] is None:
         # While it gets WAL from the archive, the position changes.
         yield Alert(("stream", state["replayed"]), MINUTE, _why_no_stream(member, facts))
-    elif state["behind"] > MOST_BEHIND:
+    else:
+        yield from _of_replay(member, state)
+
+
+def _of_replay(member: Member, state: Mapping[str, Any]) -> Iterator[Alert]:
+    logs = f"`holdfast logs {member.name}`"
+    if state["behind"] > 0 and _setting(state, "recovery_min_apply_delay") == "0":
+        yield Alert(
+            ("stuck", state["replayed"]),
+            MINUTE,
+            "WAL replay is stuck: this standby serves old data, and a failover to it would have to"
+            f" wait. Look for long queries on it, and for a disk that hangs. See {logs}. If it"
+            f" stays stuck, type `holdfast pod restart {member.name}`",
+        )
+    if state["behind"] > MOST_BEHIND:
         yield Alert(
             "behind",
             10 * MINUTE,
@@ -333,8 +385,9 @@ def _idle_slot(member: Member, slot: Mapping[str, Any], shared: Mapping[str, Any
 
 def _of_archive(member: Member, facts: Facts) -> Iterator[Alert]:
     state, waited = facts.state, facts.state["archive_wait"]
-    for name, wanted in (("archive_mode", "always"), ("archive_command", member.archive_command)):
-        if _setting(state, name) != wanted:
+    usual = {"archive_mode": "always", "archive_command": member.archive_command}
+    for name, wanted in {**usual, "archive_library": ""}.items():
+        if name in state["settings"] and _setting(state, name) != wanted:
             yield Alert(
                 "archive setting",
                 MINUTE,

@@ -49,6 +49,7 @@ from member import (
     psql_command,
     replay_lag,
 )
+from serving import NO_TIMEOUTS
 from wal_rules import Refused
 
 ARCHIVE_SECONDS = 600.0
@@ -60,10 +61,6 @@ WITH_WARNINGS = "options='-c client_min_messages=warning -c lc_messages=C'"
 LAST_WRITE = "last completed transaction was at log time"
 LAST_RECORD = "redo done at"
 LOG_ENDS = "recovery ended before configured recovery target was reached"
-NO_IDLE_LIMIT = (
-    "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout'"
-)
-"""PostgreSQL 13 lacks that setting."""
 WAL_IS_GONE = re.compile(r"WAL segment \w+ has already been removed|could not find (any )?WAL file")
 TOO_EARLY = "requested recovery stop point is before consistent recovery point"
 
@@ -151,7 +148,7 @@ def keeping_wal() -> Iterator[None]:
     with subprocess.Popen(psql_command(here()), stdin=pipe, stdout=pipe, text=True) as session:
         assert session.stdin is not None
         assert session.stdout is not None
-        session.stdin.write(f"{NO_IDLE_LIMIT} \\g /dev/null\n{slot}")
+        session.stdin.write(f"{NO_TIMEOUTS}{slot}")
         session.stdin.flush()
         if not session.stdout.readline():
             sys.exit("no replication slot could be made for the backup")

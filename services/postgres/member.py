@@ -22,6 +22,7 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import (
     Any,
@@ -61,6 +62,9 @@ DAMAGED = Path("data/damaged")
 DISABLED = DATABASE / "holdfast_disabled"
 """Has an empty file for each subscription that a restore has disabled, named by its oid. Standbys
 copy it with the database. survey.py removes a file when its subscription is enabled or dropped."""
+FAILED = Path("failed")
+"""Has an empty file for each adopted process that has failed, named by its id. survey.py looks for
+PostgreSQL among them, and removes them."""
 WARNINGS = Path("warnings")
 """Written by survey.py, and printed by the health check."""
 SURVEY = ("sh", "-c", 'sleep 5; exec "$0" survey.py', sys.executable)
@@ -90,7 +94,7 @@ def program(name: str) -> str:
 def psql(connection: str, sql: str, timeout: Optional[float] = None) -> str:
     """Run statements and return their result. Raises SubprocessError."""
     command, pipe = psql_command(connection), subprocess.PIPE
-    sql = f"SET statement_timeout = 0;\n{sql}"  # the operator's is for clients
+    sql = serving.NO_TIMEOUTS + sql
     done = subprocess.run(command, input=sql, stdout=pipe, text=True, check=True, timeout=timeout)
     return done.stdout.strip()
 
@@ -174,6 +178,10 @@ def run() -> NoReturn:
             if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # `stop` has run
                 stop_postgres()
             sys.exit(1 if status else 0)
+        if status and ended not in (watching, surveying, electing):
+            with suppress(OSError):  # a full disk must not end Patroni
+                FAILED.mkdir(exist_ok=True)
+                (FAILED / str(ended)).touch()
         if ended == watching:
             watching = start(sys.executable, __file__, "watch")
         if ended == surveying:

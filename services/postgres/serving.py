@@ -13,6 +13,11 @@ OLDEST = 2**31 - 40_000_000
 """At this age of a transaction ID PostgreSQL warns. It refuses writes 37 million IDs later."""
 FULL = "too many clients: {} connections are taken. Close some, or raise MAX_CONNECTIONS"
 
+NO_TIMEOUTS = """SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings
+  WHERE name IN ('statement_timeout', 'transaction_timeout', 'idle_session_timeout') \\g /dev/null
+"""
+"""Begins a script for psql: the operator's timeouts are for clients. Older versions lack some."""
+
 STATE = """
 SELECT row_to_json(state) FROM (SELECT
   pg_is_in_recovery() AS standby,

@@ -22,8 +22,19 @@ import instance
 import patroni_settings
 import wal
 import wal_rules
-from alert_rules import Alert, Facts, Leader, Member, Timer
-from member import DAMAGED, DATABASE, DISABLED, WARNINGS, ask_patroni, here, leader, psql_command
+from alert_rules import Alert, Crashes, Facts, Leader, Member, Timer
+from member import (
+    DAMAGED,
+    DATABASE,
+    DISABLED,
+    FAILED,
+    WARNINGS,
+    ask_patroni,
+    here,
+    leader,
+    psql_command,
+)
+from serving import NO_TIMEOUTS
 
 ROUND_SECONDS = 10.0
 ASK_SECONDS = 15.0
@@ -55,7 +66,7 @@ def ask(connection: str, sql: str) -> Any:
 def ask_leader() -> Optional[Leader]:
     """Return None if none answers."""
     try:
-        current, first = ask(leader(), LEADER)
+        current, first = ask(leader(), NO_TIMEOUTS + LEADER)
     except OSError:
         return None
     number = wal_rules.segment_named(current[:8] + first).number
@@ -87,6 +98,8 @@ class Survey:
 
     def __init__(self, member: Member) -> None:
         self._member, self._timer = member, Timer()
+        self._crashes = Crashes()
+        self._server = ""  # the process id of the PostgreSQL that has last answered
         self._has_replicated = False
         self._of_patroni: List[Alert] = []
         self._of_postgres: List[Alert] = []
@@ -97,13 +110,15 @@ class Survey:
         try:
             if damage := noted(DAMAGED):
                 found.append(alert_rules.damaged(self._member, f"a backup has found that {damage}"))
-            self._ask()
+            self._count_failed(now)
+            self._ask(now)
         except Exception as error:  # noqa: BLE001 - whatever it is, it becomes a warning
             if not isinstance(error, OSError):
                 traceback.print_exc()
             found.append(alert_rules.unknown(self._member, str(error) or repr(error)))
             self._of_postgres = self._already_told(self._of_postgres)
-        everything = (*found, *self._of_patroni, *self._of_postgres)
+        crashes = self._crashes.alerts(self._member, now)
+        everything = (*found, *self._of_patroni, *self._of_postgres, *crashes)
         self._told = self._timer.due(everything, now)
         return self._told
 
@@ -111,7 +126,14 @@ class Survey:
         """Return those that stay without an answer: no grace time runs out meanwhile."""
         return [each for each in alerts if each.text in self._told]
 
-    def _ask(self) -> None:
+    def _count_failed(self, now: float) -> None:
+        """Count it as a crash if the whole server has failed, so that Patroni must start it."""
+        for mark in FAILED.glob("*"):
+            mark.unlink()
+            if mark.name == self._server:
+                self._crashes.add(now)
+
+    def _ask(self, now: float) -> None:
         try:
             status, shared = ask_patroni("patroni"), patroni_settings.saved(DATABASE)
         except OSError:
@@ -123,6 +145,8 @@ class Survey:
             self._of_postgres = []
             return
         state = ask(here(), alert_rules.STATE)
+        self._crashes.look(state, now)
+        self._server = noted(DATABASE / "postmaster.pid").partition("\n")[0] or self._server
         streams = state["behind"] is not None
         self._has_replicated |= streams or alert_rules.has_synchronous(state)
         facts = Facts(

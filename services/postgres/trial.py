@@ -14,6 +14,7 @@ import alone
 from backups import ON_TRIAL, as_owner
 from instance import say
 from member import DATABASE, psql_command
+from serving import NO_TIMEOUTS
 
 SESSION = (
     "-c statement_timeout=0 -c lock_timeout=0 -c default_transaction_read_only=off -c jit=off"
@@ -25,9 +26,22 @@ DATABASES = "SELECT json_agg(datname) FROM pg_database WHERE datallowconn AND da
 """The limit -2 marks a half dropped database."""
 
 READ = r"""
-SELECT format('COPY %s TO STDOUT', CASE relkind WHEN 'r' THEN oid::regclass::text
-    ELSE format('(TABLE %s)', oid::regclass) END)
-  FROM pg_class WHERE relkind IN ('r', 'm') AND relispopulated AND relpersistence = 'p' \gexec
+WITH RECURSIVE part (whole, part) AS (
+  SELECT oid, unnest(ARRAY[typelem, typbasetype]) FROM pg_type
+  UNION SELECT type.oid, atttypid FROM pg_type type JOIN pg_attribute ON attrelid = typrelid
+  UNION SELECT rngtypid, rngsubtype FROM pg_range
+  UNION SELECT objid, refobjid FROM pg_depend
+    WHERE classid = 'pg_type'::regclass AND refclassid = classid
+), only_text (type) AS (
+  SELECT oid FROM pg_type WHERE typsend::oid = 0 OR oid = 'anyarray'::regtype
+  UNION SELECT whole FROM part JOIN only_text ON part = type
+)
+SELECT format($$COPY (SELECT %s FROM ONLY %s) TO '/dev/null' (FORMAT binary)$$,
+    (SELECT string_agg(format(CASE WHEN atttypid IN (TABLE only_text) THEN 'concat(%I)'
+        ELSE '%I' END, attname), ', ') FROM pg_attribute
+      WHERE attrelid = class.oid AND attnum > 0 AND NOT attisdropped AND attgenerated <> 'v'),
+    oid::regclass)
+  FROM pg_class class WHERE relkind IN ('r', 'm') AND relispopulated AND relpersistence = 'p' \gexec
 SELECT 'CREATE EXTENSION IF NOT EXISTS amcheck SCHEMA pg_catalog'
   FROM pg_available_extensions WHERE name = 'amcheck' \gexec
 SELECT format('SELECT %s.bt_index_check(%s::regclass)', extnamespace::regnamespace, class.oid)
@@ -35,7 +49,8 @@ SELECT format('SELECT %s.bt_index_check(%s::regclass)', extnamespace::regnamespa
   WHERE extname = 'amcheck' AND relkind = 'i' AND relpersistence = 'p' AND indisvalid
     AND indisready AND relam = (SELECT oid FROM pg_am WHERE amname = 'btree') \gexec
 """
-"""Prints each row, for which PostgreSQL needs long values and the libraries of extensions, too.
+"""Copies each row, for which PostgreSQL needs long values and the libraries of extensions, too.
+Text takes much more memory, so it is only for types that have, or contain one with, no binary form.
 Then checks each B-tree index. Each has its own transaction, so that few locks are needed."""
 
 
@@ -45,7 +60,7 @@ def ask(database: str, sql: str, output: int) -> str:
     connection = f"host=/proc/self/cwd/{DATABASE} port={alone.PORT} user=patroni"
     done = subprocess.run(
         psql_command(connection),
-        input=sql,
+        input=NO_TIMEOUTS + sql,
         stdout=output,
         stderr=subprocess.PIPE,
         errors="surrogateescape",

@@ -535,6 +535,9 @@ def test_a_test_restore_reads_all(fresh: Database, relation: str) -> None:
         "CREATE TABLE long (number int PRIMARY KEY, value text);"
         " ALTER TABLE long ALTER value SET STORAGE EXTERNAL;"
         " INSERT INTO long SELECT generate_series(1, 3), repeat('x', 9000);"
+        " CREATE DOMAIN rights AS aclitem[]; CREATE TYPE pair AS (n int, r rights);"
+        " CREATE TABLE no_binary AS SELECT ARRAY[(1, '{=r/postgres}')::pair] AS \"a %b\";"
+        " CREATE TABLE no_columns AS SELECT; ANALYZE;"
         " CREATE UNLOGGED TABLE lost (number int PRIMARY KEY);"
         " CREATE MATERIALIZED VIEW filled AS SELECT 1;"
         " CREATE MATERIALIZED VIEW unfilled AS SELECT 1 WITH NO DATA"
@@ -554,6 +557,19 @@ def test_a_test_restore_reads_all(fresh: Database, relation: str) -> None:
     else:
         fresh.run("/usr/bin/python3", "trial.py")
     assert not (fresh.data / "postmaster.pid").exists()
+
+
+@pytest.mark.slow
+def test_a_test_restore_reads_a_long_value_in_little_memory(fresh: Database) -> None:
+    fresh.sql("CREATE ROLE patroni SUPERUSER LOGIN")
+    fresh.sql("CREATE TABLE t AS SELECT repeat('x', 50 << 20)::bytea, '=r/postgres'::aclitem")
+    if fresh.sql("SELECT name FROM pg_settings WHERE name = 'transaction_timeout'"):
+        fresh.sql("ALTER ROLE patroni SET transaction_timeout = 50")
+    fresh.stop()
+    fresh.variables = {"RESTORE_TRIAL": "true"}
+    peak = "resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10"
+    told = fresh.python(f"import resource, trial; trial.main(); print({peak})")
+    assert int(told.split()[-1]) < 210
 
 
 @pytest.mark.slow

@@ -3,6 +3,7 @@
 import itertools
 import os
 import re
+import signal
 import subprocess
 import time
 from contextlib import ExitStack, suppress
@@ -21,19 +22,22 @@ SETTINGS = {
     **{"archive_command": "archive it", "archive_mode": "always", "fsync": "on"},
     **{"autovacuum_freeze_max_age": "200000000", "default_transaction_read_only": "off"},
     **{"max_connections": "100", "superuser_reserved_connections": "3"},
-    "synchronous_standby_names": "postgres-2",
+    **{"synchronous_standby_names": "postgres-2", "recovery_min_apply_delay": "0"},
 }
 LEADS = {
     **{"standby": False, "replay_paused": None, "replayed": None, "behind": None},
     **{"standbys": ["sync", "async"], "archive_wait": 3, "archive_fails": None, "idle_slots": []},
     **{"oldest": {"name": "shop", "age": 250_000_000}, "prepared": None, "idler": None},
     **{"clients": 87, "damaged": None, "pending": [], "disabled": []},
+    **{"started": 1.5, "checkpointer": 7},
 }
 FOLLOWS = {"standby": True, "replay_paused": False, "replayed": 500, "behind": 0, "standbys": []}
 ALONE = FOLLOWS | {"behind": None}
+DELAYED = {"recovery_min_apply_delay": "90000"}
 SHARED = {"synchronous_mode": True, "slots": {"kept": {}}}
 LONGEST = 300
 HOUR = 3600
+PROCESS = "SELECT pid FROM pg_stat_activity WHERE backend_type = '{}'"
 
 
 def facts(state=(), settings=(), source="configuration file", patroni=(), **more):
@@ -55,7 +59,8 @@ def restored(name, has_slot, **more):
     "normal",
     [
         facts(),
-        facts(FOLLOWS),
+        facts(FOLLOWS, {"archive_library": ""}),
+        facts(FOLLOWS | {"behind": 1}, DELAYED),
         facts({"standbys": []}, {"synchronous_standby_names": "*"}, has_replicated=False),
         facts({"standbys": ["async"]}, {"synchronous_standby_names": ""})._replace(shared={}),
         facts({"archive_wait": None, "archive_fails": True}),
@@ -64,7 +69,7 @@ def restored(name, has_slot, **more):
         facts({"oldest": {"name": "a", "age": 15e8}}, {"autovacuum_freeze_max_age": "1500000000"}),
         restored("orders", True, state=FOLLOWS),
     ],
-    ids=range(9),
+    ids=range(10),
 )
 def test_what_is_normal_has_no_warning(normal):
     assert list(of_postgres(MEMBER, normal)) == []
@@ -77,7 +82,9 @@ def test_what_is_normal_has_no_warning(normal):
         (facts(FOLLOWS | {"archive_wait": 601}), 60, "ten minutes behind"),
         (facts(settings={"archive_command": "true"}), 60, "--pg archive_command=null"),
         (facts(FOLLOWS | {"replay_paused": True}), 30, "pg_wal_replay_resume"),
-        (facts(FOLLOWS | {"behind": 17 << 20}), 600, "over 16 MB behind"),
+        (facts(settings={"archive_library": "other"}), 60, "--pg archive_library=null"),
+        (facts(FOLLOWS | {"behind": 1}), 60, "replay is stuck.*pod restart postgres-1"),
+        (facts(FOLLOWS | {"behind": 17 << 20}, DELAYED), 600, "over 16 MB behind"),
         (facts(ALONE), 60, "no leader answers"),
         (facts(ALONE, leader=Leader(1, 501)), 60, "no longer has.*pod replace postgres-1"),
         (facts(ALONE, patroni={"timeline": 2}, leader=Leader(3, 0)), 60, "timeline 2.* on 3"),
@@ -127,6 +134,14 @@ def test_a_standby_that_catches_up_from_the_archive_has_no_warning():
         assert timer.due(found, second) == []
 
 
+def test_slow_replay_is_not_stuck():
+    timer = Timer()
+    for second in range(0, 700, 100):
+        slow = facts(FOLLOWS | {"replayed": second, "behind": 17 << 20})
+        told = timer.due(of_postgres(MEMBER, slow), second)
+        assert ["16 MB behind" in each for each in told] == [True] * (second == 600)
+
+
 def test_patroni_is_paused_or_lacks_zookeeper():
     timer = Timer()
 
@@ -165,6 +180,31 @@ def test_without_an_answer_warnings_stay_and_that_is_told(alerts, monkeypatch, f
     assert re.search("not known.*no answer", unknown)
     monkeypatch.setattr(alerts, "ask", lambda *_: facts().state)
     assert survey.warnings(140) == []
+
+
+def test_a_crash_is_told_for_half_an_hour(alerts, monkeypatch):
+    survey = alerts.Survey(MEMBER)
+
+    def told(now, started, checkpointer):
+        state = facts({"started": started, "checkpointer": checkpointer}).state
+        monkeypatch.setattr(alerts, "ask", lambda *_: state)
+        return " ".join(survey.warnings(now))
+
+    assert told(0, 1, None) == told(10, 1, 7) == told(20, 2, 8) == "", "a restart is no crash"
+    assert "crashed once" in told(30, 2, 9)
+    assert "crashed repeatedly" in told(40, 2, 10)
+    assert len(told(50, 3, 11)) in range(1, LONGEST)
+    assert "crashed once" in told(1839, 3, 11)
+    alerts.DATABASE.mkdir()
+    (alerts.DATABASE / "postmaster.pid").write_text("50\ndata\n")
+    assert told(1840, 3, 11) == ""
+
+    alerts.FAILED.mkdir()
+    (alerts.FAILED / "51").touch()
+    assert told(1850, 3, 11) == "", "that was another process"
+    (alerts.FAILED / "50").touch()
+    assert "crashed once" in told(1860, 4, 12)
+    assert "crashed once" in told(1870, 4, 12)
 
 
 def test_a_member_that_copies_the_leader_warns_only_of_what_a_backup_found(alerts, monkeypatch):
@@ -309,6 +349,23 @@ def test_a_restored_subscription_is_told_until_it_is_enabled_or_dropped(alerts, 
 
 
 @pytest.mark.slow
+def test_a_killed_process_is_a_crash_and_a_restart_is_not(alerts, monkeypatch):
+    def crashes():
+        return [each for each in survey.warnings(0) if "crashed" in each]
+
+    with running() as server:
+        survey = Watched(alerts, monkeypatch, server).survey
+        assert not crashes()
+        server.stop()
+        server.start()
+        assert not crashes()
+        with psycopg.connect(server.connection) as client:
+            os.kill(client.info.backend_pid, signal.SIGKILL)
+            client.close()
+        wait_until("the crash is told", crashes)
+
+
+@pytest.mark.slow
 def test_with_a_standby(alerts, monkeypatch):
     with running() as server:
         server.run("pg_basebackup", "-d", server.connection, "-NRcfast", "-D", "second/data")
@@ -320,6 +377,15 @@ def test_with_a_standby(alerts, monkeypatch):
             watched.wait_well()
             standby.sql("SELECT pg_wal_replay_pause()")
             watched.obey("replay is paused")
+
+            replayer = int(standby.sql(PROCESS.format("startup")))
+            os.kill(replayer, signal.SIGSTOP)
+            try:
+                server.sql("CREATE TABLE t ()")
+                watched.wait_for("replay is stuck")
+            finally:
+                os.kill(replayer, signal.SIGCONT)
+            watched.wait_well()
 
             standby.stop()
             for _ in range(2):

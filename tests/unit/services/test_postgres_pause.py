@@ -1,5 +1,6 @@
 """A pause of Patroni is named, is not restored, and does not hold up a stop."""
 
+import itertools
 import json
 import os
 import sys
@@ -53,6 +54,21 @@ def test_a_pause_ends_with_its_records(member, monkeypatch, restored, records_fi
         member.run()
     limited = {"postgresql": {"parameters": {"max_connections": 30}}}
     assert json.loads(saved.read_text()) == {"ttl": 20} | ({"pause": True} if stays else limited)
+
+
+def test_adopted_processes_that_fail_are_noted(member, monkeypatch):
+    started = itertools.count(1)  # Patroni is the first
+    ends = iter([(50, 9), (51, 0), (2, 9), (52, 256), (1, 0)])
+    for step in ("become_user", "write_settings"):
+        monkeypatch.setattr(member, step, lambda: None)
+    monkeypatch.setattr(member, "PR_SET_CHILD_SUBREAPER", -1)  # not for the process of the tests
+    monkeypatch.setattr(member, "start", lambda *_: next(started))
+    monkeypatch.setattr(member, "stop_postgres", lambda: None)
+    monkeypatch.setattr(member.signal, "signal", lambda *_: None)
+    monkeypatch.setattr(member.os, "wait", lambda: next(ends))
+    with pytest.raises(SystemExit):
+        member.run()
+    assert sorted(os.listdir(member.FAILED)) == ["50", "52"]
 
 
 def test_a_server_that_patroni_has_left_is_stopped(member):
