@@ -18,19 +18,20 @@ from holdfast_executor.contract import MAX_NOTES, NOTE_SECONDS, masking, notes_o
 from holdfast_executor.process import SpawnError, spawn
 from holdfast_executor.reactor import READ, Reactor
 from holdfast_executor.safe_files import open_own
+from holdfast_executor.stack_traces import without_frames
 
 FILE_LIMIT = 10 * 1024 * 1024
 """Maximum bytes of a file before it is rotated."""
 READ_SIZE = 64 * 1024
 TAIL_SIZE = 8192
+TRACE_SIZE = 256 * 1024
+"""The cause of a crash is found before a stack trace of this size. Go prints all goroutines."""
 MOST_LINES = 20
 LONGEST_LINE = 240
 
-_FATAL = re.compile(r"\b(FATAL|PANIC|CRITICAL|Fatal|fatal|panic)\b")
+_FATAL = re.compile(r"\b(FATAL|PANIC|CRITICAL|Fatal|fatal|panic|panicked)\b")
 _ERROR = re.compile(r"\b(ERROR|[Ee]rror|\w+(Error|Exception)|Caused by)\b")
 _REFUSED = re.compile(r"\b([Ff]ailed|[Dd]enied|[Rr]efused|[Ii]nvalid|[Cc]annot)\b")
-_FRAME = re.compile(r"at \S+\(|File \"|\.\.\. \d+ more|goroutine \d+ ")
-"""Lines of a stack trace in Java, Python and Go."""
 _SANDBOX = re.compile(r"/\S{1,300}/runs/[0-9a-f-]{36}/")
 """The path of a sandbox, which can be as long as a whole message."""
 
@@ -192,7 +193,7 @@ class Pump:
     ) -> None:
         self._reactor = reactor
         self._write = write
-        self._tail = b""
+        self._tail = bytearray()
         self._read_end, self.write_end = ends or os.pipe()
         os.set_blocking(self._read_end, False)
         self._open = True
@@ -229,7 +230,7 @@ class Pump:
 
     def telling_line(self) -> str:
         """Return what the last lines say about a failure, in one line; empty without any text."""
-        return telling_line(self._tail)
+        return telling_line(bytes(self._tail))
 
     def _on_readable(self) -> None:
         self._take()
@@ -242,7 +243,8 @@ class Pump:
         if not data:
             self._close()
             return False
-        self._tail = (self._tail + data)[-TAIL_SIZE:]
+        self._tail += data
+        del self._tail[:-TRACE_SIZE]
         if self._write is not None:
             self._write(data)
         return True
@@ -258,12 +260,13 @@ def telling_line(data: bytes) -> str:
     """Return what the end of an output says about a failure, in one line; empty without any text.
 
     That is the last line. If an earlier line is marked as an error, all from there on, as far as it
-    fits: servers often write more after the line with the cause. Secrets are masked before
-    anything is cut.
+    fits: servers often write more after the line with the cause. The frames of stack traces do not
+    count. Secrets are masked before a line is shortened.
     """
-    text = _SANDBOX.sub("", masking.known.output(data.decode("utf-8", "replace")))
-    written = [line.strip() for line in text.splitlines() if line.strip()][-MOST_LINES:]
-    lines = [line for line in written if not _FRAME.match(line)] or written
+    written = data[-TRACE_SIZE:].decode("utf-8", "replace")
+    text = "\n".join(without_frames(written.split("\n"))) or written
+    text = _SANDBOX.sub("", masking.known.output(text[-TAIL_SIZE:]))
+    lines = [line.strip() for line in text.splitlines() if line.strip()][-MOST_LINES:]
     for marks in (_FATAL, _ERROR, _REFUSED):
         marked = [number for number, line in enumerate(lines) if marks.search(line)]
         if marked:

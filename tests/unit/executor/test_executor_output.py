@@ -146,6 +146,71 @@ def test_the_line_that_is_marked_as_an_error_is_told(output: str, told: str | No
     assert "ERROR: disk full" in line if told is None else line == told
 
 
+GO_FRAMES = (
+    "panic({0xe1c0a0, 0xc0001})\n\truntime/panic.go:890 +0x262\n"
+    "go.uber.org/zap.(*Logger).Panic(0xc0?, {0x10, 0x2a})\n\tzap/logger.go:258 +0x59\n"
+    "main.f(...)\n\tmain.go:9\ncreated by main.main in goroutine 1\n\tmain.go:28 +0x17\n"
+)
+GO_LOG = (
+    '{"level":"panic","ts":"12:46","msg":"failed to recover","error":"no snapshot file",'
+    '"stacktrace":"' + "etcd/server.(*S).New\\n\\tetcd/server.go:473\\n" * 300 + '"}\n'
+)
+JAVA_FRAMES = "\tat java.base/a.Error.run(Error.java:1) ~[a.jar:1]\n" * 300
+CRASHES = {
+    "go panic": (
+        f"panic: no leader\n\ngoroutine 1 [running]:\n{GO_FRAMES * 9}",
+        "panic: no leader",
+    ),
+    "go fatal error": (
+        "fatal error: concurrent map writes\n"
+        + f"\ngoroutine 7 [select]:\n{GO_FRAMES}" * 500
+        + "rax    0x0\nrflags 0x286\n",
+        "fatal error: concurrent map writes",
+    ),
+    "go log": (GO_LOG, "panic: failed to recover: no snapshot file"),
+    "go log and panic": (
+        f"{GO_LOG}panic: failed to recover\n\ngoroutine 1 [running]:\n{GO_FRAMES}",
+        "panic: failed to recover: no snapshot file",
+    ),
+    "java": (
+        f"a.StartException: no start\n{JAVA_FRAMES}Caused by: a.BindException: in use\n"
+        f"{JAVA_FRAMES}\tSuppressed: a.IOException: closed\n\t... 3 common frames omitted\n",
+        "Caused by: a.BindException: in use",
+    ),
+    "java log": (
+        '{"message":"no start","level":"ERROR","stack_trace":"a.BindException: in use\\n'
+        '\\tat a.B(B.java:1)"}',
+        "ERROR: no start: a.BindException: in use",
+    ),
+    "python": (
+        'Traceback (most recent call last):\n  File "a.py", line 1, in f\n'
+        "    log.fatal(port())\n              ^^^^^^\nKeyError: 'PORT'\n",
+        "KeyError: 'PORT'",
+    ),
+    "rust": (
+        "thread 'main' panicked at src/main.rs:2:5:\nno config\nstack backtrace:\n"
+        + "   0: core::panic::run\n             at /rustc/library/panic.rs:142:14\n" * 30
+        + "note: Some details are omitted, run with `RUST_BACKTRACE=full` for more.\n",
+        "thread 'main' panicked at src/main.rs:2:5: / no config",
+    ),
+    "only frames": ("\tat a.B(B.java:1)\n", "at a.B(B.java:1)"),
+    "broken json": ('{"stack": [', '{"stack": ['),
+    "json without a trace": ('{"msg":"stack"}', '{"msg":"stack"}'),
+}
+
+
+@pytest.mark.parametrize("kind", CRASHES)
+def test_the_cause_of_a_crash_is_told_and_not_its_stack_trace(kind: str) -> None:
+    output, cause = CRASHES[kind]
+    pump = Pump(Reactor(), None)
+    for line in output.splitlines(keepends=True):
+        os.write(pump.write_end, line.encode())
+        pump._take()
+    pump.started()
+    pump.finish()
+    assert pump.telling_line() == cause
+
+
 def test_without_output_nothing_is_told() -> None:
     pump = Pump(Reactor(), None)
     pump.started()
