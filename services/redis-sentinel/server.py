@@ -37,6 +37,7 @@ from redis_client import (
     client,
     entries,
     name_of,
+    replicas_of,
     replication,
     sentinel,
     server,
@@ -217,8 +218,26 @@ def require_ready() -> None:
             instance.fail(why_no_link(found))
         server(instance.HOST, "config", "set", "replica-priority", PROMOTABLE)
     if instance.HOST not in known_healthy(instance.HOST):
-        instance.fail("its Sentinel does not see it as healthy")
+        instance.fail(disagreement(found) or "its Sentinel does not see it as healthy")
     require_quorum()
+
+
+def disagreement(told: Mapping[str, str]) -> str:
+    """Return how its Sentinel and another one differ about the leader; "" if they do not.
+
+    Only instances that its server is connected to are asked: others may not answer in time.
+    """
+    is_replica = told["role"] == "slave"
+    linked = [told["master_host"]] if is_replica else [each["ip"] for each in replicas_of(told)]
+    own = leader_by(instance.HOST).host
+    for other in leaders(linked):
+        if other.host != own:
+            return (
+                f"the Sentinels disagree about the leader: its own names {name_of(own)}, that of"
+                f" {name_of(other.told_by)} names {name_of(other.host)}. If this lasts, restart"
+                ' nothing, and follow "Sentinels that disagree" in the README of redis-sentinel'
+            )
+    return ""
 
 
 def why_no_link(told: Mapping[str, str]) -> str:

@@ -220,6 +220,32 @@ def test_faults_of_servers_that_serve_are_found_and_none_leads_in_a_circle(serve
     assert servers.leading() == []
 
 
+def test_sentinels_that_disagree_are_named_and_the_remedy_of_the_readme_helps(servers):
+    def monitor(index, leader):
+        for order in (
+            "remove redis",
+            f"monitor redis {servers.hosts[leader]} {servers.ports[0]} 2",
+            "set redis auth-pass first",
+            "set redis down-after-milliseconds 3000 failover-timeout 30000",
+        ):
+            servers.ask(index, "sentinel", *order.split(), port=1)
+
+    for index in (1, 2):
+        monitor(index, index)
+    for index in (1, 2):
+        said = servers.says(index, f"its own names redis-{index}, that of redis-0 names redis-0.")
+        assert len(said) <= LONGEST_LINE
+    heading = said.split('"')[1]
+    assert f"### {heading}\n" in (SERVICES / "redis-sentinel/README.md").read_text()
+
+    for index in (1, 2):
+        monitor(index, 0)
+    for index in range(3):
+        servers.says(index, "ready")
+    assert servers.leading() == [0]
+    write(servers, "later", [1, 2])
+
+
 def test_a_replica_backs_up_only_with_all_writes_of_the_leader(servers):
     def run(command):
         process = servers.spawn(
