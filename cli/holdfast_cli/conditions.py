@@ -38,12 +38,32 @@ def coloured(text: str, word: str) -> str:
 
 def show(body: Body, *, all_of_them: bool = False) -> None:
     """Print the conditions, and then the notes that are none."""
-    for line in lines(body, most=None if all_of_them else SHOWN_OF_A_CODE):
+    for line in lines(without_repeats(body), most=None if all_of_them else SHOWN_OF_A_CODE):
         click.echo(line)
     told = {each["text"] for each in body.get("conditions", ())}
     for note in body.get("notes", ()):
         if note not in told:
             click.echo(f"\n{note}")
+
+
+def without_repeats(body: Body) -> Body:
+    """Return the answer with each reason once.
+
+    `too-many-down` of an only instance quotes that instance's own condition, because an alert may
+    show it alone. In a list, the quoted one refers to it instead.
+    """
+    quoting: list[Body] = []
+    found = []
+    for each in body.get("conditions", ()):
+        is_quoted = any(
+            other["service"] == each["service"] and other["text"].endswith(f": {each['text']}")
+            for other in quoting
+        )
+        text = f"{each['instance']}: see too-many-down above" if is_quoted else each["text"]
+        found.append({**each, "text": text})
+        if each["code"] == "too-many-down":
+            quoting.append(each)
+    return {**body, "conditions": found}
 
 
 def lines(

@@ -106,6 +106,15 @@ def _refuse_silence(losses: dict[str, dict[str, Any]], agreed: Collection[str]) 
         raise Refused(f"{told} Nothing was changed. Wait for its agent, or confirm with {options}.")
 
 
+def _without_own_advice(body: dict[str, Any]) -> dict[str, Any]:
+    """Return the answer with conditions that do not tell the operator to type this command."""
+    found = [
+        {**each, "command": ""} if each["command"] == "holdfast recover" else each
+        for each in body.get("conditions", ())
+    ]
+    return {**body, "conditions": found}
+
+
 def _show(body: dict[str, Any]) -> None:
     if body["status"] == "uninstalling":
         click.echo(
@@ -125,13 +134,15 @@ def _show(body: dict[str, Any]) -> None:
     if body["waiting"]:
         if body["actions"]:
             click.echo()
-        click.echo("These wait, or are retried by themselves. For more of the reason, type")
+        click.echo("There is no command to propose for these. For more of the reason, type")
         click.echo("`holdfast explain POD`, `holdfast logs POD` or `holdfast plan show PLAN`.")
         waiting = (
             (each["kind"], each["name"], output.status(each["state"]), each["reason"] or "-")
             for each in body["waiting"]
         )
         output.show_table(("kind", "name", "state", "reason"), waiting)
+        if "readiness-lost" in body.get("counts", ()):
+            click.echo("A failing readiness check restarts nothing. Fix the cause that it names.")
     elif not body["actions"] and body["status"] in _WELL and conditions.exit_code(body):
         click.echo(f"{body['summary']}, but no command of `recover` helps with that.")
     elif not body["actions"] and body["status"] in _WELL:
@@ -143,7 +154,7 @@ def _show(body: dict[str, Any]) -> None:
             else "No command is needed"
         )
         click.echo(f"{how}. The service is {body['status']}: {body['message']}.")
-    conditions.show(body)
+    conditions.show(_without_own_advice(body))
     told = {each["text"] for each in body.get("conditions", ())}
     for text in (each for each in body.get("restores", ()) if each not in told):
         click.echo()

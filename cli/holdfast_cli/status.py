@@ -128,6 +128,7 @@ def screen(body: Body) -> Iterator[str]:
 def _conditions(body: Body) -> Iterator[str]:
     """Yield all if they fit. Otherwise yield one subject of each code, since a milder one may be
     the cause of the worst, and only name the codes for which there is no room."""
+    body = conditions.without_repeats(body)
     whole = list(conditions.lines(body, conditions.SHOWN_OF_A_CODE, WIDTH, TEXT_LINES))
     if len(whole) <= CONDITION_LINES:
         yield from whole

@@ -84,6 +84,40 @@ def test_a_notification_does_not_call_an_instance_down_that_runs(stage):
     assert "quorum" not in worst.data
 
 
+def test_the_fault_of_an_only_instance_is_printed_once(stage, operator):
+    stage.install(pod={"count": 1}, task=READINESS_CHECK)
+    stage.agent().lag(stage.task(), True)
+    stage.until(lambda: Code.READINESS_LOST in stage.codes())
+    for command in ("status", "conditions", "explain", "recover"):
+        said = " ".join(operator.run(f"holdfast {command}").output.split())
+        assert said.count("it lags") == 1
+        assert "ERROR too-many-down" in said
+        assert "WARNING readiness-lost" in said
+        assert "db-0: see too-many-down above" in said
+
+
+def test_instances_that_are_no_longer_ready_lead_to_their_logs(stage, operator):
+    stage.install(task=READINESS_CHECK)
+    for name in ("db-0", "db-1"):
+        stage.agent(name).lag(stage.task(name), True)
+    stage.until(lambda: Code.TOO_MANY_DOWN in stage.codes())
+    assert stage.conditions()[0].command == "holdfast logs db-0"
+    said = operator.run("holdfast recover").output
+    assert "A failing readiness check restarts nothing." in said
+    assert "retried" not in said
+
+
+def test_recover_does_not_advise_itself(stage, operator):
+    stage.install()
+    for name in ("db-0", "db-1"):
+        stage.agent(name).cut_off()
+    stage.until(lambda: Code.TOO_MANY_DOWN in stage.codes())
+    assert "Type: holdfast recover" in operator.run("holdfast status").output
+    said = operator.run("holdfast recover").output
+    assert "ERROR too-many-down" in said
+    assert "holdfast recover" not in said
+
+
 def test_a_server_that_runs_again_is_down_for_what_it_waits_for_now(stage):
     stage.install(task=READINESS_CHECK)
     agent = stage.agent()

@@ -106,10 +106,12 @@ def too_many_down(view: View, found: Collection[Condition]) -> Iterator[Conditio
                 text += f", and max-unavailable is {spec.max_unavailable}"
             since = sorted(each.since for each in down)[most]
             subject = Subject(About.POD, spec.type)
-            whole = condition(Code.TOO_MANY_DOWN, subject, since, text, RECOVER)
+            all_run = all(each.code is Code.READINESS_LOST for each in down)
+            command = down[0].command if all_run else RECOVER  # which has nothing for one that runs
+            whole = condition(Code.TOO_MANY_DOWN, subject, since, text, command)
             if spec.count == 1:
                 text = f"the only instance of {spec.type} does not serve: {down[0].text}"
-                whole = replace(whole, text=text, command=down[0].command, other_data=_ALONE)
+                whole = replace(whole, text=text, other_data=_ALONE)
             yield replace(whole, instances=tuple(each.subject.name for each in down))
 
 
