@@ -243,6 +243,8 @@ def _checked(
                 f"Backup {backup.id} of {backup.instance} may LACK data: {', '.join(lines)} failed"
                 " when it was made"
             )
+        if why := backup.stored.may_lack_writes:
+            told.append(f"Backup {backup.id} of {backup.instance} may LACK writes: {why}")
         if killed := backup.stored.killed:
             told.append(
                 f"Backup {backup.id} of {backup.instance} is as after a CRASH: {', '.join(killed)}"

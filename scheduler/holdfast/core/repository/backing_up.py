@@ -17,9 +17,6 @@ from holdfast.core.repository.work import Work
 KEPT = "BACKUPS_KEPT"
 """The variable for `prune`: the backups that are left, as JSON."""
 
-MAY_LACK_WRITES = "MAY_LACK_WRITES"
-"""The note in which a command says why committed writes may be missing."""
-
 MOST_KEPT_BYTES = 120_000
 """Linux starts no command with a variable of 128 KB."""
 
@@ -60,7 +57,7 @@ def back_up(work: Work, instance: Instance) -> str:
     if work.last_run and not is_kept:
         words = f"The backup of run {work.last_run} is GONE from this repository"
         noticed.insert(0, Noticed(Caveat.OLDER_DAMAGED, words))
-    if why := made.notes.get(MAY_LACK_WRITES):
+    if why := made.notes.get(manifest.MAY_LACK_WRITES):
         noticed.insert(0, Noticed(Caveat.MAY_LACK_WRITES, why))
     if restarted := instance.restarted():
         words = f"{', '.join(restarted)} ended during the backup, which may be why. Back up again"

@@ -10,7 +10,7 @@ import re
 from datetime import datetime
 from typing import Any, Container, Iterable, List, Mapping, NamedTuple, Sequence
 
-from holdfast.core.repository.manifest import Manifest, Unreadable, decode
+from holdfast.core.repository.manifest import MAY_LACK_WRITES, Manifest, Unreadable, decode
 from holdfast.core.repository.trouble import Failed
 from holdfast.releases import FEATURES, FORMAT
 
@@ -94,8 +94,13 @@ class Stored(NamedTuple):
         return self.manifest.killed if self.manifest else ()
 
     @property
+    def may_lack_writes(self) -> str:
+        """Why committed writes may be missing, if a command has noted that."""
+        return self.manifest.notes.get(MAY_LACK_WRITES, "") if self.manifest else ""
+
+    @property
     def is_doubtful(self) -> bool:
-        return bool(self.failed_lines or self.killed)
+        return bool(self.failed_lines or self.killed or self.may_lack_writes)
 
     @property
     def run(self) -> int:

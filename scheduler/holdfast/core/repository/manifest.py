@@ -20,6 +20,9 @@ FILE = "manifest.json"
 COMMAND, FILES = "command", "files"
 """The methods: what `command` wrote, or a tar archive of the volumes."""
 
+MAY_LACK_WRITES = "MAY_LACK_WRITES"
+"""The note in which a command says why committed writes may be missing."""
+
 _LISTS = ("links_out", "failed_lines", "killed")
 
 

@@ -279,6 +279,12 @@ def test_the_answer_names_the_volumes_that_the_backup_does_not_have():
     )
 
 
+def test_the_answer_says_why_a_backup_may_lack_writes():
+    backup = saved(notes={"MAY_LACK_WRITES": "no leader answered"})
+    told = "Backup 1a2b3c4d of db-0 may LACK writes: no leader answered"
+    assert restore(backup.id, ONE, backup).notes == (told,)
+
+
 def test_the_answer_names_a_line_that_failed_when_the_backup_was_made():
     backup = saved(failed_lines=("line 2 of `command`",))
     told = "Backup 1a2b3c4d of db-0 may LACK data: line 2 of `command` failed when it was made"

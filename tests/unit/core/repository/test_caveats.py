@@ -191,3 +191,11 @@ def test_a_command_can_note_that_its_data_may_be_behind(db):
     db.notes = lambda: {"MAY_LACK_WRITES": "no leader could be asked"}
     line = db.do()
     assert (codes(line), "no leader could be asked" in line) == (["may-lack-writes"], True)
+
+
+def test_a_backup_that_may_lack_writes_pushes_out_only_its_like(db):
+    (sure,) = db.backups()
+    db.notes = lambda: {"MAY_LACK_WRITES": "no leader could be asked"}
+    for _ in range(2):
+        db.do(keep={"last": 1})
+    assert [each.id == sure.id for each in db.backups()] == [True, False]
