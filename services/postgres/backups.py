@@ -298,7 +298,7 @@ def read_backup(until: str, settings: Mapping[str, Any]) -> None:
     (DATABASE / "standby.signal").unlink(missing_ok=True)
     (DATABASE / "recovery.signal").touch()
     keep_settings(settings)
-    is_copy = os.environ["RESTORE_FROM"] != os.environ["FRAMEWORK_NAME"]
+    is_copy = not ON_TRIAL and os.environ["RESTORE_FROM"] != os.environ["FRAMEWORK_NAME"]
     if is_copy:
         outside.drop_settings()
     libraries.drop_missing(DATABASE)

@@ -64,6 +64,8 @@ class Database:
             **{"FRAMEWORK_NAME": "ledger", "BACKUP_NOTES": "notes", "MAX_CONNECTIONS": "30"},
             **self.variables,
         }
+        if "RESTORE_TRIAL" in variables:
+            del variables["RESTORE_FROM"]  # as on an agent
         done = subprocess.run(
             [str(word) for word in command],
             env=variables,
