@@ -267,8 +267,8 @@ def _must_be_last(backups: Sequence[Stored], made: str) -> None:
         raise Failed("the storage does not list the new backup yet")
     if not last.id.startswith(made):
         raise Failed(
-            f"backup {last.short_id} seems to be newer. Set the clocks of the agents right. If"
-            f" you can do without it, type `holdfast backup delete {last.short_id}`"
+            f"backup {last.short_id} seems to be newer. Set the clocks of the agents right."
+            f" If it is not needed: `holdfast backup delete {last.short_id}`"
         )
 
 
