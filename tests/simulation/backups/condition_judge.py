@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from holdfast.core.backups.repositories import gone, recorded, with_vanished
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.core.conditions.condition import Condition
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.repository.work import Mode
 from holdfast.service.model import ServiceSpec
 from tests.simulation.backups.job import Job
@@ -103,8 +104,12 @@ def _was_stopped(world: BackupWorld, machines: Machines, condition: Condition) -
 
 
 def _has_left_its_data(world: BackupWorld, machines: Machines, condition: Condition) -> bool:
-    """It has had another volume, which nobody has destroyed."""
+    """It has had another volume, which nobody has destroyed. Of a machine that is gone, nobody can
+    tell whether a launch has reached it."""
     own, name = world.content_of(condition.instance).volume, condition.instance
+    left = (each for each in world.newest.view.retired.values() if each.pod == name)
+    if any(each.reason.code is CauseCode.MARKED_GONE for each in left):
+        return True
     histories = (its for its in machines.history().values() if its[0].pod == name)
     return any(own not in str(task.info["executor"]) for its in histories for task in its)
 

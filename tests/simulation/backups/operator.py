@@ -144,6 +144,7 @@ class Operator:
             until=world.newest.view.at + ANSWER_SECONDS,
         )
         self.restoring[backup.id] = world.clock.now, answer, world.newest
+        world.stops.restores.append((answer, world.clock.now + ANSWER_SECONDS))
         since = world.newest.runs_since
         answer.add_done_callback(lambda told: self._must_warn(told.result(), backup, force, since))
 

@@ -7,6 +7,7 @@ volume is lost with its machine is down for that reason.
 """
 
 from collections.abc import Callable, Container, Mapping, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass
 
 from holdfast.core.records.causes import CauseCode, has_code
@@ -43,6 +44,8 @@ class StopJudge:
         note: Callable[[str], None],
     ) -> None:
         self.forced: set[str] = set()
+        self.restores: list[tuple[Future, float]] = []
+        """The answers to all restores that were typed, and until when each may come."""
         self._jobs = jobs
         self._serves = serves
         self._now = now
@@ -82,6 +85,9 @@ class StopJudge:
 
     def _stopped_for_restore(self, name: str, backup: str) -> None:
         checks = [job for job in self._checks(Mode.CHECK_RESTORE) if job.work.backup_id == backup]
+        if sum(not told.done() and self._now() < until for told, until in self.restores) > 1:
+            # One with another backup may have stopped it, in the same step and after its check.
+            checks = [job for job in self._checks(Mode.CHECK_RESTORE) if job.work.instance == name]
         if not any(job.code == 0 for job in checks):
             self._violate("CHECKED", f"{name} is stopped to restore {backup} without a check")
 

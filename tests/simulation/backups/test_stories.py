@@ -196,3 +196,11 @@ def test_an_instance_gets_its_backup_once_a_lost_update_of_the_last_one_is_repea
 
 def test_of_backups_that_overlap_the_one_that_read_its_data_first_is_the_earlier():
     assert run(502194, service=BACKUPS).violations == ()
+
+
+def test_a_second_restore_in_the_same_step_finds_the_servers_stopped_by_the_first():
+    assert run(504522, service=BACKUPS).violations == ()
+
+
+def test_a_volume_on_a_machine_that_is_gone_may_have_had_data():
+    assert run(504901, service=BACKUPS).violations == ()
