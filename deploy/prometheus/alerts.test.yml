@@ -165,3 +165,28 @@ tests:
               runbook_url: docs/runbooks.md#holdfastnoscheduler
               summary: No Holdfast scheduler of db answers
               description: Tasks run on, and nothing is repaired. Look at the logs of the schedulers.
+
+  - name: an alert outlasts a restart of its scheduler, but neither its condition nor a long silence
+    interval: 30s
+    input_series:
+      - series: 'up{job="holdfast", instance="a"}'
+        values: 1x9 0 0 0 1x30
+      - series: 'holdfast_condition_since_timestamp_seconds{job="holdfast", instance="a", service="a", code="disaster", level="critical", subject="a"}'
+        values: 1x9 stale _ _ _ 1x10 stale
+      - series: 'up{job="holdfast", instance="b"}'
+        values: 1x9 0x33
+      - series: 'holdfast_condition_since_timestamp_seconds{job="holdfast", instance="b", service="b", code="disaster", level="critical", subject="b"}'
+        values: 1x9 stale
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="HoldfastCritical"})
+        eval_time: 6m
+        exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="b"}', value: 1}]
+      - expr: count by (instance) (ALERTS{alertname="HoldfastCritical"})
+        eval_time: 7m
+        exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="b"}', value: 1}]
+      - expr: count by (instance) (ALERTS{alertname="HoldfastCritical"})
+        eval_time: 9m
+        exp_samples: [{labels: '{instance="a"}', value: 1}]
+      - expr: count by (instance) (ALERTS{alertname="HoldfastCritical"})
+        eval_time: 13m
+        exp_samples: []

@@ -36,6 +36,7 @@ groups:
   #
   # These rules have no `for`, which would begin again when a condition changes its code, as from
   # instance-down to instance-crashing. They count the half minutes in which the subject had any such condition.
+  # An alert goes on while its scheduler does not answer for up to 3 minutes, as in a restart.
   - name: holdfast-conditions
     rules:
       - alert: HoldfastCritical
@@ -45,6 +46,8 @@ groups:
           and ignoring (code, level) count_over_time(
             (count without (code, level) (holdfast_condition_since_timestamp_seconds{level=~"error|critical"}))[2m:30s]
           ) > 2
+          or max without (alertname, alertstate, severity) (ALERTS{alertname="HoldfastCritical"})
+            and on (job, instance) (min_over_time(up[2m]) == 0 and max_over_time(up[3m]) == 1)
         labels: {severity: critical}
         annotations:
           runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#{{ $labels.code }}'
@@ -57,6 +60,8 @@ groups:
           and ignoring (code, level) count_over_time(
             (count without (code, level) (holdfast_condition_since_timestamp_seconds{level=~"error|critical"}))[6m:30s]
           ) > 6
+          or max without (alertname, alertstate, severity) (ALERTS{alertname="HoldfastError"})
+            and on (job, instance) (min_over_time(up[2m]) == 0 and max_over_time(up[3m]) == 1)
         labels: {severity: critical}
         annotations:
           runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#{{ $labels.code }}'
@@ -69,6 +74,8 @@ groups:
           and ignoring (code, level) count_over_time(
             (count without (code, level) (holdfast_condition_since_timestamp_seconds{level=~"warning|error|critical"}))[10m:30s]
           ) > 10
+          or max without (alertname, alertstate, severity) (ALERTS{alertname="HoldfastWarning"})
+            and on (job, instance) (min_over_time(up[2m]) == 0 and max_over_time(up[3m]) == 1)
         labels: {severity: warning}
         annotations:
           runbook_url: '{{ or $externalLabels.holdfast_runbooks "docs/runbooks.md" }}#{{ $labels.code }}'
