@@ -10,9 +10,12 @@ from typing import Any, Mapping
 NOTE = "REMOVED"
 """The note of a backup: so many messages were removed from its streams while it was made."""
 
+TIMED = ("allow_msg_ttl", "allow_msg_schedules")
+UNEVEN = ("allow_rollup_hdrs", "mirror")
+
 
 def removed(before: Mapping[str, Any], after: Mapping[str, Any]) -> int:
-    """Return how many messages clients or limits have removed between two states."""
+    """Return how many messages clients or limits may have removed between two states."""
     added = max(0, after["last_seq"] - before["last_seq"])
     return int(max(0, before["messages"] + added - after["messages"]))
 
@@ -21,12 +24,11 @@ def dropped(config: Mapping[str, Any], before: Mapping[str, Any], after: Mapping
     """Return how many messages are gone between two states, although no limit removes them."""
     if after["last_seq"] < before["last_seq"]:
         return removed(before, after)
-    thinned = ("allow_msg_ttl", "allow_rollup_hdrs", "allow_msg_schedules")
-    if (
-        config.get("retention") != "limits"
-        or config.get("max_msgs_per_subject", -1) > 0
-        or any(map(config.get, thinned))
-    ):
+    if config.get("retention") != "limits" or any(map(config.get, TIMED)):
+        return 0
+    # A new message may replace an older one of its subject, and a mirror skips numbers.
+    is_uneven = config.get("max_msgs_per_subject", -1) > 0 or any(map(config.get, UNEVEN))
+    if is_uneven and after["last_seq"] > before["last_seq"]:
         return 0
     return int(max(0, removed(before, after) - (after["first_seq"] - before["first_seq"])))
 

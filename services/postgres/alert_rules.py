@@ -56,6 +56,10 @@ SELECT row_to_json(state) FROM (SELECT
   (SELECT coalesce(json_agg(json_build_object('oid', s.oid::text, 'name', quote_ident(subname),
       'database', datname, 'has_slot', subslotname IS NOT NULL)), '[]')
     FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE NOT subenabled) AS disabled,
+  ARRAY(SELECT quote_ident(subname) FROM pg_subscription s WHERE subenabled AND NOT EXISTS (
+      SELECT FROM pg_stat_subscription JOIN pg_stat_activity USING (pid)
+      WHERE subid = s.oid AND relid IS NULL AND backend_start < now() - interval '5 s')
+    ORDER BY subname) AS without_worker,
   (SELECT json_build_object('name', datname, 'age', greatest(age(datfrozenxid),
       mxid_age(datminmxid))) FROM pg_database WHERE datconnlimit <> -2 AND datallowconn
     ORDER BY greatest(age(datfrozenxid), mxid_age(datminmxid)) DESC, datname LIMIT 1) AS oldest,
@@ -300,6 +304,13 @@ def _of_leader(member: Member, facts: Facts) -> Iterator[Alert]:
     state = facts.state
     yield from _of_commits(member, facts)
     yield from map(_disabled_subscription, facts.disabled_by_restore)
+    for name in state["without_worker"]:  # one that fails is started again every few seconds
+        yield Alert(
+            ("no worker", name),
+            MINUTE,
+            f"subscription {name} gets no changes, and its publisher keeps WAL for it. Its worker"
+            f" fails, or none is free: `holdfast logs {member.name}` says why",
+        )
     oldest, freezes_at = state["oldest"], int(_setting(state, "autovacuum_freeze_max_age"))
     if oldest["age"] > max(OLD_AGE, freezes_at + OLD_AGE // 20):
         vacuum = _psql(member, "VACUUM (FREEZE)", database=oldest["name"])

@@ -398,7 +398,8 @@ def replay_lag(own: str, of_leader: str, for_backup: bool = False) -> catch_up.L
         return lambda: ""
     # Commits without synchronous_commit may not be flushed yet. The mark takes replay beyond them.
     position = "SELECT at, pg_walfile_name(at) FROM pg_current_wal_insert_lsn() AS at"
-    end, segment = ask(of_leader, f"{position};\n{wal.MARK}").split()[0].split("|")
+    to_find = SECONDS * (of_leader.count(",") + 2)  # each silent host takes its time
+    end, segment = ask(of_leader, f"{position};\n{wal.MARK}", to_find).split()[0].split("|")
     # The log of a former timeline can be longer, and lack commits all the same.
     is_covered = (
         f"SELECT min_recovery_end_lsn >= '{end}' AND min_recovery_end_timeline >="

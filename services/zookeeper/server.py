@@ -276,6 +276,10 @@ def log_lag() -> catch_up.Lag:
         except OSError as error:
             last = error
         else:
+            # The zxid that begins an epoch is in no log, and a local session adds none. A server
+            # has stored all earlier epochs before it serves.
+            if host == instance.HOST and not zxid & 0xFFFFFFFF:
+                return lambda: ""
             return lambda: "" if last_logged() >= zxid else f"its log ends before zxid {zxid:#x}"
     raise last
 

@@ -120,6 +120,7 @@ pods:
         configs:
           server: {template: server.py, dest: server.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
+          catch-up: {template: ../shared/catch_up.py, dest: catch_up.py, render: false}
           zookeeper: {template: ../shared/zookeeper_client.py, dest: zookeeper_client.py, render: false}
         readiness-check:
           cmd: exec python3 server.py alive

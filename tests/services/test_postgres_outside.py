@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from urllib.parse import quote
 
 import pytest
+from alert_rules import STATE
 
 from tests.cluster.running_service import wait_until
 from tests.services.test_postgres_times import BIN, Database, backed_up
@@ -159,3 +160,17 @@ def test_no_worker_starts_beside_a_restore(original: Database) -> None:
     original.start()
     assert "too many background workers" in told
     assert "limit 0" in told
+
+
+def test_a_subscription_whose_worker_fails_is_found(original: Database, publisher: Server) -> None:
+    def found() -> list[str]:
+        return json.loads(original.sql(STATE[STATE.index("SELECT row_to_json") :]))[
+            "without_worker"
+        ]
+
+    source = f"CONNECTION '{publisher.connection}' PUBLICATION p"
+    original.sql(f"CREATE SUBSCRIPTION orders {source} WITH (copy_data = false)")
+    wait_until("its worker lasts", lambda: found() == [])
+    publisher.sql("ALTER TABLE words ADD more int")
+    publisher.sql("INSERT INTO words VALUES ('first', 1)")
+    wait_until("its worker fails", lambda: found() == ["orders"])

@@ -26,6 +26,8 @@ def state(messages, first, last):
         ({}, state(60, 1, 60), 40),
         ({"retention": "workqueue"}, state(130, 1, 150), 0),
         ({"max_msgs_per_subject": 1}, state(130, 1, 150), 0),
+        ({"max_msgs_per_subject": 1}, state(80, 1, 100), 20),
+        ({"mirror": {"name": "origin"}}, state(101, 1, 110), 0),
         ({"max_msgs_per_subject": 1}, state(60, 1, 60), 40),
     ],
 )

@@ -29,7 +29,7 @@ LEADS = {
     **{"standbys": ["sync", "async"], "archive_wait": 3, "archive_fails": None, "idle_slots": []},
     **{"oldest": {"name": "shop", "age": 250_000_000}, "prepared": None, "idler": None},
     **{"clients": 87, "damaged": None, "pending": [], "disabled": []},
-    **{"started": 1.5, "checkpointer": 7},
+    **{"started": 1.5, "checkpointer": 7, "without_worker": []},
 }
 FOLLOWS = {"standby": True, "replay_paused": False, "replayed": 500, "behind": 0, "standbys": []}
 ALONE = FOLLOWS | {"behind": None}
@@ -396,3 +396,9 @@ def test_with_a_standby(alerts, monkeypatch):
             watched.wait_for("no leader answers")
         finally:
             standby.stop()
+
+
+def test_only_the_leader_warns_of_a_subscription_without_a_worker():
+    (found,) = of_postgres(MEMBER, facts({"without_worker": ["orders"]}))
+    assert (found.grace, found.text.split()[:2]) == (60, ["subscription", "orders"])
+    assert list(of_postgres(MEMBER, facts(FOLLOWS | {"without_worker": ["orders"]}))) == []
