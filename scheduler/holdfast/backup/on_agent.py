@@ -160,10 +160,10 @@ def _begin_early(work: Work, installation: str, restic: Restic) -> None:
     if work.mode is Mode.RESTORE:
         restic.begin_read(work.backup_id, file_in(work.folder))
     elif work.mode is Mode.BACK_UP and not work.commands.member:
-        restic.begin_check()
         if not work.commands.before:  # the time of a backup is when its restic starts
             tags = data_tags(work.name, installation, work.run, work.requires)
             restic.begin_save(work.name, tags)
+        restic.begin_check()
 
 
 def _masking(environment: Mapping[str, str]) -> Callable[[str], str]:

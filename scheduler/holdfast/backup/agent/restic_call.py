@@ -58,6 +58,11 @@ def _become(owner: Owner) -> None:
     die_with_parent()  # a change of the user undoes it
 
 
+def _give_way() -> None:
+    os.nice(5)
+    die_with_parent()
+
+
 class Ended(NamedTuple):
     """`code` is the exit code; None if it was ended after `waited` seconds."""
 
@@ -81,7 +86,7 @@ class Call:
     """Starts restic. It dies with this program, so it never takes half a stream for a whole.
 
     Only the time in which the caller waits for it counts as a stall. `show` gets its errors as
-    they come.
+    they come. With `gives_way` it has a lower priority.
     """
 
     def __init__(
@@ -92,11 +97,12 @@ class Call:
         show: Callable[[bytes], object] | None = None,
         cwd: str | None = None,
         owner: Owner | None = None,
+        gives_way: bool = False,
     ) -> None:
         ending.must_go_on()
         pipe = subprocess.PIPE
         with ExitStack() as later:
-            how: dict[str, Any] = {"preexec_fn": die_with_parent}
+            how: dict[str, Any] = {"preexec_fn": _give_way if gives_way else die_with_parent}
             if owner is not None:  # who may not enter the folder of the program
                 program = later.enter_context(open(words[0], "rb")).fileno()
                 how = {"executable": f"/proc/self/fd/{program}", "pass_fds": (program,)}

@@ -86,6 +86,8 @@ class Runner:
                 None if quiet else options.show,
                 cwd,
                 options.owner,
+                # A backup sleeps for its lock after it has the key, so it should get that first.
+                gives_way=any(each[0] == "backup" for each in self.early),
             )
         except OSError as error:
             raise Failed(f"restic could not be started: {error}") from error

@@ -65,7 +65,7 @@ def _unconfirmed(view: View) -> Iterator[Condition]:
         names, heard = sorted(overdue), min(overdue.values())
         text = (
             f"{_some(names)} may be down: there has been no report for {duration(view.at - heard)}."
-            " Check that the agent runs, and reaches the master"
+            " Check that the agent runs, that its disk answers, and that it reaches the master"
         )
         since = heard + OVERDUE_SECONDS
         severity = INFO if view.at - since < EVERY_SECONDS else None  # one report may get lost
