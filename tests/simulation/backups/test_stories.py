@@ -204,3 +204,7 @@ def test_a_second_restore_in_the_same_step_finds_the_servers_stopped_by_the_firs
 
 def test_a_volume_on_a_machine_that_is_gone_may_have_had_data():
     assert run(504901, service=BACKUPS).violations == ()
+
+
+def test_an_instance_is_down_if_its_agent_is_lost_between_a_stop_and_the_next_start():
+    assert run(508410, service=BACKUPS).violations == ()
