@@ -443,7 +443,8 @@ def used_as_of(view: View, name: str, id_: str) -> float | None:
     known = view.evidence.volumes.get(id_)
     if known is None or known.counted is None or id_ not in view.used:
         return None
-    is_away = name in view.link.silent or any(task.uncertain for task in view.pods[name].tasks)
+    tasks = view.pods[name].tasks if name in view.pods else ()  # it may have been removed
+    is_away = name in view.link.silent or any(task.uncertain for task in tasks)
     return known.counted if is_away or view.at - known.counted > FRESH_SECONDS else None
 
 

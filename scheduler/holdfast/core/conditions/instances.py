@@ -107,7 +107,8 @@ def too_many_down(view: View, found: Collection[Condition]) -> Iterator[Conditio
             since = sorted(each.since for each in down)[most]
             subject = Subject(About.POD, spec.type)
             all_run = all(each.code is Code.READINESS_LOST for each in down)
-            command = down[0].command if all_run else RECOVER  # which has nothing for one that runs
+            first = min(down, key=lambda each: (len(each.instance), each.instance))
+            command = first.command if all_run else RECOVER  # which has nothing for one that runs
             whole = condition(Code.TOO_MANY_DOWN, subject, since, text, command)
             if spec.count == 1:
                 text = f"the only instance of {spec.type} does not serve: {down[0].text}"
