@@ -107,7 +107,7 @@ def too_many_down(view: View, found: Collection[Condition]) -> Iterator[Conditio
             since = sorted(each.since for each in down)[most]
             subject = Subject(About.POD, spec.type)
             all_run = all(each.code is Code.READINESS_LOST for each in down)
-            first = min(down, key=lambda each: (len(each.instance), each.instance))
+            first = min(down, key=lambda each: (len(each.subject.name), each.subject.name))
             command = first.command if all_run else RECOVER  # which has nothing for one that runs
             whole = condition(Code.TOO_MANY_DOWN, subject, since, text, command)
             if spec.count == 1:
