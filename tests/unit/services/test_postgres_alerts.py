@@ -342,7 +342,9 @@ def test_a_restored_subscription_is_told_until_it_is_enabled_or_dropped(alerts, 
         assert len(watched.warnings()) == 2
 
         shop.sql("ALTER SUBSCRIPTION orders ENABLE")
-        assert len(watched.warnings()) == 1
+        disabled, failing = watched.warnings()
+        assert 'disabled subscription "A b"' in disabled
+        assert failing.startswith("subscription orders gets no changes"), "its publisher is away"
         shop.sql("ALTER SUBSCRIPTION orders DISABLE")
         watched.obey('disabled subscription "A b"')
         assert server.sql("SELECT subname FROM pg_subscription") == "orders"
