@@ -208,9 +208,12 @@ def test_sdk_uninstall_ends_all_services_and_the_framework(
 
     scheduler.end()
     scheduler.set_environment(SDK_UNINSTALL="true")
+    usual = scheduler.program
+    scheduler.program = ("tests.cluster.slow_first_step", *usual)  # shown only once it is stored
     scheduler.start()
     wait_until("it has begun", lambda: scheduler.answers() and plan(scheduler).get("phases"))
     scheduler.end()
+    scheduler.program = usual
     scheduler.set_environment(SDK_UNINSTALL=None)
     scheduler.start()
     assert scheduler.exit_code() == 11

@@ -355,11 +355,16 @@ class Leader:
         )
         self.monitor.clock = engine.now
         self.prepared.awaited.came(engine, connection)
+
+        def store() -> None:
+            self.records.store_conversion()
+            if options.uninstall and not core.ended:
+                engine.cycle(())  # Nobody must read that it has begun before that is stored.
+
         try:
-            self.server.start()
+            self.server.start(store)
         except AddressError as error:
             raise Fatal(str(error), EXIT_API) from error
-        self.records.store_conversion()
         log.info("leading", service=self.framework.name, api=self._url, epoch=self.store.epoch)
         versions = version_body(engine.view.services.values())
         if versions["older"]:

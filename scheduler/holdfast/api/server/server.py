@@ -6,6 +6,8 @@ import socket
 import ssl
 import sys
 import threading
+from collections.abc import Callable
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
@@ -58,12 +60,19 @@ class ApiServer:
         self._server: _Server | None = None
         self._thread: threading.Thread | None = None
 
-    def start(self) -> None:
-        """Listen, then serve in the background. Raises AddressError."""
+    def start(self, before_serving: Callable[[], object] = lambda: None) -> None:
+        """Listen, then serve in the background. Raises AddressError.
+
+        `before_serving` runs once the address is taken; requests wait for it.
+        """
         if self._tls:
             self.certificate_ends = _check_tls(*self._tls)
         listener = Listener(_listen(self.host, self.port), most_connections())
         self.port = listener.getsockname()[1]
+        with ExitStack() as on_failure:
+            on_failure.callback(listener.close)
+            before_serving()
+            on_failure.pop_all()
         config = uvicorn.Config(
             self._app,
             http=partial(Protocol, listener),  # type: ignore[arg-type]  # it is called as a class is
