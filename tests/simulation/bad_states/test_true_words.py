@@ -11,7 +11,8 @@ from holdfast.api.routes.status import _backup
 from holdfast.backup.listing import Lister
 from holdfast.backup.repositories import Repositories, Repository
 from holdfast.backup.watch import RepositoryWatch
-from holdfast.core.conditions.codes import WARNING, Code
+from holdfast.core.conditions.cluster import of_cluster
+from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
 from holdfast.core.records.backups import BackupRecord
 from holdfast.core.records.uninstall import Forgotten, Uninstalling
 from holdfast.notify import words
@@ -21,7 +22,7 @@ from holdfast.notify.subjects import Subject, SubjectKind
 from holdfast_cli import status
 from tests.simulation.backups.services import BACK_UP, REPOSITORY
 from tests.simulation.bad_states import of_data
-from tests.simulation.bad_states.of_instances import READINESS_CHECK
+from tests.simulation.bad_states.of_instances import READINESS_CHECK, WITH_ROLE
 from tests.simulation.bad_states.stage import NAME
 from tests.unit.api.pictures import framework
 
@@ -30,6 +31,13 @@ from tests.unit.api.pictures import framework
 def backed_up(operator, tmp_path_factory):
     with operator.stage(tmp_path_factory.mktemp("backed_up")) as stage:
         stage.install_with_backups(of_data.BY_HAND)
+        return stage.scheduler.view
+
+
+@pytest.fixture(scope="module")
+def led(operator, tmp_path_factory):
+    with operator.stage(tmp_path_factory.mktemp("led")) as stage:
+        stage.install(**WITH_ROLE)
         return stage.scheduler.view
 
 
@@ -163,3 +171,19 @@ def test_a_repository_with_a_trouble_is_looked_at_again_after_a_good_backup(back
     views[NAME] = replace(backed_up, backups={BACK_UP: record})
     watch.step(looks.append, 2.0)
     assert looks
+
+
+@pytest.mark.parametrize(
+    ("missed", "severity", "of_leader"),
+    [
+        ({"db-0": 80}, INFO, True),
+        ({"db-0": 140}, ERROR, True),
+        ({"db-1": 140}, WARNING, False),
+        ({"db-0": 80, "db-1": 140}, WARNING, True),
+    ],
+)
+def test_a_leader_without_reports_is_not_said_to_serve(led, missed, severity, of_leader):
+    overdue = {name: led.at - seconds for name, seconds in missed.items()}
+    (found,) = of_cluster(replace(led, upkeep=replace(led.upkeep, overdue=overdue)))
+    assert (found.code, found.severity) == (Code.TASKS_UNCONFIRMED, severity)
+    assert ("the leader db-0, so writes may hang" in found.text) is of_leader

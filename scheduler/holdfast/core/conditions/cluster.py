@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.conditions.codes import ERROR, INFO, Code
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
 from holdfast.core.instances.data_loss import duration
@@ -62,15 +62,25 @@ def _unconfirmed(view: View) -> Iterator[Condition]:
         severity = None if link.never_told else INFO
         yield condition(Code.TASKS_UNCONFIRMED, SERVICE, link.changed, text, "", severity)
     elif overdue := view.upkeep.overdue:
-        names, heard = sorted(overdue), min(overdue.values())
-        text = (
-            f"{_some(names)} may be down: there has been no report for {duration(view.at - heard)}."
-            " Check that the agent runs, that its disk answers, and that it reaches the master"
-        )
-        since = heard + OVERDUE_SECONDS
-        severity = INFO if view.at - since < EVERY_SECONDS else None  # one report may get lost
-        found = condition(Code.TASKS_UNCONFIRMED, SERVICE, since, text, "holdfast agents", severity)
-        yield replace(found, instances=tuple(names))
+        yield _overdue(view, overdue)
+
+
+def _overdue(view: View, overdue: Mapping[str, float]) -> Condition:
+    """Return the condition of missed reports. A leader whose disk hangs still says that it leads,
+    so no other instance takes its writes."""
+    names, heard = sorted(overdue), min(overdue.values())
+    leaders = sorted(overdue.keys() & {role.leader for role in view.roles.values()})
+    text = f"{_some(names)} may be down: there has been no report for {duration(view.at - heard)}."
+    if leaders:
+        text += f" The clients still go to the leader {_some(leaders)}, so writes may hang."
+    text += " Check that the agent runs, that its disk answers, and that it reaches the master"
+    lost_one = view.at - OVERDUE_SECONDS - EVERY_SECONDS  # one report may get lost
+    severity = INFO if heard > lost_one else None
+    if any(overdue[name] <= lost_one for name in leaders):
+        severity = ERROR
+    since = heard + OVERDUE_SECONDS
+    found = condition(Code.TASKS_UNCONFIRMED, SERVICE, since, text, "holdfast agents", severity)
+    return replace(found, instances=tuple(names))
 
 
 def _misplaced(view: View) -> Iterator[Condition]:
