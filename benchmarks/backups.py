@@ -31,7 +31,9 @@ from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast.service.backup_section import MEMORY_MB
 
 MEGABYTES = 1500
-ROUNDS = 4
+ROUNDS = 10
+"""On a virtual machine, two runs of restic alone differ by more than the limit allows."""
+
 FILES = 1000
 LONGER = 1.15
 """So much longer than restic alone may a backup or a restore take."""
@@ -183,8 +185,9 @@ def speeds(megabytes: int, rounds: int = ROUNDS) -> Iterator[Row]:
         yield Row(name, megabytes / median(seconds[name]), "MB/s")
     for name in ("backup", "restore"):
         pairs = zip(seconds[name], seconds[f"{name} by restic"], strict=True)
-        ratio = median(ours / theirs for ours, theirs in pairs)
-        yield Row(f"time of a {name}, in times of restic's", ratio, "", LONGER)
+        ratios = sorted(ours / theirs for ours, theirs in pairs)
+        click.echo(f"{name}, each round: {' '.join(f'{each:.2f}' for each in ratios)}", err=True)
+        yield Row(f"time of a {name}, in times of restic's", median(ratios), "", LONGER)
 
 
 def pause() -> Row:
