@@ -65,7 +65,8 @@ def disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
     try:
         yield folder
     finally:
-        subprocess.run(["umount", str(folder)], check=True)
+        # The guard of a copy, which began in a folder on it, ends a moment after it is dismissed.
+        wait_until(lambda: subprocess.run(["umount", str(folder)]).returncode == 0)
 
 
 @pytest.fixture
