@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from immutables import Map
 
 from holdfast.api.routes.health import health
 from holdfast.api.routes.status import _backup
@@ -183,7 +184,7 @@ def test_a_repository_with_a_trouble_is_looked_at_again_after_a_good_backup(back
     ],
 )
 def test_a_leader_without_reports_is_not_said_to_serve(led, missed, severity, of_leader):
-    overdue = {name: led.at - seconds for name, seconds in missed.items()}
+    overdue = Map({name: led.at - seconds for name, seconds in missed.items()})
     (found,) = of_cluster(replace(led, upkeep=replace(led.upkeep, overdue=overdue)))
     assert (found.code, found.severity) == (Code.TASKS_UNCONFIRMED, severity)
     assert ("the leader db-0, so writes may hang" in found.text) is of_leader

@@ -69,7 +69,8 @@ def _overdue(view: View, overdue: Mapping[str, float]) -> Condition:
     """Return the condition of missed reports. A leader whose disk hangs still says that it leads,
     so no other instance takes its writes."""
     names, heard = sorted(overdue), min(overdue.values())
-    leaders = sorted(overdue.keys() & {role.leader for role in view.roles.values()})
+    leading = {role.leader for role in view.roles.values()}
+    leaders = [name for name in names if name in leading]
     text = f"{_some(names)} may be down: there has been no report for {duration(view.at - heard)}."
     if leaders:
         text += f" The clients still go to the leader {_some(leaders)}, so writes may hang."
