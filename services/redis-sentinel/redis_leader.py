@@ -5,8 +5,10 @@ It needs Python 3.8 or later and nothing else but Redis.
 
 import os
 import time
+from collections import Counter
+from contextlib import suppress
 from pathlib import Path
-from typing import List, Mapping, NamedTuple, Sequence
+from typing import Dict, List, Mapping, NamedTuple, Sequence
 from urllib.error import HTTPError
 
 import catch_up
@@ -14,6 +16,7 @@ import instance
 from redis_client import (
     GROUP,
     PasswordRefused,
+    Silent,
     by_name,
     name_of,
     refusal,
@@ -25,6 +28,14 @@ from redis_client import (
 
 HAND_OVER_SECONDS = 30.0
 PROMOTABLE, NEVER = "100", "0"  # values of replica-priority
+REMEDY = 'If this lasts, follow "Sentinels that disagree" in the README of redis-sentinel'
+
+
+class Undecided(ConnectionError):
+    """The Sentinels name different leaders, and nothing proves which of them are right."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__(f"the Sentinels disagree about the leader: {why}. {REMEDY}")
 
 
 class Leader(NamedTuple):
@@ -88,6 +99,41 @@ def are_most(found: Sequence[Leader]) -> bool:
     return 2 * len(found) > max((each.sentinels for each in found), default=1)
 
 
+def chosen_leader(found: Sequence[Leader]) -> str:
+    """Return the leader of the latest epoch. Raises Undecided.
+
+    An epoch has several after a SENTINEL MONITOR by hand, and Sentinels never settle that. Then
+    most of all Sentinels must name the same one, and the servers must confirm it.
+    """
+    epoch = max(each.epoch for each in found)
+    votes = Counter(each.host for each in found if each.epoch == epoch)
+    leader, count = votes.most_common(1)[0]
+    if len(votes) == 1:
+        return leader
+    if 2 * count <= max(len(found), *(each.sentinels for each in found)):
+        raise Undecided(f"they name {', '.join(sorted(map(name_of, votes)))}, none by a majority")
+    if why := doubt(leader, list(votes)):
+        raise Undecided(f"most name {name_of(leader)}, but {why}")
+    return leader
+
+
+def doubt(leader: str, named: Sequence[str]) -> str:
+    """Return why the servers do not confirm this one of the named leaders; "" if they do."""
+    follows: Dict[str, str] = {}
+    for host in sorted({instance.HOST, *instance.peers().values(), *named}):
+        with suppress(Silent):
+            follows[host] = replication(host).get("master_host", host)  # a leader has none
+    for host, followed in follows.items():
+        if followed != leader:
+            what = "says that it leads" if followed == host else f"follows {name_of(followed)}"
+            return f"{name_of(host)} {what}"
+    # A leader that does not run cannot confirm it. Then each of its rivals must follow it.
+    silent = [name_of(host) for host in named if host not in follows and host != leader]
+    if silent and leader not in follows:
+        return f"neither its server nor that of {silent[0]} runs, which may have later writes"
+    return ""
+
+
 def known_server() -> str:
     """Let the other Sentinels forget the lost server. Return why that is not possible yet.
 
@@ -98,11 +144,11 @@ def known_server() -> str:
     if why := answers.obstacle():
         return f"{why}."
     found = answers.found
-    leader = max(found).host
+    leader = found[0].host
     if any(each.host != leader for each in found):
         # The Sentinel that runs a failover names the former leader until the end. After a reset it
         # would do so for ever.
-        return "The Sentinels do not agree on the leader yet."
+        return f"The Sentinels do not agree on the leader yet. {REMEDY}."
     if leader not in others:
         # Replicas that have not met their leader since their start are not chosen: it may have
         # more. This one was given up by name.
@@ -155,7 +201,12 @@ def hand_over() -> None:
         # Longer than the attempt: no write may follow those that replicas were seen to have.
         pause = int(2 * HAND_OVER_SECONDS * 1000)
         server(instance.HOST, "client", "pause", str(pause), "write")
-        instance.say(f"handed the lead to {fail_over(max(found).told_by)}")
+        # In a tie, a Sentinel that names another server is wrong: that one follows this one.
+        asked = max(found, key=lambda each: (each.epoch, each.host == instance.HOST))
+        successor = fail_over(asked.told_by)
+        if replication(successor)["role"] != "master":
+            raise Undecided(f"that of {name_of(asked.told_by)} names a replica")
+        instance.say(f"handed the lead to {successor}")
     except OSError as error:
         instance.say(f"stops without handing over: {error}")
 
@@ -192,7 +243,7 @@ def replication_lag() -> catch_up.Lag:
     answers = ask_sentinels([instance.HOST, *instance.peers().values()])
     if why := answers.obstacle():
         raise ConnectionError(why)
-    leader = max(answers.found).host
+    leader = chosen_leader(answers.found)
     wanted = replication(leader)
     if wanted["role"] != "master":
         raise ConnectionError(f"{name_of(leader)} does not lead any more")

@@ -24,7 +24,7 @@ import subprocess
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import Iterator, List, Mapping, NoReturn, Sequence
+from typing import Callable, Iterator, Mapping, NoReturn, Sequence
 
 import alerts
 import catch_up
@@ -45,8 +45,8 @@ from redis_client import (
 from redis_leader import (
     NEVER,
     PROMOTABLE,
-    Leader,
     ask_sentinels,
+    chosen_leader,
     hand_over,
     known_server,
     leader_by,
@@ -86,17 +86,8 @@ def run_sentinel() -> None:
     """Become the Sentinel."""
     HAD_QUORUM.unlink(missing_ok=True)
     if not STATE.exists():
-        if FIRST.exists():
-            known = [Leader(0, instance.HOST, instance.HOST, 1)]
-        else:
-            known = []
-
-            def unknown() -> str:
-                known.extend(leaders(list(instance.peers().values())))
-                return "" if known else "No other Sentinel knows a leader."
-
-            instance.wait_until_allowed(unknown, float("inf"))
-        state = [f"sentinel monitor {GROUP} {max(known).host} {os.environ['REDIS_PORT']} 2"]
+        leader = instance.HOST if FIRST.exists() else wait_for_leader(leader_of_others)
+        state = [f"sentinel monitor {GROUP} {leader} {os.environ['REDIS_PORT']} 2"]
     else:
         state = STATE.read_text().splitlines()
     new = STATE.with_suffix(".new")
@@ -104,6 +95,32 @@ def run_sentinel() -> None:
     new.write_text("".join(f"{line}\n" for line in sentinel_settings(state)))
     new.replace(STATE)
     os.execvp("redis-server", ["redis-server", str(STATE), "--sentinel"])
+
+
+def leader_of_others() -> str:
+    """Return the leader that a new Sentinel begins with. Raises OSError."""
+    found = leaders(list(instance.peers().values()))
+    if not found:
+        raise ConnectionError("no other Sentinel knows a leader")
+    return chosen_leader(found)
+
+
+def wait_for_leader(ask: Callable[[], str], tell: Callable[[str], None] = lambda _: None) -> str:
+    """Return the leader as soon as `ask` knows it. Meanwhile `tell` gets the reason why not."""
+    leader = ""
+
+    def unknown() -> str:
+        nonlocal leader
+        why = ""
+        try:
+            leader = ask()
+        except ConnectionError as error:
+            why = str(error)
+        tell(why)
+        return why
+
+    instance.wait_until_allowed(unknown, float("inf"))
+    return leader
 
 
 def sentinel_settings(state: Sequence[str]) -> Iterator[str]:
@@ -145,20 +162,10 @@ def run() -> NoReturn:
             "the append-only files of Redis are gone from the volume. Nothing was started: if this"
             " server led, the others would lose their data, too. Replace the pod."
         )
-    found: List[Leader] = []
-
-    def unknown() -> str:
-        answers = ask_sentinels([instance.HOST, *instance.peers().values()])
-        found[:] = answers.found
-        why = answers.obstacle()
-        note(WAITING, why)
-        return why
-
     # Before Redis starts: it cuts half a command off the end of its files.
     note(LAST_WRITE, str(files_written()))
-    instance.wait_until_allowed(unknown, float("inf"))
+    leader = wait_for_leader(leader_to_start_with, lambda why: note(WAITING, why))
     WAITING.unlink()
-    leader = max(found).host
     lines = [*own_settings()]
     if leader != instance.HOST:
         lines.append(f"replicaof {leader} {os.environ['REDIS_PORT']}")
@@ -168,6 +175,20 @@ def run() -> NoReturn:
     own.touch(0o600)
     own.write_text("".join(f"{line}\n" for line in lines))
     instance.supervise(["redis-server", "./own.conf"], hand_over)
+
+
+def leader_to_start_with() -> str:
+    """Return the leader for this server, which may be itself. Raises OSError."""
+    answers = ask_sentinels([instance.HOST, *instance.peers().values()])
+    if why := answers.obstacle():
+        raise ConnectionError(why)
+    leader = chosen_leader(answers.found)
+    # After a SENTINEL MONITOR by hand a Sentinel has forgotten the others, and seems to be all.
+    if leader == instance.HOST and len(answers.found) == 1 and not FIRST.exists():
+        raise ConnectionError(
+            "only one Sentinel answers, and names it the leader. It needs another"
+        )
+    return leader
 
 
 def note(file: Path, text: str) -> None:

@@ -220,18 +220,48 @@ def test_faults_of_servers_that_serve_are_found_and_none_leads_in_a_circle(serve
     assert servers.leading() == []
 
 
-def test_sentinels_that_disagree_are_named_and_the_remedy_of_the_readme_helps(servers):
-    def monitor(index, leader):
-        for order in (
-            "remove redis",
-            f"monitor redis {servers.hosts[leader]} {servers.ports[0]} 2",
-            "set redis auth-pass first",
-            "set redis down-after-milliseconds 3000 failover-timeout 30000",
-        ):
-            servers.ask(index, "sentinel", *order.split(), port=1)
+def monitor(servers, index, leader):
+    """Give a Sentinel its leader by hand, as the README does."""
+    for order in (
+        "remove redis",
+        f"monitor redis {servers.hosts[leader]} {servers.ports[0]} 2",
+        "set redis auth-pass first",
+        "set redis down-after-milliseconds 3000 failover-timeout 30000",
+    ):
+        servers.ask(index, "sentinel", *order.split(), port=1)
+
+
+def test_a_tie_of_the_sentinels_makes_no_second_leader(servers):
+    def restart():
+        """Restart redis-2, and return the file that its server gets when it starts."""
+        servers.kill(2)
+        file = servers.sandbox(2) / "own.conf"
+        file.unlink()
+        servers.start(2)
+        return file
+
+    write(servers, "early", [1, 2])
+    monitor(servers, 2, 2)
+    file = restart()
+    wait_until("it starts", lambda: file.exists() and file.read_text())
+    assert f"replicaof {servers.hosts[0]} " in file.read_text()
+
+    monitor(servers, 1, 2)
+    file = restart()
+    said = servers.says(2, "most name redis-2, but redis-0 says that it leads")
+    assert len(said) <= LONGEST_LINE
+    assert not file.exists()
 
     for index in (1, 2):
-        monitor(index, index)
+        monitor(servers, index, 0)
+    servers.says(2, "ready")
+    assert servers.leading() == [0]
+    assert servers.ask(2, "get", "early") == b"kept"
+
+
+def test_sentinels_that_disagree_are_named_and_the_remedy_of_the_readme_helps(servers):
+    for index in (1, 2):
+        monitor(servers, index, index)
     for index in (1, 2):
         said = servers.says(index, f"its own names redis-{index}, that of redis-0 names redis-0.")
         assert len(said) <= LONGEST_LINE
@@ -239,7 +269,7 @@ def test_sentinels_that_disagree_are_named_and_the_remedy_of_the_readme_helps(se
     assert f"### {heading}\n" in (SERVICES / "redis-sentinel/README.md").read_text()
 
     for index in (1, 2):
-        monitor(index, 0)
+        monitor(servers, index, 0)
     for index in range(3):
         servers.says(index, "ready")
     assert servers.leading() == [0]

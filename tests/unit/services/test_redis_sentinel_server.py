@@ -62,6 +62,91 @@ def test_no_sentinel_is_reset_during_a_failover(choice, monkeypatch):
     assert "do not agree" in choice.known_server()
 
 
+A, B, OWN = "10.0.0.5", "10.0.0.7", "127.0.0.1"
+
+
+def cluster(choice, monkeypatch, named, follows):
+    """Let Sentinels name these leaders at one epoch, and the running servers follow those."""
+
+    def replication(host):
+        if host not in follows:
+            raise choice.Silent(host)
+        leads = follows[host] == host
+        return {"role": "master"} if leads else {"role": "slave", "master_host": follows[host]}
+
+    monkeypatch.setattr(choice, "replication", replication)
+    return [choice.Leader(2, host, by, 3) for host, by in zip(named, (A, B, OWN), strict=False)]
+
+
+@pytest.mark.parametrize(
+    ("named", "follows", "leader"),
+    [
+        ((A, A, OWN), {A: A, B: A}, A),
+        ((A, B, A), {A: A}, A),
+        ((OWN, B, OWN), {A: OWN, B: OWN}, OWN),
+        ((B, B), {}, B),
+    ],
+)
+def test_a_tie_is_decided_by_most_sentinels_and_the_servers(
+    choice, monkeypatch, named, follows, leader
+):
+    found = cluster(choice, monkeypatch, named, follows)
+    assert choice.chosen_leader(found) == choice.chosen_leader(found[::-1]) == leader
+    assert choice.chosen_leader([*found, choice.Leader(3, "10.0.0.1", A, 3)]) == "10.0.0.1"
+
+
+@pytest.mark.parametrize(
+    ("named", "follows", "why"),
+    [
+        ((A, B), {A: A, B: A}, "they name node-0, node-2, none by a majority"),
+        ((A, OWN, OWN), {A: A, B: A}, "most name node-1, but node-0 says that it leads"),
+        ((A, B, A), {A: A, B: B}, "most name node-0, but node-2 says that it leads"),
+        ((OWN, B, B), {B: OWN}, "most name node-2, but node-2 follows node-1"),
+        ((A, OWN, OWN), {}, "neither its server nor that of node-0 runs"),
+        ((A, A, OWN), {B: A}, "neither its server nor that of node-1 runs"),
+    ],
+)
+def test_in_a_tie_without_proof_no_leader_is_chosen(choice, monkeypatch, named, follows, why):
+    found = cluster(choice, monkeypatch, named, follows)
+    monkeypatch.setattr(choice, "ask_sentinels", lambda _: choice.Answers(found, [], []))
+    for ask in (lambda: choice.chosen_leader(found), choice.replication_lag):
+        with pytest.raises(choice.Undecided, match=f"{why}.*Sentinels that disagree"):
+            ask()
+
+
+def test_a_new_sentinel_does_not_decide_a_tie(server, choice, monkeypatch):
+    monkeypatch.setattr(server, "leaders", lambda _: cluster(choice, monkeypatch, (A, B), {}))
+    with pytest.raises(ConnectionError, match="none by a majority"):
+        server.leader_of_others()
+
+
+def test_only_the_first_server_leads_by_the_word_of_one_sentinel(
+    server, choice, monkeypatch, tmp_path
+):
+    monkeypatch.setattr(server, "FIRST", tmp_path / "first")
+    alone = choice.Answers([choice.Leader(0, OWN, OWN, 1)], [], [A, B])
+    monkeypatch.setattr(server, "ask_sentinels", lambda _: alone)
+    with pytest.raises(ConnectionError, match="only one Sentinel"):
+        server.leader_to_start_with()
+    server.FIRST.touch()
+    assert server.leader_to_start_with() == OWN
+
+
+@pytest.mark.parametrize(("named", "asked"), [((OWN, "192.0.2.1"), A), ((B, B), "")])
+def test_a_leader_does_not_hand_over_to_what_a_wrong_sentinel_names(
+    choice, monkeypatch, capsys, named, asked
+):
+    found = cluster(choice, monkeypatch, named, {})
+    roles = {OWN: {"role": "master", **replicas(9, 9)}, A: {"role": "master"}, B: {"role": "slave"}}
+    monkeypatch.setattr(choice, "replication", roles.get)
+    monkeypatch.setattr(choice, "leaders", lambda _: found)
+    monkeypatch.setattr(choice, "server", lambda *_: [])
+    monkeypatch.setattr(choice, "fail_over", lambda host: A if host == asked else B)
+    choice.hand_over()
+    told = f"handed the lead to {A}" if asked else "stops without handing over"
+    assert told in capsys.readouterr().err
+
+
 def test_no_replica_is_chosen_while_one_cannot_tell_how_recent_its_data_is(choice, monkeypatch):
     def answers(status):
         error = HTTPError("", status, "", {}, io.BytesIO(b"node-2 has no answer: LOADING"))
