@@ -7,6 +7,7 @@ from typing import Iterator, Mapping
 
 import instance
 from alerts import NEAR, Alert, Growth, of_files
+from etcd_hashes import Comparison
 from etcd_members import Member, known_members, own_metrics, runs
 
 MOST_ELECTIONS = 4
@@ -20,6 +21,7 @@ class Faults:
 
     def __init__(self) -> None:
         self._elections, self._writes = Growth(900), Growth(300)
+        self._data = Comparison()
 
     def __call__(self) -> Iterator[Alert]:
         told = own_metrics()
@@ -28,9 +30,13 @@ class Faults:
         yield from self.of_disk(told)
         cluster, members = known_members()
         shared = [*self.of_elections(told)]
+        running = {each for each in members if runs(each, cluster)}
         for member in members:
-            shared += of_member(member, runs(member, cluster))
-        yield from (each._replace(tells=bool(told["etcd_server_is_leader"])) for each in shared)
+            shared += of_member(member, member in running)
+        leads = bool(told["etcd_server_is_leader"])
+        voters = [each for each in members if not each.is_learner]
+        shared += self._data.alerts(voters, running.intersection(voters), leads)
+        yield from (each._replace(tells=leads) for each in shared)
 
     def of_disk(self, told: Mapping[str, float]) -> Iterator[Alert]:
         for kind, seconds in SLOW_WRITES.items():

@@ -74,6 +74,7 @@ pods:
             dest: member.sh
           watch: {template: watch.py, dest: watch.py, render: false}
           members: {template: etcd_members.py, dest: etcd_members.py, render: false}
+          hashes: {template: etcd_hashes.py, dest: etcd_hashes.py, render: false}
           faults: {template: etcd_alerts.py, dest: etcd_alerts.py, render: false}
           alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}

@@ -1,14 +1,17 @@
 """The scripts of services/etcd with the real etcd, run as an executor runs them, without Mesos."""
 
 import hashlib
+import itertools
 import json
 import os
 import shutil
 import signal
 import socket
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -667,6 +670,66 @@ def test_the_leader_warns_of_members_that_are_not_ours(executor: Executor) -> No
     assert sum(bool(executor.warnings(each)) for each in members) == 1
     assert executor.follow(leader, executor.warnings(leader))
     wait_for(lambda: not executor.warnings(leader), "end of the warning")
+
+
+COMPARE = (
+    "import etcd_hashes as h, etcd_members as m;"
+    " print(len(set(found := h.hashes(m.known_members()[1]).values())), len(found))"
+)
+
+
+@pytest.mark.slow
+def test_a_member_with_other_data_is_named_until_it_is_replaced(executor: Executor) -> None:
+    executor.secrets = {"COMPARE_WAIT_S": "1", "ROOT_PASSWORD": PASSWORD}
+    first, second, third = members = [executor.deploy(index, index + 1) for index in range(3)]
+    executor.ctl(first, "put", "kept", "the right value")
+
+    def compare() -> str:
+        """How many different hashes there are, and of how many members; "" if a compaction came."""
+        done = executor.run(first, f"python3 -c '{COMPARE}'")
+        assert done.returncode == 0 or "has compacted another" in done.stderr, done.stderr
+        return done.stdout.strip()
+
+    def write() -> None:
+        url = f"http://{second.ip}:{CLIENT_PORT}/v3/kv"
+        for count in itertools.takewhile(lambda _: not enough.is_set(), itertools.count(1)):
+            order = "put" if count % 3 else "deleterange"
+            told = requests.post(f"{url}/{order}", json={"key": "aw=="}, timeout=30).json()
+            if count % 50 == 0:
+                asked = {"revision": told["header"]["revision"]}
+                requests.post(f"{url}/compaction", json=asked, timeout=30).raise_for_status()
+
+    enough = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            compared = list(itertools.islice(filter(None, iter(compare, None)), 8))
+        finally:
+            enough.set()
+    writer.result()
+    assert compared == ["1 3"] * 8
+    assert executor.put(first)
+    executor.compact(first)
+    assert compare() == "1 3", "also if the latest revision is compacted"
+
+    executor.stop(third, signal.SIGTERM)
+    file = third.sandbox / "data/etcd/member/snap/db"
+    file.write_bytes(file.read_bytes().replace(b"the right value", b"the wrong value"))
+    executor.enable_auth(first)
+    executor.start(third)
+    wait_for(lambda: executor.ready(third), "ready member")
+
+    def warnings() -> str:
+        return "".join(executor.warnings(each) for each in members)
+
+    wait_for(lambda: "the data of etcd-2 DIFFER" in warnings(), "warning", 120)
+    assert "`holdfast pod replace etcd-2`" in warnings()
+    assert executor.ctl(first, f"--user=root:{PASSWORD}", "put", "writes", "go on") == "OK\n"
+
+    executor.stop(third)
+    members[2] = executor.deploy(2, 4, "replace")
+    wait_for(lambda: not warnings(), "end of the warning")
+    assert compare() == "1 3"
 
 
 @pytest.mark.slow
