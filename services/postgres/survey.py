@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, List, Mapping, Optional, Sequence
 
 import alert_rules
+import dynamic_alerts
 import instance
 import patroni_settings
 import wal
@@ -28,6 +29,7 @@ from member import (
     DATABASE,
     DISABLED,
     FAILED,
+    SETTINGS,
     WARNINGS,
     ask_patroni,
     here,
@@ -140,6 +142,11 @@ class Survey:
             self._of_patroni = self._already_told(self._of_patroni)
             raise
         self._of_patroni = list(alert_rules.of_patroni(status, shared))
+        if shared:
+            own = dynamic_alerts.own_settings(SETTINGS)
+            self._of_patroni += dynamic_alerts.locking_out(shared, own, DATABASE)
+            if status.get("role") in ("master", "primary"):  # all have the same
+                self._of_patroni += dynamic_alerts.ignored(shared, own)
         if status["state"] not in ("running", "unknown"):
             # It copies the leader, recovers, or is stopped. The readiness check says so.
             self._of_postgres = []
@@ -156,7 +163,11 @@ class Survey:
             archive_error=BARMAN_TIME.sub("", noted(wal.LAST_ERROR)),
             disabled_by_restore=still_disabled(state["disabled"]),
         )
-        self._of_postgres = list(alert_rules.of_postgres(self._member, facts))
+        found = list(alert_rules.of_postgres(self._member, facts))
+        if shared and not state["standby"]:
+            names = ask(here(), NO_TIMEOUTS + dynamic_alerts.NAMES)
+            found += dynamic_alerts.unknown(shared, names)
+        self._of_postgres = found
 
 
 def this_member() -> Member:

@@ -145,6 +145,10 @@ pods:
             template: alert_rules.py
             dest: alert_rules.py
             render: false
+          dynamic-alerts:
+            template: dynamic_alerts.py
+            dest: dynamic_alerts.py
+            render: false
           alone:
             template: alone.py
             dest: alone.py

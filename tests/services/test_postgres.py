@@ -254,6 +254,20 @@ def test_a_warning_ends_with_the_command_that_it_names(service: Scheduler) -> No
     assert service.task_ids() == tasks
 
 
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+def test_a_setting_that_is_not_in_force_is_told(service: Scheduler) -> None:
+    wrong = ("--set", "postgresql.pg_hba=[host all all all reject]", "--pg", "work_men=8MB")
+    holdfast(service.url, "connect", "patronictl", "--", "edit-config", "--force", *wrong)
+    wait_until("both are told", lambda: " ".join(warnings(service)).count("NOT in") == 2, 90, 1)
+    with psycopg.connect(connection(service)) as client:
+        methods = client.execute("SELECT auth_method FROM pg_hba_file_rules").fetchall()
+    assert methods == [("cert",), ("scram-sha-256",)]
+    for command in re.findall("`holdfast (connect [^`]*)`", " ".join(warnings(service))):
+        holdfast(service.url, *shlex.split(command))
+    wait_until("no member warns", lambda: not warnings(service), 90, 1)
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("_normal")
 def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
