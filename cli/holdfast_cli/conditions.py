@@ -3,7 +3,7 @@
 import shlex
 import textwrap
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 import click
@@ -44,6 +44,16 @@ def show(body: Body, *, all_of_them: bool = False) -> None:
     for note in body.get("notes", ()):
         if note not in told:
             click.echo(f"\n{note}")
+
+
+def without_advice(body: Body, commands: Collection[str]) -> Body:
+    """Return the answer with conditions that do not advise these commands, whose output the
+    operator has just read."""
+    found = [
+        {**each, "command": ""} if each["command"] in commands else each
+        for each in body.get("conditions", ())
+    ]
+    return {**body, "conditions": found}
 
 
 def without_repeats(body: Body) -> Body:

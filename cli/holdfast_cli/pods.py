@@ -337,14 +337,19 @@ def _explain_all(body: dict[str, Any]) -> None:
         click.echo("No pod instance waits for anything.")
     for explanation in body["pods"]:
         _explain_one(explanation)
-    if waits and body.get("verdict") not in ("healthy", "changing", "uninstalled"):
+    if waits and "conditions" not in body:  # before 0.5.0; since then each says what to type
         click.echo("\n`holdfast recover` shows what you can do.")
-    conditions.show(body)
+    _show_conditions(body, body["pods"])
 
 
 def _explain_instance(body: dict[str, Any]) -> None:
     _explain_one(body)
-    conditions.show(body)
+    _show_conditions(body, [body])
+
+
+def _show_conditions(body: dict[str, Any], explained: list[dict[str, Any]]) -> None:
+    typed = {"holdfast explain", *(f"holdfast explain {each['name']}" for each in explained)}
+    conditions.show(conditions.without_advice(body, typed))
 
 
 def _explain_one(explanation: dict[str, Any]) -> None:

@@ -106,15 +106,6 @@ def _refuse_silence(losses: dict[str, dict[str, Any]], agreed: Collection[str]) 
         raise Refused(f"{told} Nothing was changed. Wait for its agent, or confirm with {options}.")
 
 
-def _without_own_advice(body: dict[str, Any]) -> dict[str, Any]:
-    """Return the answer with conditions that do not tell the operator to type this command."""
-    found = [
-        {**each, "command": ""} if each["command"] == "holdfast recover" else each
-        for each in body.get("conditions", ())
-    ]
-    return {**body, "conditions": found}
-
-
 def _show(body: dict[str, Any]) -> None:
     if body["status"] == "uninstalling":
         click.echo(
@@ -154,7 +145,7 @@ def _show(body: dict[str, Any]) -> None:
             else "No command is needed"
         )
         click.echo(f"{how}. The service is {body['status']}: {body['message']}.")
-    conditions.show(_without_own_advice(body))
+    conditions.show(conditions.without_advice(body, ["holdfast recover"]))
     told = {each["text"] for each in body.get("conditions", ())}
     for text in (each for each in body.get("restores", ()) if each not in told):
         click.echo()

@@ -16,7 +16,7 @@ from urllib.parse import unquote, urlsplit
 import orjson
 import requests
 
-from holdfast.http_session import ask, open_session, proxies_for
+from holdfast.http_session import Answer, ask, open_session, proxies_for
 from holdfast.notify.markup import for_apprise, inert, title_for_apprise
 from holdfast.notify.message import Kind, Notification, Status
 from holdfast.notify.routes import BadRoutes, Route, Routes, Target, read_routes
@@ -160,9 +160,25 @@ def _post(url: str, body: bytes, headers: Mapping[str, str], secret: str = "") -
         raise NotSent(_without(url, f"{host} does not answer: {cause}", host)) from None
     if 200 <= answer.status < 300:
         return
-    reason = _without(url, f"{host} answers HTTP {answer.status}: {answer.text()}", host)
+    said = _redirection(url, answer) or answer.text()
+    reason = _without(url, f"{host} answers HTTP {answer.status}: {said}", host)
     reason = _without(secret, reason)
     raise Refused(reason) if answer.status in FAULTY else NotSent(reason)
+
+
+def _redirection(url: str, answer: Answer) -> str:
+    """Return what to do about a redirect, without the path that it names; "" for other answers."""
+    if not (300 <= answer.status < 400 and "Location" in answer.headers):
+        return ""
+    to = re.match(r"(https?)://(?:[^/?#]*@)?([\w.:\[\]-]+)", answer.headers["Location"])
+    if to is None or to.groups() == (urlsplit(url).scheme, urlsplit(url).netloc):
+        where = "another path"
+    else:
+        where = f"{to[2]}, {'with' if to[1] == 'https' else 'without'} TLS"
+    return (
+        f"it redirects to {where}, and redirects are not followed. Write the final URL into the"
+        " file of --notify, and restart the scheduler"
+    )
 
 
 # -- Apprise ----------------------------------------------------------------------------------

@@ -143,6 +143,23 @@ def test_no_reason_shows_a_credential(
     assert TOKEN not in told
 
 
+@pytest.mark.parametrize(
+    ("location", "where"),
+    [
+        (f"https://me:{TOKEN}@hooks.example/{TOKEN}?a=b", "hooks.example, with TLS"),
+        ("http://hooks.example:81", "hooks.example:81, without TLS"),
+        (f"/{TOKEN}/", "another path"),
+    ],
+)
+def test_a_redirect_is_not_followed_and_has_a_remedy(tmp_path, location, where):
+    with answering() as server:
+        server.status, server.headers = 301, {"Location": location}
+        with pytest.raises(NotSent, match=f"301: it redirects to {where}, .* final URL") as moved:
+            target(tmp_path, webhook=server.url)(FIRING)
+    assert TOKEN not in str(moved.value)
+    assert len(server.asked) == 1
+
+
 def test_a_message_that_is_wrong_is_not_tried_again(tmp_path: Path) -> None:
     with answering() as server:
         server.status = 400
