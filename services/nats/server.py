@@ -8,7 +8,7 @@ replace  hook of an instance that takes over from a lost one: removes the lost s
 run      starts the server
 ready    readiness check: the server is healthy, and restored streams get their copies
 healthy  succeeds if the server knows the leader, and has what its streams have
-watch    answers the disruption check, and has metrics
+watch    answers the disruption check, has metrics, and looks for faults
 backup   writes all streams to the output
 restore  reads them into an empty volume. Its server is then a cluster of its own, which others join
 
@@ -19,12 +19,15 @@ import json
 import os
 import time
 from pathlib import Path
-from typing import Any, Iterator, List, Mapping, Sequence, Tuple
+from typing import Any, Iterator, Mapping, Sequence
 from urllib.parse import quote
 
+import alerts
 import instance
 import streams
+from nats_alerts import Faults
 from nats_client import CLIENT, SYSTEM, Client
+from nats_monitor import ALL, followers, held_streams, monitor
 
 SERVER = Path("data/name")
 """The name of this volume's server. After a replacement it is another one: the cluster would take a
@@ -35,22 +38,6 @@ ALONE = Path("data/alone")
 
 COPIES = Path("data/copies")
 """The number of copies that restored streams had. They get them back as more servers join."""
-
-ALL = "jsz?accounts=true&streams=true&config=true"
-
-
-def monitor(host: str, page: str) -> Any:
-    """Return what the server there tells. Raises OSError."""
-    return instance.get_json(f"http://{host}:{os.environ['MONITOR_PORT']}/{page}")
-
-
-def followers(server: str, told: Mapping[str, Any]) -> List[Mapping[str, Any]]:
-    """Return the followers of a server if it leads; `told` is of the cluster or of a stream.
-
-    Others do not know how far their fellows are, but newer releases list them nevertheless.
-    """
-    group = told.get("meta_cluster") or told.get("cluster") or {}
-    return group.get("replicas") or [] if group.get("leader") == server else []
 
 
 def belongs_to(server: str, pod: str) -> bool:
@@ -279,14 +266,6 @@ def obstacle(told: Mapping[str, Any], pod: str, action: str) -> str:
     return ""
 
 
-def held_streams(told: Mapping[str, Any]) -> Iterator[Tuple[str, Mapping[str, Any]]]:
-    """Yield the streams that a server has, each with its account and name."""
-    for account in told.get("account_details", ()):
-        for stream in account.get("stream_detail", ()):
-            cluster = stream.get("cluster") or {}  # none while the server starts
-            yield f"{account['name']}/{stream['name']}", {**stream, "cluster": cluster}
-
-
 def lags(member: Mapping[str, Any], pod: str) -> bool:
     return not member["current"] and not belongs_to(member["name"], pod)
 
@@ -315,6 +294,7 @@ def own_metrics() -> str:
 
 
 def watch() -> None:
+    alerts.start(Faults(), every=10)  # the answer has all streams
     instance.watch(may_stop, {"/metrics": own_metrics})
 
 

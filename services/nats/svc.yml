@@ -85,6 +85,9 @@ pods:
         configs:
           server: {template: server.py, dest: server.py, render: false}
           client: {template: nats_client.py, dest: nats_client.py, render: false}
+          monitor: {template: nats_monitor.py, dest: nats_monitor.py, render: false}
+          faults: {template: nats_alerts.py, dest: nats_alerts.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           streams: {template: streams.py, dest: streams.py, render: false}
           counts: {template: counts.py, dest: counts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
@@ -112,12 +115,15 @@ pods:
         configs:
           server: {template: server.py, dest: server.py, render: false}
           client: {template: nats_client.py, dest: nats_client.py, render: false}
+          monitor: {template: nats_monitor.py, dest: nats_monitor.py, render: false}
+          faults: {template: nats_alerts.py, dest: nats_alerts.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           streams: {template: streams.py, dest: streams.py, render: false}
           counts: {template: counts.py, dest: counts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
-        # It can tell something as soon as its server is ready.
+        # It can tell something as soon as its server is ready. It writes the warnings.
         readiness-check:
-          cmd: exec python3 server.py healthy
+          cmd: cat warnings 2>/dev/null; exec python3 server.py healthy
           interval: 2
           delay: 0
           timeout: 10

@@ -8,14 +8,13 @@ replace  hook of an instance that takes over from a lost one: removes the lost s
 run      starts the server
 ready    readiness check: the server answers, and votes
 alive    succeeds while the server answers, which it does with a leader alone
-watch    answers the disruption check, and has metrics
+watch    answers the disruption check, has metrics, and looks for faults
 backup   writes the data to the output, once it has all that the leader has committed
 restore  reads it into an empty volume, and begins an ensemble with it
 
 A new server first follows the leader without a vote, so that an empty one never decides anything.
 
-It needs Python 3.8 or later and nothing else, and speaks ZooKeeper's protocol itself: starting a
-JVM for each check would take seconds.
+It needs Python 3.8 or later and nothing else.
 """
 
 import base64
@@ -23,111 +22,21 @@ import hashlib
 import os
 import re
 import shutil
-import socket
-import ssl
 import struct
 import subprocess
 import sys
 import tarfile
 import zlib
-from contextlib import suppress
 from pathlib import Path
-from typing import Dict, NamedTuple
 
+import alerts
 import catch_up
 import instance
-from zookeeper_client import ZooKeeper, buffer
+from ensemble import DATA, ID, MEMBERS, SETTINGS, Members, Session, heap_mb, latest_members, monitor
+from zookeeper_alerts import Faults
 
-ID = instance.INDEX + 1
-DATA = Path("data/version-2")  # ZooKeeper's own
 SERVED = Path("data/served")  # this volume has served clients
-SETTINGS = Path("data/zoo.cfg")
-"""ZooKeeper writes each new list of members next to this file, with its version in the name."""
-MEMBERS = Path("data/members")
-"""The list of members that a hook has left for the first start."""
-
-SYNC, RECONFIGURE, AUTHENTICATE, CLOSE = 9, 16, 100, -11
-CONFIGURATION = "/zookeeper/config"
-WORDS = "mntr"
-MOST_HEAP_MB = 4096
 LOG_HEADER_BYTES, MOST_ENTRY_BYTES = 16, 1 << 27
-
-
-# The protocol --------------------------------------------------------------------------------
-
-
-def connected(host: str) -> ssl.SSLSocket:
-    trust = ssl.create_default_context(cafile="server.ca")
-    trust.load_cert_chain("server.crt", "server.key")
-    plain = socket.create_connection((host, int(os.environ["SECURE_PORT"])), instance.SECONDS)
-    return trust.wrap_socket(plain, server_hostname=host)
-
-
-def monitor(host: str) -> Dict[str, str]:
-    """Return what the server tells of itself. Raises OSError, also if it does not serve."""
-    with connected(host) as connection:
-        connection.sendall(WORDS.encode())
-        with connection.makefile() as lines:
-            told = dict(line.rstrip("\n").partition("\t")[::2] for line in lines)
-    if "zk_server_state" not in told:
-        raise ConnectionError(f"{host}: {' '.join(told) or 'no answer'}")
-    return told
-
-
-class Session(ZooKeeper):
-    """Reads and changes the list of members as the user `super`. Methods raise OSError."""
-
-    def __init__(self, host: str) -> None:
-        self._host = host
-        self.begin(connected(host))
-
-    def __enter__(self) -> "Session":
-        login = f"super:{os.environ['SUPER_PASSWORD']}".encode()
-        self._do(AUTHENTICATE, bytes(4) + buffer(b"digest") + buffer(login), xid=-4)
-        return self
-
-    def __exit__(self, *_raised: object) -> None:
-        with suppress(OSError):  # it ends by itself, too, only later
-            self.request(CLOSE, b"")
-        self.close()
-
-    def members(self) -> "Members":
-        return Members.read(self.get(CONFIGURATION))
-
-    def change(self, members: "Members") -> None:
-        """Refused if the list has changed since it was read."""
-        version = struct.pack(">q", members.version)
-        self._do(RECONFIGURE, buffer(None) * 2 + buffer(str(members).encode()) + version)
-
-    def last_commit(self) -> int:
-        """Return the zxid of the server, once it has applied all that the leader has committed."""
-        answer = self._exchange(struct.pack(">ii", 1, SYNC) + buffer(b"/"))
-        zxid, error = struct.unpack_from(">4xqi", answer)
-        if error:
-            raise ConnectionError(f"{self._host} refused: error {error} of ZooKeeper")
-        return int(zxid)
-
-    def _do(self, kind: int, body: bytes, xid: int = 1) -> None:
-        error, _ = self.request(kind, body, xid)
-        if error:
-            raise ConnectionError(f"{self._host} refused: error {error} of ZooKeeper")
-
-
-class Members(NamedTuple):
-    """The servers of the ensemble by id, each as address:port:port:role."""
-
-    by_id: Dict[int, str]
-    version: int = -1
-
-    @classmethod
-    def read(cls, list_: str) -> "Members":
-        found = re.findall(r"^server\.(\d+)=(.*)$", list_, re.MULTILINE)
-        version = re.search(r"^version=(\w+)$", list_, re.MULTILINE)
-        assert version, list_
-        return cls({int(id_): member for id_, member in found}, int(version[1], 16))
-
-    def __str__(self) -> str:
-        return "".join(f"server.{id_}={member}\n" for id_, member in self.by_id.items())
 
 
 def own(role: str) -> str:
@@ -204,7 +113,7 @@ def run() -> None:
     SETTINGS.write_text(
         Path("zoo.cfg").read_text() + "".join(f"{name}={settings[name]}\n" for name in settings)
     )
-    heap = min(int(os.environ["MEMORY_MB"]) * 3 // 4, MOST_HEAP_MB)
+    heap = heap_mb()
     options = [f"-Xms{heap}m", f"-Xmx{heap}m", "-XX:+ExitOnOutOfMemoryError"]
     options += ["-Djute.maxbuffer=4194304", *os.environ["JVM_OPTIONS"].split()]
     # A server that looks for the leader asks again after at most so long. The default is a minute.
@@ -215,13 +124,6 @@ def run() -> None:
         os.execvp(java, command)
     except FileNotFoundError:
         instance.fail("this agent has no `java`. Install Java, or set JRE_URI to a JRE's archive.")
-
-
-def latest_members() -> Path:
-    """Return the newest list of members: that of a hook, until ZooKeeper has written one."""
-    written = SETTINGS.parent.glob(f"{SETTINGS.name}.dynamic.*")
-    lists = {int(path.suffix[1:], 16): path for path in written if path.suffix != ".next"}
-    return lists[max(lists)].absolute() if lists else MEMBERS.absolute()
 
 
 def ready() -> None:
@@ -261,6 +163,11 @@ def may_stop(question: instance.Question) -> str:
 def metrics() -> str:
     told = monitor(instance.HOST).items()
     return "\n".join(f"{name} {value}" for name, value in told if re.fullmatch(r"-?[\d.]+", value))
+
+
+def watch() -> None:
+    alerts.start(Faults())
+    instance.watch(may_stop, {"/metrics": metrics})
 
 
 def log_lag() -> catch_up.Lag:
@@ -320,11 +227,5 @@ def restore() -> None:
 
 
 if __name__ == "__main__":
-    instance.run_command(
-        "server.py",
-        {
-            **{"create": create, "replace": replace, "run": run, "ready": ready, "alive": alive},
-            **{"watch": lambda: instance.watch(may_stop, {"/metrics": metrics})},
-            **{"backup": backup, "restore": restore},
-        },
-    )
+    commands = (create, replace, run, ready, alive, watch, backup, restore)
+    instance.run_command("server.py", {each.__name__: each for each in commands})

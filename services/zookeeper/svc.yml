@@ -91,6 +91,9 @@ pods:
             env-key: ELECTION_PORT
         configs:
           server: {template: server.py, dest: server.py, render: false}
+          ensemble: {template: ensemble.py, dest: ensemble.py, render: false}
+          faults: {template: zookeeper_alerts.py, dest: zookeeper_alerts.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           catch-up: {template: ../shared/catch_up.py, dest: catch_up.py, render: false}
           zookeeper: {template: ../shared/zookeeper_client.py, dest: zookeeper_client.py, render: false}
@@ -109,6 +112,8 @@ pods:
         memory: 32
         kill-grace-period: 1
         env:
+          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}1024{{/NODE_MEM}}
+          JVM_OPTIONS: '{{#JVM_OPTIONS}}{{{JVM_OPTIONS}}}{{/JVM_OPTIONS}}'
           SECURE_PORT: {{#SECURE_PORT}}{{SECURE_PORT}}{{/SECURE_PORT}}{{^SECURE_PORT}}2281{{/SECURE_PORT}}
         transport-encryption:
           - {name: server, type: TLS}
@@ -119,11 +124,15 @@ pods:
             advertise: true
         configs:
           server: {template: server.py, dest: server.py, render: false}
+          ensemble: {template: ensemble.py, dest: ensemble.py, render: false}
+          faults: {template: zookeeper_alerts.py, dest: zookeeper_alerts.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
           catch-up: {template: ../shared/catch_up.py, dest: catch_up.py, render: false}
           zookeeper: {template: ../shared/zookeeper_client.py, dest: zookeeper_client.py, render: false}
+        # This task writes the warnings.
         readiness-check:
-          cmd: exec python3 server.py alive
+          cmd: cat warnings 2>/dev/null; exec python3 server.py alive
           interval: 2
           delay: 0
           timeout: 10

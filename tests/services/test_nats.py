@@ -10,10 +10,10 @@ import nats
 import pytest
 from nats.errors import Error as NatsError
 from nats.js import JetStreamContext
-from nats.js.api import ClusterInfo, StorageType, StreamSource
+from nats.js.api import ClusterInfo, DiscardPolicy, StorageType, StreamSource
 
 from tests.cluster.running_service import holdfast, wait_until
-from tests.services import harness
+from tests.services import harness, looks
 from tests.services.harness import Service, Write, Writes
 
 pytestmark = harness.needs("restic")
@@ -104,6 +104,36 @@ def test_ready_servers_replicate(service: Service) -> None:
         runner.run(stream.publish("first", b"message"))
         wait_until("all servers have the stream", lambda: is_complete(service, "first"), 15)
         runner.run(stream.delete_stream("first"))
+
+
+@pytest.mark.slow
+def test_a_server_that_serves_warns_of_its_faults(service: Service) -> None:
+    def faults():
+        each = (looks.faults(service, name, "nats_alerts") for name in service.instances())
+        return {key: text for found in each for key, text in found.items()}
+
+    with connected(service) as (runner, stream):
+        queue = {"name": "qu[e]ue", "subjects": ["queue"], "max_msgs": 5, "num_replicas": 3}
+        runner.run(stream.add_stream(**queue, discard=DiscardPolicy.NEW))
+        runner.run(stream.add_stream(name="ring", subjects=["ring"], max_msgs=2))
+        runner.run(stream.add_stream(name="large", subjects=["large"], storage=StorageType.MEMORY))
+        for subject in ("queue", "ring") * 4:
+            runner.run(stream.publish(subject, b"message"))
+    wait_until("it has no fault", lambda: not faults(), 30, 1)
+
+    with connected(service) as (runner, stream):
+        runner.run(stream.publish("queue", b"message"))
+        for _ in range(27):
+            runner.run(stream.publish("large", bytes(2**20)))
+    found = faults()
+    assert "in the stream qu[e]ue." in found["full"]
+    assert "of the 32 MB" in found["memory"]
+    wait_until("it warns", lambda: "increase NODE_MEM" in looks.warned(service), 60, 1)
+
+    with connected(service) as (runner, stream):
+        for name in ("qu[e]ue", "ring", "large"):
+            runner.run(stream.delete_stream(name))
+    wait_until("it is over", lambda: not faults() and not looks.warned(service), 60, 1)
 
 
 @pytest.mark.slow

@@ -12,8 +12,8 @@ from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 
 from holdfast_playground import zookeeper
-from tests.cluster.running_service import holdfast
-from tests.services import harness
+from tests.cluster.running_service import holdfast, wait_until
+from tests.services import harness, looks
 from tests.services.harness import Service, Write, Writes
 
 pytestmark = harness.needs("java", "restic")
@@ -78,6 +78,32 @@ def test_ready_servers_vote_and_replicate(service: Service) -> None:
     metrics = requests.get(f"http://{host}:2280/metrics", timeout=10).text
     assert "zk_synced_followers 2" in metrics.splitlines()
     assert "[config, quota]" in holdfast(service.url, "connect", "--", "ls", "/zookeeper")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_a_server_that_serves_warns_of_its_faults(service: Service) -> None:
+    def faults(name):
+        return looks.faults(service, name, "zookeeper_alerts")
+
+    def change(code):
+        session = f"import ensemble, instance\nwith ensemble.Session(instance.HOST) as s: {code}"
+        holdfast(service.url, "exec", leader(service), "server", "--", "python3", "-c", session)
+
+    assert not any(faults(name) for name in service.instances())
+    follower = min({*service.instances()} - {leader(service)})
+    change(f"m = s.members(); del m.by_id[{int(follower[-1]) + 1}]; s.change(m)")
+    wait_until("it warns", lambda: "removed from the ensemble" in looks.warned(service), 90, 1)
+    assert f"`holdfast pod replace {follower}`" in looks.warned(service)
+    holdfast(service.url, "pod", "replace", follower, "--yes", "--watch", warns=True)
+    wait_until("it has joined", lambda: not looks.warned(service), 90, 1)
+
+    host = service.instances()[follower]["agent"]
+    change(f"m = s.members(); m.by_id[9] = '{host}:2988:2989:participant'; s.change(m)")
+    voters = wait_until("the leader finds it", lambda: faults(leader(service)).get("voters"), 60, 1)
+    assert "only 3 of 4 voters" in voters
+    change("m = s.members(); del m.by_id[9]; s.change(m)")
+    wait_until("it is over", lambda: not any(faults(name) for name in service.instances()), 60, 1)
 
 
 @pytest.mark.slow

@@ -55,7 +55,7 @@ def test_a_backup_needs_the_last_commit_in_its_own_log(
     hosts = (server.instance.HOST, *server.instance.peers().values())
     ports = {host: port for host, (port, _) in zip(hosts, ensemble, strict=True)}
     monkeypatch.setattr(
-        server, "connected", lambda host: socket.create_connection(("127.0.0.1", ports[host]), 2)
+        "ensemble.connected", lambda host: socket.create_connection(("127.0.0.1", ports[host]), 2)
     )
     monkeypatch.setenv("SUPER_PASSWORD", "any")
     monkeypatch.setenv("BACKUP_NOTES", str(tmp_path / "notes"))

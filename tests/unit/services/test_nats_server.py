@@ -30,7 +30,7 @@ def told(
 
     def group(server: str, names: tuple[str, ...]) -> dict[str, Any]:
         good = [n for n in running if n != late and server == names[0]]
-        others = [{"name": n, "current": n in good} for n in names if n != server]
+        others = [{"name": n, "peer": n, "current": n in good} for n in names if n != server]
         return {"leader": names[0], "replicas": others}
 
     def stream(server: str) -> dict[str, Any]:
@@ -163,3 +163,24 @@ def test_only_the_first_server_of_a_new_cluster_is_ready_without_a_leader(
     server.ALONE.parent.mkdir()
     server.ALONE.touch()
     server.ready()
+
+
+def faults(program, answers):
+    """Return the texts of what all servers find of their cluster and streams."""
+    module = program("nats", "nats_alerts")
+    for name, jetstream in answers.items():
+        for _, stream in module.held_streams(jetstream):
+            stream["config"] |= {"discard": "old", "max_bytes": -1, "max_msgs": 1}
+            stream["state"] |= {"bytes": 1}
+        for each in (*module.of_cluster(name, jetstream), *module.of_streams(name, jetstream)):
+            assert len(each.text) <= 300
+            yield each.text
+
+
+def test_leaders_warn_of_servers_that_are_behind_and_of_missing_copies(program):
+    assert list(faults(program, told())) == []
+    late, behind = faults(program, told(late="nats-2"))
+    assert "nats-2 does not follow" in late
+    assert behind.startswith("nats-2 is behind with the stream")
+    (few,) = faults(program, told(copies=ALL[:2], replicas=3))
+    assert "fewer copies" in few

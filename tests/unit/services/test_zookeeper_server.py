@@ -71,7 +71,7 @@ def test_a_server_without_a_leader_is_not_ready(
     connected = MagicMock()
     lines = connected.return_value.__enter__.return_value.makefile.return_value.__enter__
     lines.return_value = ["This ZooKeeper instance is not currently serving requests\n"]
-    monkeypatch.setattr(server, "connected", connected)
+    monkeypatch.setattr("ensemble.connected", connected)
     with pytest.raises(ConnectionError, match="not currently serving"):
         server.ready()
     assert not server.SERVED.exists()
@@ -94,7 +94,55 @@ def test_a_server_that_has_lost_its_vote_is_not_ready_and_does_not_take_it_back(
 
 def test_a_check_says_in_plain_words_that_the_server_is_starting(server, monkeypatch, capsys):
     monkeypatch.setattr("sys.argv", ["server.py", "ready"])
-    monkeypatch.setattr(server, "connected", MagicMock(side_effect=ConnectionRefusedError(111, "")))
+    monkeypatch.setattr(
+        "ensemble.connected", MagicMock(side_effect=ConnectionRefusedError(111, ""))
+    )
     with pytest.raises(SystemExit):
         server.instance.run_command("server.py", {"ready": server.ready})
     assert capsys.readouterr().err.endswith("it is starting, or has stopped\n")
+
+
+WELL = {
+    "zk_server_state": "leader",
+    "zk_synced_followers": "2",
+    "zk_synced_non_voting_followers": "0",
+    "zk_digest_mismatches_count": "0",
+    "zk_approximate_data_size": str(380 << 20),
+    "zk_outstanding_requests": "100",
+    "zk_sum_fsynctime": "9000",
+    "zk_cnt_fsynctime": "3",
+    "zk_looking_count": "20",
+    "zk_open_file_descriptor_count": "800",
+    "zk_max_file_descriptor_count": "1000",
+}
+
+
+@pytest.mark.parametrize(
+    ("changed", "key", "words"),
+    [
+        ({"zk_synced_followers": "1"}, "voters", "2 of 3 voters take part, without server.3 at"),
+        ({"zk_synced_non_voting_followers": "1"}, "voters", "2 of 3 voters"),
+        ({"zk_digest_mismatches_count": "1"}, "digest", "DIFFERS"),
+        ({"zk_approximate_data_size": str(390 << 20)}, "heap", "768 MB"),
+        ({"zk_outstanding_requests": "101"}, "waiting", "requests wait"),
+        ({"zk_sum_fsynctime": "9600", "zk_cnt_fsynctime": "4"}, "slow disk", "500 ms"),
+        ({"zk_looking_count": "26"}, "elections", "lost the leader"),
+        ({"zk_open_file_descriptor_count": "801"}, "files", "1000 files"),
+    ],
+)
+def test_a_server_that_serves_has_faults(server, program, monkeypatch, changed, key, words):
+    module, told = program("zookeeper", "zookeeper_alerts"), dict(WELL)
+    monkeypatch.setenv("MEMORY_MB", "1024")
+    monkeypatch.setenv("JVM_OPTIONS", "")
+    monkeypatch.setattr(module, "monitor", lambda host: {} if host == "10.0.0.7" else told)
+    server.DATA.mkdir()
+    for name in ("currentEpoch", "snapshot.0"):
+        (server.DATA / name).touch()
+    server.MEMBERS.write_text(LIST)
+    faults = module.Faults()
+    assert list(faults()) == []
+    told |= changed
+    (found,) = faults()
+    assert found.key == key
+    assert words in found.text
+    assert len(found.text) <= 300
