@@ -12,12 +12,15 @@ from alerts import NEAR, Alert, Growth, of_files
 from mariadb_state import DATABASE, State, ask, members, state_of
 
 NORMAL = {
-    "wsrep_on": ("ON", "it does not replicate its writes, so the servers may differ"),
+    "wsrep_on": ("ON", "it does not replicate its writes"),
+    "wsrep_osu_method": ("TOI", "it does not replicate changes of tables"),
     "read_only": ("OFF", "it refuses the writes of applications, also as the primary"),
     "wsrep_reject_queries": ("NONE", "it refuses the queries of clients"),
     "innodb_flush_log_at_trx_commit": ("1", "a loss of power can cost acknowledged commits"),
 }
 """Variables that are changed for a while and then forgotten: their value, and what others mean."""
+APART = ("wsrep_on", "wsrep_osu_method")
+"""What was written under these stays on one server, also after they are set back."""
 MOST_PAUSED = 0.1
 """Of the time, by flow control."""
 
@@ -41,6 +44,8 @@ class Faults:
                 f" that leaks them: {command('SHOW PROCESSLIST')}"
             )
             yield Alert("connections", text, 30)
+        if variables["wsrep_on"] != "ON":
+            return  # it tells nothing of the cluster
         if status["wsrep_ready"] != "ON" or variables["wsrep_reject_queries"] != "NONE":
             return  # it answers no more than SHOW
         yield from self.of_flow_control(status)
@@ -83,7 +88,13 @@ def of_variables(variables: Mapping[str, str]) -> Iterator[Alert]:
     for name, (normal, meaning) in NORMAL.items():
         if variables[name] != normal and name not in wanted:
             undo = command(f"SET GLOBAL {name}={normal}")
-            yield Alert(name, f"{name} is {variables[name]}: {meaning}. Type {undo}", 20)
+            remedy = f"Type {undo}"
+            if name in APART:
+                remedy = (
+                    "If any were made, only it has them: dump them, then type `holdfast pod replace"
+                    f" {instance.NAME}`. If not, type {undo}"
+                )
+            yield Alert(name, f"{name} is {variables[name]}: {meaning}. {remedy}", 20)
 
 
 def command(statement: str) -> str:

@@ -78,7 +78,7 @@ SELECT row_to_json(state) FROM (SELECT
     FROM pg_settings WHERE name IN ('archive_command', 'archive_library', 'archive_mode',
       'autovacuum_freeze_max_age', 'default_transaction_read_only', 'fsync', 'max_connections',
       'recovery_min_apply_delay', 'reserved_connections', 'superuser_reserved_connections',
-      'synchronous_standby_names')) AS settings) state
+      'synchronous_commit', 'synchronous_standby_names')) AS settings) state
 """
 """`behind` is null unless this member streams. The limit -2 marks a half dropped database."""
 
@@ -447,6 +447,8 @@ def _of_settings(member: Member, facts: Facts) -> Iterator[Alert]:
     state = facts.state
     for name, wrong, harm in (
         ("fsync", "off", "a power loss can destroy this member's data"),
+        ("synchronous_commit", "off", "a crash or a failover can lose acknowledged commits"),
+        ("synchronous_commit", "local", "a failover can lose acknowledged commits"),
         ("default_transaction_read_only", "on", "as the leader, this member refuses writes"),
     ):
         if _setting(state, name) == wrong:

@@ -62,8 +62,8 @@ class Faults:
             # Queues lack members, also in a backup or restore. The scheduler reports that node.
             self._of_queues = []
         elif time.monotonic() >= self._next:
+            self._of_queues = [*of_members()]  # if it fails, each look asks again, and fails
             self._next = time.monotonic() + QUEUES_SECONDS
-            self._of_queues = [*of_members()]
         yield from self._of_queues
 
 

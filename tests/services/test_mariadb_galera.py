@@ -103,6 +103,9 @@ def test_a_server_that_serves_warns_of_its_faults(service: Service) -> None:
                 clients.enter_context(connected(service))
             looks.follow(service, faults()["connections"])
         cursor.execute("SET GLOBAL read_only=ON, GLOBAL innodb_flush_log_at_trx_commit=2")
+        cursor.execute("SET GLOBAL wsrep_osu_method=RSU")
+    assert "only it has them" in faults()["wsrep_osu_method"]
+    looks.follow(service, faults()["wsrep_osu_method"])
     looks.follow(service, faults()["innodb_flush_log_at_trx_commit"])
     reject = (
         "connect",

@@ -160,6 +160,15 @@ def test_a_redirect_is_not_followed_and_has_a_remedy(tmp_path, location, where):
     assert len(server.asked) == 1
 
 
+def test_apprise_can_be_told_to_follow_no_redirect(tmp_path):
+    with answering() as server:
+        server.status, server.headers, server.pages = 302, {"Location": "/login"}, {"/login": b""}
+        send = target(tmp_path, apprise=f"{server.url.replace('http:', 'json:')}/chat?redirect=no")
+        with pytest.raises(NotSent):
+            send(FIRING)
+    assert [asked.method for asked in server.asked] == ["POST"]
+
+
 def test_a_message_that_is_wrong_is_not_tried_again(tmp_path: Path) -> None:
     with answering() as server:
         server.status = 400

@@ -23,6 +23,7 @@ SETTINGS = {
     **{"autovacuum_freeze_max_age": "200000000", "default_transaction_read_only": "off"},
     **{"max_connections": "100", "superuser_reserved_connections": "3"},
     **{"synchronous_standby_names": "postgres-2", "recovery_min_apply_delay": "0"},
+    "synchronous_commit": "on",
 }
 LEADS = {
     **{"standby": False, "replay_paused": None, "replayed": None, "behind": None},
@@ -110,6 +111,8 @@ def test_what_is_normal_has_no_warning(normal):
         (facts(FOLLOWS, patroni={"pending_restart": True}), 600, "a setting waits"),
         (facts(settings={"max_connections": "200"}), 600, "MAX_CONNECTIONS is 100"),
         (facts(settings={"fsync": "off"}), 60, "--pg fsync=null"),
+        (facts(settings={"synchronous_commit": "off"}), 60, "lose.*synchronous_commit=null"),
+        (facts(settings={"synchronous_commit": "local"}), 60, "a failover can lose"),
         (facts(FOLLOWS, {"default_transaction_read_only": "on"}), 60, "refuses writes"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
