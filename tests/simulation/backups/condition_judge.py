@@ -18,6 +18,7 @@ from tests.simulation.lasting_causes import CAUSES
 
 PERIODS = {"* * * * *": 60.0, "*/2 * * * *": 120.0}
 """The seconds between two runs of each schedule."""
+DEPLOYED = ": the service is deployed"
 
 
 class BackupConditionJudge(ConditionJudge):
@@ -30,11 +31,14 @@ class BackupConditionJudge(ConditionJudge):
         super().__init__(world)
         self.causes = CAUSES | _CAUSES
         self._wanted: dict[str, float] = {}
+        self._is_deployed = False
 
     def _broken(self, service: ServiceSpec) -> Iterator[Broken]:
         yield from super()._broken(service)
         world, now = self._world, self._world.clock.now
         owners = ["db"] if world.settings.kind is Kind.COPIES else world.pod_names()
+        self._is_deployed = self._is_deployed or any(DEPLOYED in line for line in world.trace)
+        owners = owners if self._is_deployed else []  # no backup is due before that
         self._wanted = {owner: self._wanted.get(owner, now) for owner in owners}
         period = PERIODS.get(service.backups[BACK_UP][1].schedule)
         for owner, since in self._wanted.items():

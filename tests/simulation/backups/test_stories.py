@@ -174,6 +174,14 @@ def test_an_agent_of_which_a_new_master_says_nothing_keeps_its_condition_if_a_qu
     assert run(302733, service=BACKUPS).violations == ()
 
 
+def test_an_instance_that_gets_an_older_volume_before_its_empty_one_is_not_said_to_be_empty():
+    assert run(601412, service=BACKUPS).violations == ()
+
+
+def test_no_backup_is_late_before_the_first_deployment_has_ended():
+    assert run(605259, service=BACKUPS).violations == ()
+
+
 def test_a_restart_during_a_backup_is_no_failure():
     story = [Fault(DEPLOYED, "backup_now", 0), Fault(17.85, "pod_restart", 3410)]
     outcome = run(302331, story, service=BACKUPS)

@@ -7,11 +7,9 @@ from holdfast.core.backups.run_book import RunBook
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.backup_runs import result_words, warning_words
 from holdfast.core.records.backups import BackupOf, Finding, FindingKind
-from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.causes import STARTS_EMPTY
 from holdfast.core.records.runs import InstanceResults, Result
 from holdfast.core.tasks.backup_end import backup_end
-
-_EMPTY = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
 
 
 def failures(book: RunBook, now: float) -> Iterator[Finding]:
@@ -114,7 +112,7 @@ def _not_restored(book: RunBook, now: float) -> Iterator[Finding]:
     for name, left in last.items():
         had_data = left.reservation.volumes and left.former.source is None
         wanted = record is not None and name in record.made and ledger.rank(name) is not None
-        if left.reason.code in _EMPTY and had_data and wanted:
+        if left.reason.code in STARTS_EMPTY and had_data and wanted:
             text = (
                 f"{name} was replaced with empty volumes {duration(max(0.0, now - left.at))} ago,"
                 " and was not restored: only its backups from before have its former data."

@@ -21,7 +21,7 @@ from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.evaluate import has_volumes, lacking
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.placement.pool import AgentPool, pools
-from holdfast.core.records.causes import VACANT, Cause, CauseCode
+from holdfast.core.records.causes import STARTS_EMPTY, VACANT, Cause, CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired, Task
@@ -265,11 +265,17 @@ class VolumeRestores:
         held = pod.reservation if pod is not None else None
         ids = ", ".join(volume.id for volume in left.reservation.volumes)
         kept = ""
+        why = reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
+        own = (each for each in ledger.retired.values() if each.pod == name)
+        last = max(own, key=lambda each: each.at)
         if pod is not None and held is not None:
-            why = reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
             newer = Retired(self._new_id(), pod, why, now)
             ledger.put_retired(newer)
             kept = what_is_kept(newer)
+        elif last.id != left.id and last.reason.code in STARTS_EMPTY:
+            # The empty volume that was to follow it was never made.
+            text = f"{last.reason.text}; restored {ids} in its place"
+            ledger.put_retired(replace(last, reason=Cause(CauseCode.VOLUME_RESTORED, text)))
         agent = look.agent if look is not None else None
         if may_write(ledger, left.former):
             agent = None  # an offer under another agent id does not prove that it has stopped

@@ -61,6 +61,10 @@ class CauseCode(StrEnum):
     OPERATOR_COMMAND = "operator_command"
 
 
+STARTS_EMPTY = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
+"""An instance that leaves its volumes for such a reason gets empty ones."""
+
+
 @dataclass(frozen=True, slots=True)
 class Cause:
     """`subject` is the id or name that the code refers to, where a decision needs it."""
