@@ -202,7 +202,7 @@ class LocalCluster:
                 told = system.ask("$SYS.REQ.SERVER.PING.JSZ", {"leader_only": True})
                 leader = told["server"]["name"]
                 if leader != instance.NAME:
-                    system.ask("$JS.API.META.LEADER.STEPDOWN")
+                    take_the_lead(system, "$JS.API.META.LEADER.STEPDOWN")
                     return f"{leader} leads."
             found = told["data"]["meta_cluster"].get("replicas") or []
             current = sum(each["current"] for each in found)
@@ -256,10 +256,20 @@ def wait_until_led_here(client: Client, name: str, copies: int) -> None:
             return f"NATS copies the stream {name}."
         if found.get("leader") == instance.NAME:
             return ""
-        client.ask(f"$JS.API.STREAM.LEADER.STEPDOWN.{name}")
+        take_the_lead(client, f"$JS.API.STREAM.LEADER.STEPDOWN.{name}")
         return f"Another server leads the stream {name}."
 
     instance.wait_until_allowed(obstacle, STREAM_SECONDS)
+
+
+def take_the_lead(client: Client, step_down: str) -> None:
+    """Have a leader step down in favour of the server on the volume. Left to themselves, the
+    helpers can pass the lead to each other many times."""
+    try:
+        client.ask(step_down, {"placement": {"preferred": instance.NAME}})
+    except OSError as error:  # releases before 2.11 take no wish
+        instance.say(f"the next leader cannot be chosen: {error}")
+        client.ask(step_down)
 
 
 def pieces() -> Iterator[bytes]:
