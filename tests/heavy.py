@@ -46,7 +46,7 @@ def service(name, main, minutes, main_minutes, files=None):
 
 GROUPS = (
     service("cassandra", "test_ready_nodes_replicate", 9, 1.7),
-    service("etcd", "test_ready_members_vote_and_replicate", 4, 0.4, ["etcd_cluster", "etcd"]),
+    service("etcd", "test_ready_members_vote_and_replicate", 5, 0.4, ["etcd_cluster", "etcd"]),
     service("hdfs", "test_ready_nodes_replicate", 11, 1.7),
     service("kafka", "test_ready_brokers_replicate_and_none_is_removed_with_partitions", 15, 3),
     service(
@@ -56,7 +56,7 @@ GROUPS = (
         1.8,
         ["mariadb_galera", "mariadb_backup"],
     ),
-    service("nats", "test_ready_servers_replicate", 3.5, 0.4, ["nats", "nats_damage"]),
+    service("nats", "test_ready_servers_replicate", 4.5, 0.4, ["nats", "nats_damage"]),
     service(
         "postgres",
         "test_ready_standbys_replicate_and_keep_their_settings",
@@ -83,7 +83,7 @@ GROUPS = (
     service(
         "zookeeper",
         "test_ready_servers_vote_and_replicate",
-        4,
+        6,
         0.7,
         ["zookeeper", "zookeeper_backup"],
     ),
