@@ -38,8 +38,8 @@ class BackupConditionJudge(ConditionJudge):
         world, now = self._world, self._world.clock.now
         owners = ["db"] if world.settings.kind is Kind.COPIES else world.pod_names()
         self._is_deployed = self._is_deployed or any(DEPLOYED in line for line in world.trace)
-        owners = owners if self._is_deployed else []  # no backup is due before that
-        self._wanted = {owner: self._wanted.get(owner, now) for owner in owners}
+        before = self._wanted if self._is_deployed else {}  # no backup is due before that
+        self._wanted = {owner: before.get(owner, now) for owner in owners}
         period = PERIODS.get(service.backups[BACK_UP][1].schedule)
         for owner, since in self._wanted.items():
             made = _made(world, owner)

@@ -265,10 +265,10 @@ class VolumeRestores:
         held = pod.reservation if pod is not None else None
         ids = ", ".join(volume.id for volume in left.reservation.volumes)
         kept = ""
-        why = reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
         own = (each for each in ledger.retired.values() if each.pod == name)
         last = max(own, key=lambda each: each.at)
         if pod is not None and held is not None:
+            why = reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
             newer = Retired(self._new_id(), pod, why, now)
             ledger.put_retired(newer)
             kept = what_is_kept(newer)
