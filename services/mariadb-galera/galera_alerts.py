@@ -4,12 +4,14 @@ The readiness check itself reports a lost majority, and `wsrep_desync`.
 It needs Python 3.8 or later and nothing else.
 """
 
+import os
+import socket
 from contextlib import suppress
 from typing import Dict, Iterator, Mapping
 
 import instance
 from alerts import NEAR, Alert, Growth, of_files
-from mariadb_state import DATABASE, State, ask, members, state_of
+from mariadb_state import DATABASE, State, ask, is_copying, members, state_of
 
 NORMAL = {
     "wsrep_on": ("ON", "it does not replicate its writes"),
@@ -21,6 +23,7 @@ NORMAL = {
 """Variables that are changed for a while and then forgotten: their value, and what others mean."""
 APART = ("wsrep_on", "wsrep_osu_method")
 """What was written under these stays on one server, also after they are set back."""
+FILES = (f"{DATABASE}/ibdata1", f"{DATABASE}/ib_logfile*")
 MOST_PAUSED = 0.1
 """Of the time, by flow control."""
 
@@ -32,10 +35,11 @@ class Faults:
         self._growth = Growth(60)
 
     def __call__(self) -> Iterator[Alert]:
+        yield from lost_socket()
         names = ", ".join(f"'{name}'" for name in (*NORMAL, "max_connections", "wsrep_desync"))
         variables = ask(f"SHOW GLOBAL VARIABLES WHERE variable_name IN ({names})")
         status = ask("SHOW GLOBAL STATUS WHERE variable_name RLIKE '^(wsrep_|Threads_connected)'")
-        yield from of_files(f"{DATABASE}/ibdata1", f"{DATABASE}/ib_logfile*")
+        yield from of_files(*FILES)
         yield from of_variables(variables)
         if int(status["Threads_connected"]) > NEAR * int(variables["max_connections"]):
             text = (
@@ -81,6 +85,27 @@ class Faults:
                 f" table without a primary key: {command('SHOW PROCESSLIST')}"
             )
             yield Alert("flow control", text, 120)
+
+
+def lost_socket() -> Iterator[Alert]:
+    """Yield the fault that a server runs whose socket was deleted, perhaps with all its files."""
+    file = DATABASE / "mysqld.sock"
+    if file.exists() or is_copying():
+        return
+    try:
+        address = (instance.HOST, int(os.environ["MYSQL_PORT"]))
+        socket.create_connection(address, instance.SECONDS).close()
+    except OSError:
+        return  # it starts, or has stopped
+    rescue = f"First export the data with mariadb-dump from {instance.HOST}"
+    if gone := list(of_files(*FILES, rescue=rescue)):
+        yield from gone
+    elif not file.exists():  # a server that starts opens its port first
+        text = (
+            f"{file} is missing, so the server takes clients but cannot be checked. If that lasts,"
+            f" type `holdfast pod restart {instance.NAME}`"
+        )
+        yield Alert("socket", text, 10)
 
 
 def of_variables(variables: Mapping[str, str]) -> Iterator[Alert]:

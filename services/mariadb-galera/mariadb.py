@@ -1,6 +1,6 @@
 """One MariaDB server of a Galera cluster, on the volume ./data.
 
-Usage: python3 mariadb.py create|run|ready|alive|watch|replica|backup|restore
+Usage: python3 mariadb.py create|run|ready|alive|watch|replica|backup|restore|dump
 
 create   hook of a first instance: only the first of all may begin the cluster without the others
 run      runs the server, which joins the cluster, or begins it if it has the newest data
@@ -10,6 +10,7 @@ watch    answers the disruption check, has metrics, looks for faults, and tells 
 replica  succeeds on a server that is not the primary, and has caught up: backups are made there
 backup   writes the data to the output
 restore  reads it into an empty volume, whose server then begins the cluster
+dump     writes the data of a paused instance as SQL, without joining the cluster
 
 It needs Python 3.8 or later and nothing else but MariaDB.
 """
@@ -29,16 +30,19 @@ from typing import Dict, Iterator, Mapping, Sequence
 
 import alerts
 import catch_up
+import inconsistency
 import instance
 import mariadb_backup
-from galera_alerts import Faults
+from galera_alerts import Faults, lost_socket
 from mariadb_state import (
     DATABASE,
+    GALERA_STATUS,
     NO_CLUSTER,
     USER,
     WAITING,
     State,
     ask,
+    is_copying,
     members,
     own_state,
     state_of,
@@ -64,9 +68,9 @@ def create() -> None:
 
 
 def run() -> None:
-    """Become the server, once it is known whether it joins the cluster or begins it."""
-    Path("own.cnf").write_text("".join(f"{line}\n" for line in own_settings()))
-    hand_over(Path(), DATABASE.parent, Path("own.cnf"), *Path().glob("server.*"))
+    """Run the server, once it is known whether it joins the cluster or begins it."""
+    inconsistency.refuse_if_marked()
+    write_settings()
     if FIRST.exists():
         make_users()
     DATABASE.mkdir(exist_ok=True)
@@ -104,7 +108,21 @@ def run() -> None:
     save_position(own, begins)
     WAITING.unlink()
     become_server_user()
-    os.execvp("mariadbd", [*server(), *options])
+    inconsistency.run_server([*server(), *options])
+
+
+def dump() -> None:
+    def before_start() -> None:
+        become_server_user()
+        instance.end_with_parent()
+
+    write_settings()
+    inconsistency.dump(server(), before_start)
+
+
+def write_settings() -> None:
+    Path("own.cnf").write_text("".join(f"{line}\n" for line in own_settings()))
+    hand_over(Path(), DATABASE.parent, Path("own.cnf"), *Path().glob("server.*"))
 
 
 def hand_over(*files: Path) -> None:
@@ -182,11 +200,6 @@ def position() -> State:
     if done.returncode or not found:
         instance.fail(f"the data cannot be read, and was not changed: {done.stderr}")
     return waits._replace(cluster=found[1], seqno=int(found[2]))
-
-
-def is_copying() -> bool:
-    """Return whether the data here is an incomplete copy of another server's."""
-    return any((DATABASE / name).exists() for name in (".sst", "sst_in_progress"))
 
 
 def save_position(own: State, begins: bool) -> None:
@@ -276,8 +289,13 @@ def ready() -> None:
     try:
         state = own_state()
     except (FileNotFoundError, ConnectionRefusedError):  # the server has no socket yet
+        for alert in lost_socket():
+            instance.fail(alert.text)
         instance.fail("copies the data of another server" if is_copying() else "is still starting")
     if not state.serves:
+        if not state.waits:
+            inconsistency.look_at(ask(GALERA_STATUS))
+            inconsistency.refuse_if_marked()
         instance.fail("waits for the others" if state.waits else "has not all their data yet")
     if FIRST.exists():
         FIRST.unlink(missing_ok=True)  # the check of another task can be faster
@@ -295,10 +313,12 @@ def ready() -> None:
 
 def alive() -> None:
     try:
-        told = ask("SHOW GLOBAL STATUS LIKE 'wsrep_connected'")
+        told = ask(GALERA_STATUS)
     except OSError:
         return  # it starts, copies its data or is busy, and must not be killed for that
     if told["wsrep_connected"] != "ON":
+        inconsistency.look_at(told)
+        inconsistency.refuse_if_marked()
         instance.fail("has left the cluster, and can join it again only after a restart")
 
 
@@ -332,6 +352,7 @@ def leave() -> str:
     """Stop this server if it has lost the majority: another one waits for its position."""
     if not is_lost(own_state()):
         raise ConnectionError("it is in the cluster")
+    inconsistency.look_at(ask(GALERA_STATUS))
     instance.say("stops because it has lost the majority, and others wait for it")
     os.kill(int((DATABASE / "mysqld.pid").read_text()), signal.SIGTERM)
     return json.dumps(instance.NAME)
@@ -384,5 +405,6 @@ if __name__ == "__main__":
         {
             **{"create": create, "run": run, "ready": ready, "alive": alive, "watch": watch},
             **{"replica": replica, "backup": mariadb_backup.backup, "restore": restore},
+            "dump": dump,
         },
     )

@@ -21,6 +21,7 @@ WAITING = Path("waiting.json")
 """The state of this server while it waits for the others. It must not be on the volume: after a
 loss of power a file that was removed can be there again."""
 NO_CLUSTER = "00000000-0000-0000-0000-000000000000"
+GALERA_STATUS = "SHOW GLOBAL STATUS LIKE 'wsrep_%'"
 CAPABILITIES, UTF8 = 0x88200, 45  # of clients: protocol 4.1, any way to prove who they are
 LONG, END, ERROR = 0xFC, 0xFE, 0xFF  # in the first byte of texts and packets
 
@@ -107,7 +108,7 @@ def own_state() -> State:
     """Return the state of this server. Raises OSError while it starts."""
     if WAITING.exists():
         return State(**json.loads(WAITING.read_text()))
-    told = ask("SHOW GLOBAL STATUS LIKE 'wsrep_%'")
+    told = ask(GALERA_STATUS)
     return State(
         number=instance.INDEX,
         cluster=told["wsrep_cluster_state_uuid"],
@@ -115,6 +116,11 @@ def own_state() -> State:
         serves=told["wsrep_ready"] == "ON",
         synced=told["wsrep_local_state_comment"] == "Synced",
     )
+
+
+def is_copying() -> bool:
+    """Return whether the data here is an incomplete copy of another server's."""
+    return any((DATABASE / name).exists() for name in (".sst", "sst_in_progress"))
 
 
 def url(host: str, page: str) -> str:

@@ -25,6 +25,7 @@ SILENT_SECONDS = 60.0
 """While looks fail, the faults that were found before count for so long."""
 BLIND, BLIND_SECONDS = "blind", 300.0
 """The fault that looks fail although the server runs, and its grace time."""
+BACK_UP = "First type `holdfast backup now`, or export the data"
 
 
 class Alert(NamedTuple):
@@ -94,16 +95,29 @@ def is_down(error: Exception) -> bool:
     return isinstance(cause, (ConnectionError, FileNotFoundError))
 
 
-def of_files(*patterns: str) -> Iterator[Alert]:
-    """Yield the fault that a server which answers has lost files: it goes on with the open ones."""
+def of_files(*patterns: str, rescue: str = BACK_UP) -> Iterator[Alert]:
+    """Yield the fault that a server which answers has lost files: it goes on with the open ones.
+
+    `rescue` tells how to get the data out of it.
+    """
     gone = [each for each in patterns if not any(Path().glob(each))]
     if gone:
         text = (
             f"{gone[0]} is GONE from its volume, so its data may end with its next stop. Do not"
-            " restart it. First type `holdfast backup now`, or export the data. If others have"
-            f" their files, then type `holdfast pod replace {instance.NAME}`"
+            f" restart it. {rescue}. If others have their files, then type `holdfast pod replace"
+            f" {instance.NAME}`"
         )
         yield Alert("files gone", text, 10)
+
+
+def of_open_files(used: float, most: float) -> Iterator[Alert]:
+    """Yield the fault that a server is near its limit of file descriptors."""
+    if used > NEAR * most:
+        text = (
+            f"it has over {NEAR:.0%} of the {most:.0f} files and connections that it may open,"
+            " and fails at that limit. Find the client that leaks connections"
+        )
+        yield Alert("files", text, 30)
 
 
 class Growth:

@@ -4,7 +4,7 @@ import os
 import ssl
 import tempfile
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import pymysql
@@ -155,6 +155,56 @@ def test_the_server_with_the_newest_data_begins(service: Service) -> None:
     )
     with connected(service) as client, client.cursor() as cursor:
         cursor.execute("USE newest")
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_what_only_an_expelled_server_has_is_kept(service: Service) -> None:
+    wait_until("it is the primary", lambda: primary(service) == "mariadb-0", harness.DEPLOY_SECONDS)
+    with connected(service) as client, client.cursor() as cursor:
+        cursor.execute("CREATE DATABASE apart")
+        cursor.execute("SET wsrep_osu_method=RSU")
+        cursor.execute("CREATE TABLE apart.orders (number INT PRIMARY KEY)")
+        cursor.execute("INSERT INTO apart.orders VALUES (4711)")
+
+    def is_refused() -> bool:
+        crashing = harness.condition(service, "instance-crashing", "mariadb-0")
+        return bool(crashing) and "`holdfast pod replace mariadb-0`" in crashing["text"]
+
+    wait_until("it stays down", is_refused, harness.DEPLOY_SECONDS, 1)
+    holdfast(service.url, "pod", "pause", "mariadb-0")
+    wait_until(
+        "it is paused",
+        lambda: "PAUSED" in str(service.get("pod/mariadb-0/status")),
+        harness.DEPLOY_SECONDS,
+    )
+    dump = ("exec", "mariadb-0", "server", "--", "python3", "mariadb.py", "dump")
+    assert "INSERT INTO `orders` VALUES (4711);" in holdfast(service.url, *dump, warns=True)
+    holdfast(service.url, "pod", "replace", "mariadb-0", "--yes")
+    holdfast(service.url, "pod", "resume", "mariadb-0")
+    service.wait_well(harness.DEPLOY_SECONDS)
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_a_server_that_crashes_in_a_change_of_a_table_joins_again(service: Service) -> None:
+    """Galera's own file then looks like that of an expelled server."""
+    former = harness.running_tasks(service, "mariadb-2")
+    script = """cd data/mysql
+        sql() { mariadb --no-defaults -S mysqld.sock -e "$1"; }
+        sql 'CREATE DATABASE big; USE big; CREATE TABLE t (n INT PRIMARY KEY)'
+        sql 'USE big; INSERT INTO t SELECT seq FROM seq_1_to_200000'
+        sql 'ALTER TABLE big.t FORCE, ALGORITHM=COPY' &
+        until grep -q 00000000-0000 grastate.dat; do :; done
+        kill -9 "$(cat mysqld.pid)"
+    """
+    with suppress(AssertionError):  # the command may end with the task
+        holdfast(service.url, "exec", "mariadb-2", "server", "--", "sh", "-c", script)
+    wait_until(
+        "it is back",
+        lambda: service.is_well() and former.isdisjoint(harness.running_tasks(service)),
+        harness.DEPLOY_SECONDS,
+    )
 
 
 @pytest.mark.slow

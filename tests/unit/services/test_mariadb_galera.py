@@ -1,12 +1,19 @@
 """Decisions of services/mariadb-galera/mariadb.py after all servers were down."""
 
+import os
+import signal
 import socket
+import subprocess
+import sys
+from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 import pytest
 
+from holdfast_executor.output import telling_line
+from tests.services.harness import SERVICES
 from tests.unit.services.conftest import Program
 
 CLUSTER = "de8b27d9-6d6b-11f0-8b0c-1b0e1c1f0a01"
@@ -14,7 +21,16 @@ FORMER = "aa8b27d9-6d6b-11f0-8b0c-1b0e1c1f0a02"
 
 
 @pytest.fixture
-def server(program: Program) -> ModuleType:
+def port(monkeypatch: pytest.MonkeyPatch) -> Iterator[socket.socket]:
+    """The port of a server that does not listen yet."""
+    with socket.socket() as bound:
+        bound.bind(("127.0.0.1", 0))
+        monkeypatch.setenv("MYSQL_PORT", str(bound.getsockname()[1]))
+        yield bound
+
+
+@pytest.fixture
+def server(program: Program, port: socket.socket) -> ModuleType:
     return program("mariadb-galera", "mariadb")
 
 
@@ -108,7 +124,7 @@ def test_a_server_is_not_ready_while_an_operator_has_desynced_it(server, monkeyp
 
 
 @pytest.fixture
-def faults(program, monkeypatch, tmp_path):
+def faults(program, monkeypatch, tmp_path, port):
     """Return the grace times by key of the faults that a server with this status has."""
     alerts = program("mariadb-galera", "galera_alerts")
     look = alerts.Faults()
@@ -155,3 +171,85 @@ def test_only_the_server_that_asks_for_flow_control_warns(faults):
 def test_a_deleted_system_tablespace_is_a_fault(faults, tmp_path):
     (tmp_path / "data/mysql/ibdata1").unlink()
     assert faults() == {"files gone": 10}
+
+
+def test_a_server_whose_socket_is_gone_is_not_taken_for_one_that_starts(
+    server, port, monkeypatch, tmp_path, capsys
+):
+    monkeypatch.chdir(tmp_path)
+    server.DATABASE.mkdir(parents=True)
+    port.listen()
+    (warning,) = (lookout := server.alerts.Lookout(server.Faults())).warnings(0) + lookout.warnings(
+        10
+    )
+    assert "ibdata1 is GONE" in warning
+    assert "backup now" not in warning, "that needs the socket"
+    with pytest.raises(SystemExit):
+        server.ready()
+    assert warning in capsys.readouterr().err
+    for name in ("ibdata1", "ib_logfile0"):
+        (server.DATABASE / name).touch()
+    assert [each.key for each in server.lost_socket()] == ["socket"]
+    (server.DATABASE / "sst_in_progress").touch()
+    assert list(server.lost_socket()) == []
+
+
+@pytest.fixture
+def run_server(server, tmp_path):
+    """Start a shell script as `run` does the server."""
+    (tmp_path / "data").mkdir()
+    variables = {**os.environ, "PYTHONPATH": f"{SERVICES}/mariadb-galera:{SERVICES}/shared"}
+    code = "import sys, inconsistency; inconsistency.run_server(['sh', '-c', *sys.argv[1:]])"
+    return lambda *script: subprocess.Popen(
+        (sys.executable, "-c", code, *script), cwd=tmp_path, env=variables, stderr=subprocess.PIPE
+    )
+
+
+@pytest.mark.parametrize(
+    ("logged", "is_kept"),
+    [
+        (f"[ERROR] WSREP: Vote 0 (success) on {CLUSTER}:5 is inconsistent with group.", True),
+        (f"[ERROR] WSREP: Got negative vote on successfully applied {CLUSTER}:5", True),
+        (f"[ERROR] WSREP: Inconsistency detected: Inconsistent by consensus on {CLUSTER}:5", True),
+        (
+            "[ERROR] WSREP: gcs_group.cpp:group_post_state_exchange():434: Reversing history: 5",
+            True,
+        ),
+        (f"[Note] WSREP: Vote 0 (success) on {CLUSTER}:5 is consistent with group.", False),
+        ("[ERROR] WSREP: Application state transfer failed. This is unrecoverable", False),
+        ("[ERROR] Slave SQL: Duplicate entry '[ERROR] WSREP: Inconsistency detected'", False),
+    ],
+)
+def test_only_a_server_that_ends_as_inconsistent_stays_down(run_server, tmp_path, logged, is_kept):
+    line = f"2026-01-02  2:57:47 0 {logged}"
+    process = run_server('echo "$0" >&2; kill -9 $$', line)
+    _, log = process.communicate(timeout=60)
+    assert log.startswith(line.encode())
+    assert (tmp_path / "data/inconsistent").exists() == is_kept
+    assert process.returncode == (1 if is_kept else 128 + signal.SIGKILL)
+    assert telling_line(log).endswith("`holdfast pod replace node-1`") == is_kept
+
+
+def test_a_stop_reaches_the_server_and_waits_for_it(run_server):
+    process = run_server("trap 'echo ends >&2; exit 0' TERM; echo >&2; while sleep 0.1; do :; done")
+    process.stderr.readline()
+    process.terminate()
+    assert process.communicate(timeout=60)[1] == b"ends\n"
+    assert process.returncode == 0
+
+
+def test_the_health_check_keeps_an_inconsistent_server_from_starting_again(
+    server, monkeypatch, tmp_path, capsys
+):
+    monkeypatch.chdir(tmp_path)
+    server.DATABASE.mkdir(parents=True)
+    told = {"wsrep_connected": "OFF", "wsrep_local_state_comment": "Initialized"}
+    monkeypatch.setattr(server, "ask", lambda statement: told)
+    with pytest.raises(SystemExit):
+        server.alive()
+    assert not server.inconsistency.MARK.exists()
+    told["wsrep_local_state_comment"] = "Inconsistent"
+    for command in (server.alive, server.run):
+        with pytest.raises(SystemExit):
+            command()
+        assert "INCONSISTENT" in capsys.readouterr().err

@@ -1,0 +1,106 @@
+"""Keeps the data of a server that Galera has found inconsistent: it alone may have some rows.
+
+At its next start Galera would overwrite them with a copy of another server's data. Its own mark, an
+id of zeros in grastate.dat, does not tell that case from a crash during a change of a table or
+during a state transfer, where the copy loses nothing. Only its log and its status do.
+
+It needs Python 3.8 or later and nothing else but MariaDB.
+"""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import IO, Callable, Mapping, NoReturn, Sequence
+
+import instance
+from mariadb_state import DATABASE, USER, ask
+
+MARK = Path("data/inconsistent")
+"""Has the cause. While it exists the server does not start."""
+LOGGED = re.compile(
+    rb"[\d-]+ +[\d:]+ \d+ \[ERROR\] WSREP: (?:\S+: )?(?:Inconsistency detected|Reversing history"
+    rb"|Got negative vote|Vote .* is inconsistent with group|Node consistency compromi"
+    rb"|Failed to vote .* Assuming inconsistency)"
+)
+LAST_LINES_SECONDS = 2.0
+"""The programs of a state transfer can outlast the server, and keep its log open."""
+
+
+def mark(cause: bytes) -> None:
+    """Keep the server from starting again, also after a loss of power. Raises OSError."""
+    with suppress(FileExistsError), MARK.open("xb", buffering=0) as file:
+        folder = os.open(MARK.parent, os.O_RDONLY)
+        os.fsync(folder)
+        os.close(folder)
+        file.write(cause)
+
+
+def refuse_if_marked() -> None:
+    if MARK.exists():
+        instance.fail(
+            "FATAL: its data is INCONSISTENT with the others', and joining would erase rows that"
+            " only it has. Save them: see 'Inconsistent server' in the README. Then type"
+            f" `holdfast pod replace {instance.NAME}`"
+        )
+
+
+def look_at(status: Mapping[str, str]) -> None:
+    """Take the server's status. It tells also what is not logged, or is logged to a file."""
+    if status.get("wsrep_local_state_comment") == "Inconsistent":
+        mark(b"wsrep_local_state_comment was Inconsistent\n")
+
+
+def run_server(command: Sequence[str]) -> NoReturn:
+    """Run the server until it ends, and read its log: it may abort before it can be asked."""
+    server = subprocess.Popen(command, stderr=subprocess.PIPE, preexec_fn=instance.end_with_parent)
+    signal.signal(signal.SIGTERM, lambda *_: server.terminate())
+    reader = threading.Thread(target=_read_log, args=(server.stderr,), daemon=True)
+    reader.start()
+    status = server.wait()
+    reader.join(LAST_LINES_SECONDS)
+    refuse_if_marked()
+    sys.exit(status if status >= 0 else 128 - status)
+
+
+def _read_log(log: IO[bytes]) -> None:
+    for line in log:
+        if LOGGED.match(line):
+            try:
+                mark(line)
+            except OSError as error:
+                line += f"{MARK} cannot be written: {error}\n".encode()
+        with suppress(OSError):  # a log that takes nothing must not block the server
+            os.write(sys.stderr.fileno(), line)
+
+
+def dump(server: Sequence[str], before_start: Callable[[], None]) -> None:
+    """Write the databases of a stopped server as SQL. It runs alone meanwhile, without a port."""
+    if answers():
+        instance.fail(f"its server runs. First type `holdfast pod pause {instance.NAME}`")
+    alone = ("--wsrep-on=OFF", "--skip-networking", "--event-scheduler=OFF", "--skip-slave-start")
+    with subprocess.Popen((*server, *alone), preexec_fn=before_start) as process:
+        try:
+            while not answers():
+                if process.poll() is not None:
+                    instance.fail("the server does not start, so nothing was dumped")
+                time.sleep(0.2)
+            login = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}")
+            # One row a line, so that `diff` compares two dumps.
+            what = ("--all-databases", "--routines", "--events", "--skip-extended-insert")
+            if subprocess.call(("mariadb-dump", *login, *what), cwd=DATABASE):
+                instance.fail("mariadb-dump has failed: the dump is NOT complete")
+        finally:
+            process.terminate()
+
+
+def answers() -> bool:
+    try:
+        return bool(ask("SHOW GLOBAL STATUS LIKE 'Uptime'"))
+    except OSError:
+        return False
