@@ -6,10 +6,16 @@ It needs Python 3.8 or later and nothing else.
 from typing import Iterator, Mapping
 
 import instance
-from alerts import NEAR, Alert, Growth, of_files
+from alerts import NEAR, Alert, Growth, of_files, of_open_files
 from etcd_hashes import Comparison
 from etcd_members import Member, known_members, own_metrics, runs
 
+FILES = ("data/etcd/member/snap/db", "data/etcd/member/wal/*.wal")
+EXPORT = (
+    "Take no snapshot. Save the output of"
+    f' `holdfast connect --instance {instance.NAME} -- get "" --prefix -w json`'
+)
+"""Before 3.6.5 a snapshot without the database's file hangs, or crashes the member."""
 MOST_ELECTIONS = 4
 """In 15 minutes. A member sees no more in a rolling update of five."""
 SLOW_WRITES = {"wal_fsync": "0.512", "backend_commit": "0.256"}
@@ -25,7 +31,7 @@ class Faults:
 
     def __call__(self) -> Iterator[Alert]:
         told = own_metrics()
-        yield from of_files("data/etcd/member/snap/db", "data/etcd/member/wal/*.wal")
+        yield from of_files(*FILES, rescue=EXPORT)
         yield from of_limits(told)
         yield from self.of_disk(told)
         cluster, members = known_members()
@@ -74,12 +80,7 @@ def of_limits(told: Mapping[str, float]) -> Iterator[Alert]:
             )
         text = f"its database has over {NEAR:.0%} of the quota, at which etcd refuses writes."
         yield Alert("quota", f"{text} {remedy}", 10)
-    if told["process_open_fds"] > NEAR * told["process_max_fds"]:
-        text = (
-            f"it has over {NEAR:.0%} of the {told['process_max_fds']:.0f} files and connections"
-            " that it may open, and fails at that limit. Find the client that leaks connections"
-        )
-        yield Alert("files", text, 30)
+    yield from of_open_files(told["process_open_fds"], told["process_max_fds"])
 
 
 def of_member(member: Member, is_running: bool) -> Iterator[Alert]:

@@ -4,12 +4,15 @@ etcd's own periodic check raises the alarm CORRUPT, which stops all writes, and 
 leader. This one only warns, and believes the majority. It asks at the peer port, as that check
 does, so it needs no user.
 
+As a program it tells a backup whether this member's data differ.
+
 It needs Python 3.8 or later and nothing else.
 """
 
 import json
 import os
 import re
+import sys
 import time
 from collections import Counter
 from http.client import HTTPException
@@ -19,7 +22,7 @@ from urllib.request import Request
 
 import instance
 from alerts import Alert
-from etcd_members import OPENER, Member, reaches_quorum
+from etcd_members import OPENER, Member, known_members, reaches_quorum
 
 EVERY_SECONDS = 3600.0
 SOON_SECONDS = float(os.environ.get("COMPARE_WAIT_S", "60"))
@@ -28,6 +31,7 @@ REST = 50
 """A hash reads the whole database. So rest at least so many times as long as it took."""
 HASH_SECONDS = 60.0
 UNCOMPARED_SECONDS = 3 * 3600.0
+DIFFERS = 65  # an exit code, for member.sh
 README = "'Members that differ' in etcd's README"
 
 
@@ -116,7 +120,7 @@ def differs(member: Member) -> Alert:
     if not member.is_ours:
         remedy = f"connect -- member remove {member.id}"
     text = (
-        f"the data of {member.label} DIFFER from those of the majority. Its clients and its backups"
+        f"the data of {member.label} DIFFER from those of the majority. Its clients"
         f" can get wrong values. Keep a copy as in {README}, and type `holdfast {remedy}`"
     )
     return Alert(f"differs {member.id}", text, 0)
@@ -165,3 +169,17 @@ class Comparison:
         is_open = self._failure or any(each.id in unconfirmed for each in self._running)
         self._due = now + (SOON_SECONDS if is_open else EVERY_SECONDS)
         self._rested = now + REST * (now - began)
+
+
+def is_outvoted() -> bool:
+    """Return whether a majority has the same data, and this member other data. Raises OSError."""
+    voters = [each for each in known_members()[1] if not each.is_learner]
+    found = verdicts(hashes(voters), len(voters)) if len(voters) > 2 else {}
+    return any(each.name == instance.NAME and found[each] == differs(each) for each in found)
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(DIFFERS if is_outvoted() and is_outvoted() else 0)  # the second one confirms
+    except (OSError, HTTPException) as error:
+        instance.fail(f"its data are NOT compared with those of the others: {error}")

@@ -37,6 +37,7 @@ JOIN_WAIT_S=${JOIN_WAIT_S:-120}
 CATCH_UP_WAIT_S=${CATCH_UP_WAIT_S:-30}
 START_WAIT_S=${START_WAIT_S:-20}
 REFUSED=77           # status of `admin`: etcd wants a login that this service does not have
+DIFFERS=65           # status of etcd_hashes.py: this member has other data than the majority
 
 say() { echo "member.sh: $NAME: $*" >&2; }
 fail() { say "$*"; exit 1; }
@@ -236,7 +237,21 @@ no_corruption() {
     refuse_corrupt "$status"
 }
 
+# Before 3.6.5 etcd opens its database again for a snapshot. Without the file it hangs, or crashes and loses its data.
+has_database() {
+    [ -f "$STORE/member/snap/db" ] ||
+        fail "$STORE/member/snap/db is GONE, and a snapshot could crash this member. See 'Deleted files' in etcd's README."
+}
+
+# Fails only if a difference is proven: a snapshot that cannot be compared is better than none.
+same_as_others() {
+    python3 etcd_hashes.py
+    [ $? != $DIFFERS ] || fail "its data DIFFER from those of the majority, so it makes no backup." \
+        "See 'Members that differ' in etcd's README."
+}
+
 sound() {
+    has_database
     why=$(serves "$CLIENT_URL") || fail "etcd has no vote or no quorum: $why"
     no_corruption
 }
@@ -325,10 +340,12 @@ catch_up() {
 backup() {
     no_corruption
     catch_up || return
+    has_database
     admin "$CLIENT_URL" snapshot save copy >&2 || return
     trap 'rm -f copy' EXIT
     no_corruption # the alarm may have come meanwhile
     prove copy "$NAME"
+    same_as_others # only now: the hash of damaged pages crashes etcd
     cat copy
 }
 
@@ -397,7 +414,7 @@ run() {
     if [ -f "$VOTED" ] && [ "${former:-0}" -lt "$(quota)" ]; then : >"$GROWN"; fi
     [ "$former" = "$(quota)" ] || quota >"$QUOTA"
     (settle $$ &)
-    exec etcd \
+    etcd \
         --name "$NAME" \
         --data-dir "$STORE" \
         --listen-peer-urls "$PEER_URL" \
@@ -412,7 +429,23 @@ run() {
         --pre-vote=true \
         --auto-compaction-retention 1 \
         --quota-backend-bytes "$(quota)" \
-        --logger zap
+        --logger zap &
+    await_end $!
+}
+
+# Passes a stop on to the etcd with the process id $1, and ends with it.
+await_end() {
+    stopped=
+    trap 'stopped=yes; kill "$1" 2>/dev/null' TERM INT
+    while :; do
+        wait "$1"
+        ended=$?
+        kill -0 "$1" 2>/dev/null || break # a signal ends `wait`, too
+    done
+    # etcd ends with 0 only after its removal, also at each later start. After a signal it ends by that signal.
+    [ $ended != 0 ] || [ -n "$stopped" ] || fail "FATAL: this member was REMOVED from etcd's cluster, and cannot join" \
+        "again with its data. Type \`holdfast pod replace $NAME\`: the new member copies the data of the others"
+    exit $ended
 }
 
 # A read from the own store needs no quorum. etcd answers nobody before it has met one after a

@@ -7,7 +7,7 @@ import os
 from typing import Iterator, Mapping
 
 import instance
-from alerts import NEAR, Alert, Growth, of_files
+from alerts import Alert, Growth, of_files, of_open_files
 from ensemble import DATA, ID, Members, heap_mb, latest_members, monitor
 
 MOST_ELECTIONS = 5
@@ -54,13 +54,10 @@ class Faults:
                 f" clients their connections. Look for a slow disk or network: {look}"
             )
             yield Alert("elections", text, 60)
-        most = float(told["zk_max_file_descriptor_count"])
-        if float(told["zk_open_file_descriptor_count"]) > NEAR * most:
-            text = (
-                f"it has over {NEAR:.0%} of the {most:.0f} files and connections that it may open,"
-                " and fails at that limit. Find the client that leaks connections"
-            )
-            yield Alert("files", text, 30)
+        yield from of_open_files(
+            float(told["zk_open_file_descriptor_count"]),
+            float(told["zk_max_file_descriptor_count"]),
+        )
 
 
 def of_data(told: Told) -> Iterator[Alert]:

@@ -4,6 +4,7 @@ import hashlib
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -23,6 +24,7 @@ from holdfast.engine.disruption_url import MOST_OF_A_REASON
 from holdfast.service.load import load
 from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast.service.task_env import task_environment
+from holdfast_executor.output import telling_line
 from tests.services import looks
 
 SERVICE = Path(__file__).parents[2] / "services/etcd/svc.yml"
@@ -47,6 +49,12 @@ def free_network() -> str:
             continue
         return prefix
     raise AssertionError("no free loopback network")
+
+
+def listens(host: str) -> bool:
+    with socket.socket() as probe:
+        probe.settimeout(5)
+        return probe.connect_ex((host, PEER_PORT)) == 0
 
 
 def wait_for(condition: Callable[[], bool], what: str, seconds: float = 60) -> None:
@@ -144,6 +152,7 @@ class Executor:
         assert instance.process
         os.killpg(instance.process.pid, how)
         instance.process.wait(30)
+        wait_for(lambda: not listens(instance.ip), "end of etcd")  # SIGKILL ends its shell first
 
     def ready(self, instance: Instance) -> bool:
         check = self.pod.tasks[0].readiness_check
@@ -487,6 +496,49 @@ def test_a_voter_whose_data_vanished_is_not_started_empty(executor: Executor) ->
 
 
 @pytest.mark.slow
+def test_a_member_without_its_database_file_is_asked_for_no_snapshot(executor: Executor) -> None:
+    member = executor.deploy(0, 1)
+    executor.ctl(member, "put", "kept", "yes")
+    (member.sandbox / "data/etcd/member/snap/db").unlink()
+    for command in ("sound", "backup"):
+        done = executor.run(member, f"sh member.sh {command}")
+        assert (done.returncode, done.stdout) == (1, "")
+        assert "snap/db is GONE" in done.stderr
+    warning = executor.faults(member)["files gone"]
+    assert "backup now" not in warning
+    words = looks.remedy(warning).partition(" -- ")[2]
+    exported = executor.run(member, f"set -- {words}\n{executor.service.clients[0].cmd}").stdout
+    assert [each["key"] for each in json.loads(exported)["kvs"]] == ["a2VwdA=="]
+
+    assert member.process
+    member.process.terminate()
+    assert member.process.wait(60) == 128 + signal.SIGTERM
+    assert not listens(member.ip), "a stop reaches etcd, and waits for it"
+    assert "REMOVED" not in (member.sandbox / "log").read_text()
+
+
+@pytest.mark.slow
+def test_a_removed_member_names_that_cause_and_can_be_replaced(executor: Executor) -> None:
+    first, _, third = (executor.deploy(index, index + 1) for index in range(3))
+    executor.ctl(first, "put", "kept", "yes")
+    (row,) = (
+        each for each in executor.ctl(first, "member", "list").splitlines() if "etcd-2" in each
+    )
+    remove = f"`holdfast connect -- member remove {row.partition(',')[0]}`"
+    wait_for(lambda: executor.follow(first, remove) or len(executor.members(first)) == 2, "removal")
+
+    def cause() -> str:
+        assert third.process
+        assert third.process.wait(120) == 1
+        return telling_line((third.sandbox / "log").read_bytes())
+
+    assert re.search("REMOVED.*`holdfast pod replace etcd-2`", cause())
+    (third.sandbox / "log").unlink()
+    executor.start(third)
+    assert re.search("REMOVED.*`holdfast pod replace etcd-2`", cause())
+    assert executor.ctl(executor.deploy(2, 4, "replace"), "get", "kept") == "kept\nyes\n"
+
+
 def test_checks_need_no_user(executor: Executor) -> None:
     first, second = (executor.deploy(index, index + 1) for index in range(2))
     assert executor.alive(first)
@@ -725,6 +777,10 @@ def test_a_member_with_other_data_is_named_until_it_is_replaced(executor: Execut
     wait_for(lambda: "the data of etcd-2 DIFFER" in warnings(), "warning", 120)
     assert "`holdfast pod replace etcd-2`" in warnings()
     assert executor.ctl(first, f"--user=root:{PASSWORD}", "put", "writes", "go on") == "OK\n"
+    done = executor.run(third, "sh member.sh backup >saved")
+    assert (done.returncode, (third.sandbox / "saved").read_bytes()) == (1, b"")
+    assert "DIFFER from those of the majority" in done.stderr
+    assert executor.run(second, "sh member.sh backup >saved").returncode == 0
 
     executor.stop(third)
     members[2] = executor.deploy(2, 4, "replace")
