@@ -3,7 +3,7 @@
 
 BEGIN { FS = ":" }
 { sub(/\r$/, ""); told[$1] = $2 }
-/^db[0-9]+:/ && !/expires=0,/ { has_expiring_keys = 1 }
+/^db[0-9]+:keys=/ { split($2, counts, /[=,]/); keys += counts[2]; expiring += counts[4] }
 
 function type(words) { return "type `" connect " -- " words "`" }
 
@@ -31,8 +31,10 @@ END {
 
     # A replica ignores maxmemory, and its leader has the same data.
     policy = told["maxmemory_policy"]
-    evicts = policy ~ /^allkeys/ || (policy ~ /^volatile/ && has_expiring_keys)
+    evicts = policy ~ /^allkeys/
     used = told["used_memory"] - told["mem_not_counted_for_evict"]
+    # Only keys with a TTL can be dropped. Redis does not tell their size, so take them for average.
+    if (policy ~ /^volatile/ && keys > 0) used *= 1 - expiring / keys
     if (told["role"] == "master" && !evicts && told["maxmemory"] > 0 && used > 0.8 * told["maxmemory"])
         print "it uses over 80% of its maxmemory of " told["maxmemory_human"] ", at which it refuses writes." \
             " Delete keys, or increase NODE_MEM: see 'Growing' in the README"

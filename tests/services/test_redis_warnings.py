@@ -96,6 +96,12 @@ def test_limits_warn_before_they_are_reached(server):
     assert "over 80% of its maxmemory of 16.00M" in server.warnings()
     server.type("config set maxmemory-policy volatile-lru")
     assert server.warnings(), "it has no key that it may drop"
+    server.type("mset " + " ".join(f"key{number} x" for number in range(100)))
+    server.type("expire key0 3600")
+    assert server.warnings(), "one such key frees almost nothing"
+    for number in range(1, 30):
+        server.type(f"expire key{number} 3600")
+    assert server.warnings() == ""
     server.type("config set maxmemory-policy allkeys-lru")
     assert server.warnings() == "", "a cache is meant to be full"
 
