@@ -58,8 +58,14 @@ SELECT row_to_json(state) FROM (SELECT
     FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid WHERE NOT subenabled) AS disabled,
   ARRAY(SELECT quote_ident(subname) FROM pg_subscription s WHERE subenabled AND NOT EXISTS (
       SELECT FROM pg_stat_subscription JOIN pg_stat_activity USING (pid)
-      WHERE subid = s.oid AND relid IS NULL AND backend_start < now() - interval '5 s')
+      WHERE subid = s.oid AND relid IS NULL AND received_lsn IS NOT NULL
+        AND backend_start < now() - interval '5 s')
     ORDER BY subname) AS without_worker,
+  to_regclass('pg_stat_subscription_stats') IS NOT NULL
+    AND EXISTS (SELECT FROM pg_subscription WHERE subenabled) AS counts_failed_copies,
+  (SELECT min(quote_ident(datname)) FROM pg_db_role_setting JOIN pg_database d
+    ON d.oid = setdatabase, unnest(setconfig) AS setting WHERE setrole = 0 AND datname <> 'postgres'
+    AND setting ~* '^default_transaction_read_only=(on|t|y|1)') AS read_only_database,
   (SELECT json_build_object('name', datname, 'age', greatest(age(datfrozenxid),
       mxid_age(datminmxid))) FROM pg_database WHERE datconnlimit <> -2 AND datallowconn
     ORDER BY greatest(age(datfrozenxid), mxid_age(datminmxid)) DESC, datname LIMIT 1) AS oldest,
@@ -231,7 +237,10 @@ def _psql(member: Member, *statements: str, database: str = "") -> str:
 
 def _reset(member: Member, state: Mapping[str, Any], name: str) -> str:
     """Return the command that takes back a setting, at the place where it was made."""
-    source = state["settings"][name]["source"]
+    return reset_command(member, name, state["settings"][name]["source"])
+
+
+def reset_command(member: Member, name: str, source: str) -> str:
     if source == "ALTER SYSTEM":
         return _psql(member, f"ALTER SYSTEM RESET {name}", "SELECT pg_reload_conf()")
     owner = {"database": "DATABASE postgres", "user": "ROLE patroni", "global": "ROLE ALL"}
@@ -309,8 +318,14 @@ def _of_leader(member: Member, facts: Facts) -> Iterator[Alert]:
             ("no worker", name),
             MINUTE,
             f"subscription {name} gets no changes, and its publisher keeps WAL for it. Its worker"
-            f" fails, or none is free: `holdfast logs {member.name}` says why",
+            f" fails, none is free, or the publisher is silent. See `holdfast logs {member.name}`",
         )
+    if database := state["read_only_database"]:
+        undo = _psql(member, f"ALTER DATABASE {database} RESET default_transaction_read_only")
+        text = (
+            f"database {database} refuses writes. If that is wanted, see the README. If not, type"
+        )
+        yield Alert("read-only database", MINUTE, f"{text} {undo}")
     oldest, freezes_at = state["oldest"], int(_setting(state, "autovacuum_freeze_max_age"))
     if oldest["age"] > max(OLD_AGE, freezes_at + OLD_AGE // 20):
         vacuum = _psql(member, "VACUUM (FREEZE)", database=oldest["name"])

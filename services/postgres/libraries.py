@@ -60,6 +60,11 @@ def _missing(parameters: Parameters, database: Path) -> List[str]:
     return [name for name in _names(parameters) if _is_missing(name, folders, database)]
 
 
+def missing_at_start(database: Path) -> List[str]:
+    """Return the libraries that a start with the present files of settings would not find."""
+    return _missing(patroni_settings.in_files(database, *patroni_settings.ALL_FILES), database)
+
+
 def require(settings: Mapping[str, Any], database: Path) -> None:
     """Raise Refused if Patroni's settings name a library that this agent lacks."""
     parameters = patroni_settings.parameters(settings)

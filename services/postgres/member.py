@@ -356,7 +356,7 @@ def require_ready() -> bool:
         if is_standby and instance.NAME not in streamed_to(ask_patroni("cluster")):
             not_ready("does not replicate: no leader streams to it", "`holdfast logs` says why")
     except HTTPError:
-        not_ready("PostgreSQL is starting or stopped, or it is far behind the leader")
+        not_ready(serving.failed_start() or "PostgreSQL is starting, stopped, or far behind")
     except OSError as error:
         refused = isinstance(getattr(error, "reason", None), ConnectionRefusedError)
         if refused and not instance.WAS_READY.exists():

@@ -1,17 +1,26 @@
 """Tells why a running PostgreSQL takes no client or no write. Patroni does not notice that: it
-keeps its connection, and writes nothing.
+keeps its connection, and writes nothing. Nor does it tell why PostgreSQL does not start.
 
 It needs Python 3.8 or later and nothing else.
 """
 
 import json
+import os
+import re
 import subprocess
+from pathlib import Path
 from typing import Any, Mapping, Sequence
 
 SECONDS = 4.0
 OLDEST = 2**31 - 40_000_000
 """At this age of a transaction ID PostgreSQL warns. It refuses writes 37 million IDs later."""
 FULL = "too many clients: {} connections are taken. Close some, or raise MAX_CONNECTIONS"
+
+LOG, LOG_BYTES = Path("stderr"), 64 << 10  # the executor writes it, for the only task of a pod
+STARTED = re.compile(r"LOG: +(database system is ready to accept|redirecting log output)")
+DOWN = re.compile(r"LOG: +database system is shut down|INFO: postmaster pid=")
+FATAL = re.compile(r"((?:FATAL|PANIC): ) *(?! |the database system is|terminating )(.*)")
+"""Not what a server tells clients while it starts or stops."""
 
 NO_TIMEOUTS = """SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings
   WHERE name IN ('statement_timeout', 'transaction_timeout', 'idle_session_timeout') \\g /dev/null
@@ -69,3 +78,22 @@ def obstacle(state: Mapping[str, Any]) -> str:
     if state["synchronous"] and standbys and not standbys & {"sync", "quorum"}:
         return "writes wait: no standby is synchronous"
     return ""
+
+
+def failed_start() -> str:
+    """Return the last error with which PostgreSQL has failed to start; "" if it has run since."""
+    try:
+        with LOG.open("rb") as log:
+            begin = log.seek(max(log.seek(0, os.SEEK_END) - LOG_BYTES, 0))
+            lines = log.read(LOG_BYTES).decode(errors="replace").splitlines()
+    except OSError:  # the check fails all the same
+        return ""
+    found, is_down = "", begin == 0  # the errors of a server that runs are those of its clients
+    for line in lines:
+        if STARTED.search(line):
+            found, is_down = "", False
+        elif DOWN.search(line):
+            is_down = True
+        elif is_down and (fatal := FATAL.search(line)):
+            found = f"PostgreSQL has failed to start: {fatal[1]}{fatal[2]}"
+    return found.replace(f"{Path.cwd()}/", "")

@@ -15,12 +15,13 @@ import subprocess
 import time
 import traceback
 from pathlib import Path
-from typing import Any, List, Mapping, Optional, Sequence
+from typing import Any, Dict, List, Mapping, Optional, Sequence
 
 import alert_rules
 import dynamic_alerts
 import instance
 import patroni_settings
+import start_alerts
 import wal
 import wal_rules
 from alert_rules import Alert, Crashes, Facts, Leader, Member, Timer
@@ -45,6 +46,10 @@ BARMAN_TIME = re.compile(r"^\S+ \S+ \[\d+\] ERROR: ")
 LEADER = """
 SELECT json_build_array(pg_walfile_name(pg_current_wal_lsn()), min(substr(name, 9)))
   FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
+"""
+FAILED_COPIES = """
+SELECT coalesce(json_object_agg(quote_ident(subname), to_json(stats) ->> 'sync_error_count'), '{}')
+  FROM pg_catalog.pg_stat_subscription_stats stats
 """
 
 
@@ -106,6 +111,7 @@ class Survey:
         self._of_patroni: List[Alert] = []
         self._of_postgres: List[Alert] = []
         self._told: List[str] = []
+        self._failed_copies: Dict[str, str] = {}
 
     def warnings(self, now: float) -> List[str]:
         found: List[Alert] = []
@@ -167,7 +173,29 @@ class Survey:
         if shared and not state["standby"]:
             names = ask(here(), NO_TIMEOUTS + dynamic_alerts.NAMES)
             found += dynamic_alerts.unknown(shared, names)
+        if shared:
+            found += start_alerts.found(
+                self._member, DATABASE, lambda sql: ask(here(), NO_TIMEOUTS + sql)
+            )
+        if state["counts_failed_copies"] and not state["standby"]:
+            found += self._of_copies()
         self._of_postgres = found
+
+    def _of_copies(self) -> List[Alert]:
+        """A failed first copy of a table is tried again every few seconds."""
+        before, self._failed_copies = self._failed_copies, ask(here(), NO_TIMEOUTS + FAILED_COPIES)
+        failing = (
+            name for name, now in self._failed_copies.items() if before.get(name, now) != now
+        )
+        return [
+            Alert(
+                ("copy fails", name),
+                alert_rules.MINUTE,
+                f"subscription {name} cannot make the first copy of a table, so that table gets no"
+                f" rows. `holdfast logs {self._member.name}` says why",
+            )
+            for name in failing
+        ]
 
 
 def this_member() -> Member:

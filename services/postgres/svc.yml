@@ -149,6 +149,10 @@ pods:
             template: dynamic_alerts.py
             dest: dynamic_alerts.py
             render: false
+          start-alerts:
+            template: start_alerts.py
+            dest: start_alerts.py
+            render: false
           alone:
             template: alone.py
             dest: alone.py

@@ -210,6 +210,26 @@ def test_ready_standbys_replicate_and_keep_their_settings(service: Scheduler) ->
 
 
 @pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_a_setting_that_fails_the_start_is_named_before_and_after(service: Scheduler) -> None:
+    def edit(value: str) -> None:
+        change = ("edit-config", "--force", "--pg", f"ssl_crl_file={value}")
+        holdfast(service.url, "connect", "patronictl", "--", *change)
+
+    standby = min(set(service.instances()) - {leader(service)})
+    edit("/gone.crl")
+    try:
+        wait_until("it warns", lambda: "ssl_crl_file=null" in " ".join(warnings(service)), 120, 1)
+        holdfast(service.url, "pod", "restart", standby, "--force")
+        cause = "FATAL: could not load SSL certificate revocation list"
+        wait_until("it says why", lambda: cause in str(service.get("conditions")), 120, 1)
+    finally:
+        edit("null")
+    wait_until("it is well", lambda: service.is_well() and not warnings(service), DEPLOY_SECONDS, 1)
+
+
+@pytest.mark.slow
 @pytest.mark.timeout(400)
 def test_a_standby_that_cannot_replicate_is_not_ready(service: Scheduler) -> None:
     leading = leader(service)

@@ -4,6 +4,7 @@ import itertools
 import os
 import re
 import signal
+import socket
 import subprocess
 import time
 from contextlib import ExitStack, suppress
@@ -31,6 +32,7 @@ LEADS = {
     **{"oldest": {"name": "shop", "age": 250_000_000}, "prepared": None, "idler": None},
     **{"clients": 87, "damaged": None, "pending": [], "disabled": []},
     **{"started": 1.5, "checkpointer": 7, "without_worker": []},
+    **{"counts_failed_copies": False, "read_only_database": None},
 }
 FOLLOWS = {"standby": True, "replay_paused": False, "replayed": 500, "behind": 0, "standbys": []}
 ALONE = FOLLOWS | {"behind": None}
@@ -298,6 +300,13 @@ def test_with_a_leader(alerts, monkeypatch):
             change = f"ALTER {owner} SET default_transaction_read_only = on"
             server.sql(change, "SELECT pg_reload_conf()")
             watched.obey("refuses writes")
+        server.sql('CREATE DATABASE "My shop"')
+        server.sql(
+            'ALTER ROLE postgres IN DATABASE "My shop" SET default_transaction_read_only = on'
+        )
+        assert watched.warnings() == []
+        server.sql('ALTER DATABASE "My shop" SET default_transaction_read_only = true')
+        watched.obey('database "My shop" refuses writes')
 
         server.sql("SELECT pg_create_physical_replication_slot('search', true)")
         server.sql("SELECT pg_current_xact_id()", "SELECT pg_switch_wal()")
@@ -351,6 +360,45 @@ def test_a_restored_subscription_is_told_until_it_is_enabled_or_dropped(alerts, 
         shop.sql("ALTER SUBSCRIPTION orders DISABLE")
         watched.obey('disabled subscription "A b"')
         assert server.sql("SELECT subname FROM pg_subscription") == "orders"
+
+
+@pytest.mark.slow
+def test_a_subscription_that_gets_nothing_is_told(alerts, monkeypatch):
+    def told(words):
+        return any(each.startswith(words) for each in watched.warnings())
+
+    with running() as server, running() as publisher:
+        publisher.sql("ALTER SYSTEM SET wal_level = logical")
+        publisher.stop()
+        publisher.start()
+        for each in (server, publisher):
+            each.sql("CREATE TABLE t (n int PRIMARY KEY)", "INSERT INTO t VALUES (1)")
+        publisher.sql("CREATE PUBLICATION p FOR TABLE t")
+        server.sql("ALTER SYSTEM SET wal_retrieve_retry_interval = 200", "SELECT pg_reload_conf()")
+        server.sql(f"CREATE SUBSCRIPTION orders CONNECTION '{publisher.connection}' PUBLICATION p")
+        watched = Watched(alerts, monkeypatch, server)
+        failures = "SELECT sync_error_count FROM pg_stat_subscription_stats"
+
+        def after_a_failure():
+            before = server.sql(failures)
+            wait_until("the copy fails again", lambda: server.sql(failures) != before)
+            return " ".join(watched.survey.warnings(next(watched.hours)))
+
+        for _ in range(2):  # the first count, and the begin of the grace time
+            after_a_failure()
+        assert "subscription orders cannot make the first copy" in after_a_failure()
+        server.sql("DELETE FROM t")
+        wait_until("it works", lambda: not told("subscription"))
+
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            source = f"host=127.0.0.1 port={silent.getsockname()[1]}"
+            server.sql(f"ALTER SUBSCRIPTION orders CONNECTION '{source}'")
+            lasts = (
+                "SELECT 1 FROM pg_stat_subscription JOIN pg_stat_activity USING (pid)"
+                " WHERE received_lsn IS NULL AND backend_start < now() - interval '5 s'"
+            )
+            wait_until("its worker lasts", lambda: server.sql(lasts))
+            assert told("subscription orders gets no changes")
 
 
 @pytest.mark.slow
