@@ -65,18 +65,24 @@ def writing(service: Service) -> Iterator[Write]:
 
 def leader(service: Service) -> str:
     """Return the instance that leads: it alone tells of followers."""
-    return next(
-        name
-        for name, told in service.instances().items()
-        if "zk_synced_followers" in requests.get(f"http://{told['agent']}:2280/metrics").text
-    )
+
+    def leaders() -> list[str]:
+        return [
+            name
+            for name, told in service.instances().items()
+            if "zk_synced_followers" in requests.get(f"http://{told['agent']}:2280/metrics").text
+        ]
+
+    return str(wait_until("a server leads", leaders, harness.DEPLOY_SECONDS, 1)[0])
 
 
 @pytest.mark.slow
 def test_ready_servers_vote_and_replicate(service: Service) -> None:
-    host = service.instances()[leader(service)]["agent"]
-    metrics = requests.get(f"http://{host}:2280/metrics", timeout=10).text
-    assert "zk_synced_followers 2" in metrics.splitlines()
+    def metrics() -> list[str]:
+        host = service.instances()[leader(service)]["agent"]
+        return requests.get(f"http://{host}:2280/metrics", timeout=10).text.splitlines()
+
+    wait_until("both follow", lambda: "zk_synced_followers 2" in metrics(), every=1)
     assert "[config, quota]" in holdfast(service.url, "connect", "--", "ls", "/zookeeper")
 
 
