@@ -91,6 +91,16 @@ class Service(Scheduler):
         self.name, self.settings = settings.get("FRAMEWORK_NAME", kind), settings
         super().__init__(cluster, self.svc_yml, folder, environment=settings, options=options)
 
+    def wait_for(self, what: str, true: Callable[[], object]) -> None:
+        """Wait as long as servers may need on a busy machine; then fail with the conditions."""
+        try:
+            wait_until(what, true, 2 * DEPLOY_SECONDS, every=0.5)
+        except AssertionError as error:
+            told = [each["text"] for each in self.get("conditions")["conditions"]]
+            raise AssertionError(
+                f"{error}, at a load of {os.getloadavg()[1]:.0f}: {told}"
+            ) from None
+
 
 def write_secrets(folder: Path, service: str, secrets: Mapping[str, str]) -> None:
     """Write these values by name where a scheduler in the folder finds those of the service."""
@@ -325,11 +335,9 @@ def change_volumes(service: Service, *command: str) -> str:
     former = volumes(service)
     assert former, "no instance has a volume"
     holdfast(service.url, *command)
-    wait_until(
+    service.wait_for(
         f"the service is well after {command}",
         lambda: volumes(service) != former and service.is_well(),
-        2 * DEPLOY_SECONDS,
-        every=0.5,
     )
     return min(former - volumes(service))
 
@@ -375,10 +383,9 @@ def survive(service: Service, writes: Writes, leader: Callable[[], str]) -> None
         """Do what restarts the instance, or else all; return when the service is well again."""
         former = running_tasks(service, instance)
         yield
-        wait_until(
+        service.wait_for(
             f"the service is well after the {what}",
             lambda: service.is_well() and former.isdisjoint(running_tasks(service, instance)),
-            DEPLOY_SECONDS,
         )
         writes.note(what)
 

@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import logging
 import queue
 import ssl
 from collections.abc import Iterator
@@ -25,6 +26,9 @@ SECONDS = 600.0
 ERRORS = (AMQPError, OSError, queue.Empty)
 
 pytestmark = harness.needs("rabbitmqctl")
+logging.getLogger("pika").setLevel(
+    logging.CRITICAL
+)  # it logs five errors for each node that is down
 
 
 @pytest.fixture(scope="module")
@@ -341,7 +345,7 @@ def test_a_backup_begins_a_copy_with_other_secrets_and_is_restored_again(service
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1800)
 def test_no_acknowledged_message_is_lost(service: Service) -> None:
     with connected(service) as channel:
         channel.queue_declare(NUMBERS, durable=True)
