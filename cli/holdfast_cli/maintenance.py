@@ -46,6 +46,11 @@ def _show(body: dict[str, Any]) -> None:
         if number:
             click.echo()
         output.show_table(head, rows)
+    # Schedulers before 0.7.0 do not tell why.
+    if waiting := [why for host in body["hosts"] for why in host.get("waiting", ())]:
+        click.echo("\nNot stopped yet:")
+        for why in waiting:
+            click.echo(f"  {why}")
 
 
 def _why(window: dict[str, Any]) -> str:
@@ -71,8 +76,8 @@ def check(api: Connection, hosts: tuple[str, ...], no_downtime: bool, as_json: b
     """Check whether all these hosts can be taken down together now.
 
     Says when the service would be down, also if no data is lost. Exits with 1 if more instances
-    would be down than max-unavailable allows, and with 4 if nothing of this service is on any of
-    them.
+    would be down than max-unavailable allows or a disruption check is refusing, and with 4 if
+    nothing of this service is on any of them.
     """
     reply = api.get("maintenance", "check", query={"hosts": ",".join(hosts)})
     if no_downtime and "service_down" not in reply.data:
@@ -108,6 +113,12 @@ def _show_check(body: dict[str, Any]) -> None:
     kept = "The pods keep their data there and start again when the agent is back."
     if body["safe"] and body.get("service_down"):
         click.echo(f"No data is lost, but clients are not served while you work on {hosts}. {kept}")
+    elif body["safe"] and body["unasked"]:
+        click.echo(
+            f"max-unavailable allows it, but only the service knows if it can do without {hosts}."
+            " Type `holdfast maintenance start HOST`, which asks it. Take the machine down when"
+            f" `holdfast maintenance show` says `all stopped`. {kept}"
+        )
     elif body["safe"]:
         click.echo(f"Safe: you can take down {hosts} now. {kept}")
     else:

@@ -42,10 +42,13 @@ class Yes:
 
 
 class Coordinator:
-    """Answers late, with a yes or a no, or not at all; after `heal` always with a yes."""
+    """Answers late, with a yes or a no, or not at all; after `heal` always with a yes.
+
+    While it has a `refusal`, it always answers with that.
+    """
 
     def __init__(self, clock: Clock) -> None:
-        self.healed = False
+        self.healed, self.refusal = False, ""
         self.given: list[Yes] = []
         self._clock = clock
 
@@ -56,19 +59,13 @@ class Coordinator:
         """Have it asked; what it says is told some time later."""
         asked, pod = self._clock.now, str(question.question["pod"])
         chance = self._clock.between(0.0, 1.0)
-        allowed = self.healed or chance < 0.6
+        allowed = (self.healed or chance < 0.6) and not self.refusal
+        why = self.refusal or ("no quorum" if chance < 0.8 else "nothing listens there")
 
         def answer() -> None:
             if allowed:
                 self.given.append(Yes(pod, frozenset(question.question["tasks"]), asked))
-            tell(
-                DisruptionAnswered(
-                    question.id,
-                    question.service,
-                    allowed,
-                    "" if allowed else ("no quorum" if chance < 0.8 else "nothing listens there"),
-                )
-            )
+            tell(DisruptionAnswered(question.id, question.service, allowed, "" if allowed else why))
 
         if self.healed or chance < 0.95:  # else its answer is lost
             self._clock.after(self._clock.between(0.01, 5.0), answer)

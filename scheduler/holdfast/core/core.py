@@ -223,6 +223,7 @@ class Core:
                 self._gate.down.since,
                 self._gate.unready(now),
                 self._gate.overdue.instances(now),
+                self._gate.checks.refused(now),
             ),
             link=self._link(now),
             shortage=self._gate.shortage,

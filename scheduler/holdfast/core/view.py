@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from immutables import Map
 
+from holdfast.core.disruption.disruption_check import Refused
 from holdfast.core.evidence.known import Evidence
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.plans.explain import Explanation
@@ -46,6 +47,7 @@ class Upkeep:
     are `going` since Mesos was told they may, or tells nothing of them. `since` is when each was
     first seen to be down. The `unready` run, but fail a readiness check that they had passed.
     The executors of the `overdue` have missed their report, and were last heard of then.
+    Disruption checks have `refused` to let some stop.
     """
 
     cordons: Mapping[str, Cordon] = field(default_factory=dict)
@@ -55,6 +57,7 @@ class Upkeep:
     since: Mapping[str, float] = field(default_factory=dict)
     unready: Collection[str] = ()
     overdue: Mapping[str, float] = field(default_factory=dict)
+    refused: Mapping[str, Refused] = field(default_factory=dict)
 
     def doubts(self, name: str) -> bool:
         """Return whether an instance that runs by the records cannot be relied on to serve."""

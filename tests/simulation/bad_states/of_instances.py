@@ -15,6 +15,7 @@ POLICY = {"replacement-failure-policy": {"permanent-failure-timeout-secs": 600}}
 READINESS_CHECK = {"readiness-check": {"cmd": "test -f ready", "interval": 5, "timeout": 5}}
 _TIMES = {"interval": 5, "grace-period": 0, "delay": 0, "timeout": 5}
 HEALTH_CHECK = {"health-check": {"cmd": "true", "max-consecutive-failures": 99, **_TIMES}}
+DISRUPTION_CHECK = {"disruption-check": {"url": "http://coordinator/"}}
 WITH_ROLE = {"endpoints": {"primary": {**ENDPOINT, "role": {"url": "http://db.example/leader"}}}}
 
 
@@ -114,6 +115,31 @@ def two_machines_are_to_be_serviced_together(stage):
     stage.install()
     plan(Planned(stage.world.clock.now + 1800.0, stage.world.clock.now + 2400.0))
     return lambda: plan(None)
+
+
+def refusing(stage):
+    """Install a service whose disruption check refuses; return how it is made to agree."""
+    stage.install(pod=DISRUPTION_CHECK)
+    coordinator = stage.world.coordinator
+    coordinator.heal()
+    coordinator.refusal = "a queue would lose its majority"
+    return partial(setattr, coordinator, "refusal", "")
+
+
+@STATES.row(Code.STOP_BLOCKED)
+def the_service_cannot_do_without_a_machine_in_maintenance(stage):
+    refusing(stage)
+    host = stage.agent().hostname
+    stage.type(f"holdfast maintenance start {host}")
+    return lambda: stage.type(f"holdfast maintenance end {host}")
+
+
+@STATES.row(Code.STOP_BLOCKED)
+def the_service_refuses_each_restart_of_an_update(stage):
+    agree = refusing(stage)
+    stage.update(pod=DISRUPTION_CHECK, task={"cmd": "run again"})
+    stage.wait(400.0)
+    return agree
 
 
 @STATES.row(Code.READINESS_LOST)

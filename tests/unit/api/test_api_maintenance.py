@@ -31,8 +31,11 @@ def client(view: View) -> TestClient:
 def test_what_is_in_maintenance() -> None:
     body = client(upkept()).get("/v1/maintenance").json()
     assert body["hosts"] == [
-        {"host": "elsewhere", "since": NOW, "pods": [], "running": []},
-        {"host": "host-1", "since": NOW, "pods": ["etcd-0"], "running": ["etcd-0"]},
+        {"host": "elsewhere", "since": NOW, "pods": [], "running": [], "waiting": []},
+        {
+            **{"host": "host-1", "since": NOW, "pods": ["etcd-0"], "running": ["etcd-0"]},
+            "waiting": ["etcd-0: it waits for its turn"],
+        },
     ]
     (window,) = body["windows"]
     assert (window["host"], window["accepted"], window["reason"]) == ("host-2", False, "too many")

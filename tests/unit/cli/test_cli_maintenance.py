@@ -84,6 +84,8 @@ def test_a_disruption_check_that_was_not_asked_is_told(run: Run, source: Source)
     result = run("maintenance", "check", "host-1")
     assert result.exit_code == 0
     assert "Not run: the disruption check of etcd-0\n" in result.stdout
+    assert "Safe" not in result.stdout
+    assert "Type `holdfast maintenance start HOST`, which asks it" in result.stdout
     assert "Not run" not in run("maintenance", "check", "nosuchhost").stdout
 
 

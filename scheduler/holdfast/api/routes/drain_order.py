@@ -4,10 +4,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.disruption.disruption_budget import BudgetExceeded, too_many, wanted
+from holdfast.core.disruption.disruption_check import DisruptionAction
 from holdfast.core.disruption.outage import Outage, Serving
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
+
+_KEEP_THE_DATA = (DisruptionAction.MAINTENANCE, DisruptionAction.RESTART)
+"""A check may refuse to give up an instance, and yet allow that it stops for a while."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +59,12 @@ def check(view: View, hosts: Sequence[str]) -> Check:
         str(broken)
         for pod_type in wanted(view.service, names)
         if (broken := _broken(view, [n for n in names if type_of(n) == pod_type]))
+    ]
+    refused = view.upkeep.refused
+    problems += [
+        f"the disruption check of {name} does not allow stopping it: {refused[name].why}"
+        for name in names
+        if name in refused and refused[name].action in _KEEP_THE_DATA
     ]
     return Check(
         pods=tuple(name for name in names if view.upkeep.down.get(name, True)),

@@ -14,6 +14,7 @@ from holdfast.api.routes.drain_order import told_of
 from holdfast.api.routes.hosts import checked_views, need_host
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
+from holdfast.core.conditions.blocked_stops import waiting_for_maintenance
 from holdfast.core.disruption.outage import Outage
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
@@ -23,13 +24,14 @@ router = new_router("maintenance")
 
 class CordonBody(TypedDict):
     """A host in maintenance since `since`; `running` are the pod instances that are not stopped
-    yet.
+    yet. `waiting` says why the stop of some has not begun.
     """
 
     host: Annotated[str, Example("10.0.0.7")]
     since: Annotated[float, Example(1700000000.0)]
     pods: Annotated[list[str], Example(["hello-0"])]
     running: Annotated[list[str], Example([])]
+    waiting: Annotated[list[str], Example([])]
 
 
 class WindowBody(TypedDict):
@@ -202,11 +204,13 @@ def maintenance_body(views: Mapping[str, View]) -> MaintenanceBody:
         for host, cordon in view.upkeep.cordons.items():
             there = sorted(on_host[host])
             known = hosts.setdefault(
-                host, {"host": host, "since": cordon.at, "pods": [], "running": []}
+                host, {"host": host, "since": cordon.at, "pods": [], "running": [], "waiting": []}
             )
             known["since"] = min(known["since"], cordon.at)
             known["pods"] += there
             known["running"] += [pod for pod in there if pod in running]
+        for waits, (host, why) in sorted(waiting_for_maintenance(view).items()):
+            hosts[host]["waiting"].append(told_of(name, f"{waits}: {why}"))
     windows: list[WindowBody] = [
         {
             "host": answer.hostname,

@@ -199,6 +199,12 @@ class Code(StrEnum):
         "is not placed as svc.yml says",
         "One failure may take more copies of the data than planned.",
     )
+    STOP_BLOCKED = (
+        "stop-blocked",
+        WARNING,
+        "cannot be stopped",
+        "The data is not affected. If you force the stop, the service may be down or lose data.",
+    )
     MAINTENANCE_DECLINED = (
         "maintenance-declined",
         WARNING,

@@ -7,6 +7,7 @@ from enum import StrEnum
 from functools import partial
 
 from holdfast.core.conditions.backups import of_backups
+from holdfast.core.conditions.blocked_stops import of_blocked_stops
 from holdfast.core.conditions.certificates import of_certificates
 from holdfast.core.conditions.checks import of_checks
 from holdfast.core.conditions.cluster import of_cluster
@@ -73,9 +74,11 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
         return _applied(of_uninstall, view)
     found = _applied(of_instances, view)
     planned = {each.subject.name for each in found if each.code in _ON_REQUEST}
-    found += _applied(partial(of_plans, others=found), view)
+    blocked = _applied(of_blocked_stops, view)
+    found += _applied(partial(of_plans, others=[*found, *blocked]), view)
     found += _applied(of_checks, view)
     found += _applied(partial(too_many_down, found=found), view)
+    found += blocked
     found += _applied(partial(of_endpoints, vitals=vitals, planned=planned), view)
     for rules in (of_definition, of_cluster, of_certificates, of_volumes, of_backups):
         found += _applied(rules, view)

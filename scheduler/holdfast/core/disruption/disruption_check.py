@@ -39,6 +39,9 @@ PATIENCE_SECONDS = 60.0
 FORGET_SECONDS = 600.0
 """What nobody has wanted to do for so long is forgotten."""
 
+WANTED_SECONDS = MOST_SECONDS + 30.0
+"""Whoever still wants a stop that was refused has asked again by then."""
+
 MANY = 100
 """Questions: what is known is looked through for old ones once there are more."""
 
@@ -67,11 +70,22 @@ class Disruption:
         return type_of(self.pod)
 
 
+@dataclass(frozen=True, slots=True)
+class Refused:
+    """A stop that is wanted for that `reason`, and that its check has refused `since` then."""
+
+    action: DisruptionAction
+    reason: Cause
+    why: str
+    since: float
+
+
 @dataclass(slots=True)
 class _Asked:
     """How it stands with one question: `open` while its answer has not come.
 
-    `at` is when it was asked, `again` when it is to be asked again after so many `refusals`.
+    `at` is when it was asked, `again` when it is to be asked again after so many `refusals`, of
+    which the `first` came then.
     """
 
     at: float
@@ -79,6 +93,7 @@ class _Asked:
     allowed: bool = False
     again: float = 0.0
     refusals: int = 0
+    first: float = 0.0
     why: str = ""
     wanted: float = 0.0
 
@@ -135,6 +150,8 @@ class DisruptionChecks:
             return None
         known = self._known.get(wanted)
         if known is not None:
+            if now - known.wanted > WANTED_SECONDS:
+                known.first = now
             known.wanted = now
             if known.open and now - known.at > PATIENCE_SECONDS:
                 self._refused(wanted, known, "no answer yet", now)
@@ -153,6 +170,14 @@ class DisruptionChecks:
             self._turns.setdefault(wanted.pod_type, _Turn()).waiting[pod.name] = None
             return Reason(f"it waits for the disruption check of {other.pod}")
         return self._ask(check, wanted, now)
+
+    def refused(self, now: float) -> dict[str, Refused]:
+        """Return by instance the stops that are still wanted, and were last refused."""
+        return {
+            wanted.pod: Refused(wanted.action, wanted.reason, known.why, known.first)
+            for wanted, known in self._known.items()
+            if known.refusals and now - known.wanted <= WANTED_SECONDS
+        }
 
     def done(self, name: str) -> None:
         """The instance is being stopped: what was said of its type before that is void."""
@@ -292,5 +317,6 @@ class DisruptionChecks:
         wait = min(MOST_SECONDS, AGAIN_SECONDS * 2.0 ** min(known.refusals, 10))
         self._close(wanted)
         known.open, known.allowed, known.why = False, False, why
+        known.first = known.first if known.refusals else now
         known.again, known.refusals = now + wait, known.refusals + 1
         heapq.heappush(self._alarms, (known.again, wanted.pod))
