@@ -25,6 +25,10 @@ NEAR_MEMORY = 0.9
 QUEUES_SECONDS = 30.0
 """Between two looks at the queues, which cost more than the others."""
 BLOCKED = "All publishers of the cluster are blocked"
+QUEUES = (
+    "type `holdfast connect -- list_queues name messages consumers memory`, with -p for another"
+    " virtual host"
+)
 REVIVE = (
     f"To end that, type `holdfast connect rabbitmq-upgrade --instance {instance.NAME} -- revive`"
 )
@@ -69,10 +73,7 @@ class Faults:
 
 def of_resources(node: Node) -> Iterator[Alert]:
     limit = f"its limit of {node['mem_limit'] / 2**20:.0f} MB"
-    remedy = (
-        "Let consumers read the long queues, or increase NODE_MEM. To find them, type `holdfast"
-        " connect -- list_queues name messages consumers memory`"
-    )
+    remedy = f"Let consumers read the long queues, or increase NODE_MEM. To find them, {QUEUES}"
     if node["mem_alarm"]:
         yield Alert("memory alarm", f"memory alarm: it is above {limit}. {BLOCKED}. {remedy}", 10)
     if node["mem_used"] > NEAR_MEMORY * node["mem_limit"]:
@@ -82,7 +83,7 @@ def of_resources(node: Node) -> Iterator[Alert]:
         text = (
             f"disk alarm: the disk of its volume has less than"
             f" {node['disk_free_limit'] / 2**20:.0f} MB free. {BLOCKED}. Make room on that disk, or"
-            " let consumers read the long queues: `holdfast connect -- list_queues name messages`"
+            f" let consumers read the long queues: {QUEUES}"
         )
         yield Alert("disk alarm", text, 10)
     for key, what in (("fd", "file descriptors"), ("proc", "Erlang processes")):

@@ -219,3 +219,20 @@ def test_a_node_warns_near_its_limits(program):
     assert keys() == []
     assert keys(mem_used=91, fd_used=81, proc_used=81) == ["memory", "fd", "proc"]
     assert keys(mem_used=101, mem_alarm=True) == ["memory alarm"]
+
+
+def test_a_look_at_the_queues_that_keeps_failing_becomes_a_warning(program, monkeypatch, tmp_path):
+    def ask(host, page):
+        if page.startswith("nodes"):
+            return [{"name": "rabbit@node-1", "running": True, "partitions": []}]
+        raise HTTPError(page, 500, "Internal Server Error", {}, None)
+
+    faults = program("rabbitmq", "rabbitmq_alerts")
+    (tmp_path / "node").write_text("rabbit@node-1")
+    monkeypatch.setattr(faults, "NODE", tmp_path / "node")
+    monkeypatch.setattr(faults, "ask", ask)
+    monkeypatch.setattr(faults, "of_resources", lambda node: ())
+    monkeypatch.setattr(faults, "of_clients", tuple)
+    lookout = program("shared", "alerts").Lookout(faults.Faults())
+    *_, (warning,) = (lookout.warnings(now) for now in range(0, 310, 10))
+    assert warning.startswith("some of its faults are not watched: <HTTPError 500")
