@@ -1,6 +1,9 @@
 """Sorts the conditions of all services under the subjects that incidents are about."""
 
-from collections.abc import Mapping, Sequence
+import re
+import zlib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from enum import IntEnum
 
 from holdfast.core.conditions.checks import awaits_report
@@ -88,7 +91,23 @@ def by_subject(view: FrameworkView, vitals: Vitals = UNKNOWN) -> Alerts:
                 runs = view.services[service].upkeep.down.get(first, True)
                 named = unready.get(first, each) if runs else each
             sorted_.setdefault(_subject(service, named), []).append(each)
+            if each.code is Code.SERVICE_WARNS:
+                sorted_.update(_single_warnings(_subject(service, each), each))
     return sorted_
+
+
+def _single_warnings(whole: Subject, found: Condition) -> Iterator[tuple[Subject, list[Condition]]]:
+    """Yield each warning as a subject of its own, so that one that comes later is told, too.
+
+    One in which only numbers change stays the same.
+    """
+    task = ""
+    for part in found.text.removeprefix(f"{found.subject}: ").split(" | "):
+        begins = re.match(r"\S+ warns: ", part)
+        task, line = (begins[0], part[begins.end() :]) if begins else (task, part)
+        digest = zlib.crc32(re.sub(r"\d[\d.,]*", "", task + line).encode())
+        name = f"{found.code}:{digest:08x} {whole.label}"
+        yield whole._replace(name=name), [replace(found, text=task + line)]
 
 
 def levels(found: Alerts) -> dict[Subject, Level]:
@@ -102,7 +121,7 @@ def is_unknown(view: FrameworkView, subject: Subject) -> bool:
     of_it = view.services.get(subject.service)
     if of_it is None or of_it.uninstalling is not None:
         return False
-    code = subject.name.partition(" ")[0] if subject.kind is SubjectKind.CONDITION else ""
+    code = subject.code
     if subject.kind is SubjectKind.VOLUME or code == Code.INODES_LOW:
         pod = of_it.pods.get(subject.owner)
         volumes = pod.reservation.volumes if pod and pod.reservation else ()

@@ -22,12 +22,24 @@ class Subject(NamedTuple):
 
     `owner` is the pod instance or pod type that a backup or a volume belongs to. The `name`
     of any other condition is its code, a space, and its subject unless that is the whole service.
+    That of a single warning of a check has a colon and a digest after the code.
     """
 
     service: str
     name: str
     kind: SubjectKind = SubjectKind.INSTANCE
     owner: str = ""
+
+    @property
+    def code(self) -> str:
+        """The code, if it is of the kind CONDITION; otherwise ""."""
+        is_named = self.kind is SubjectKind.CONDITION
+        return self.name.partition(" ")[0].partition(":")[0] if is_named else ""
+
+    @property
+    def whole(self) -> "Subject":
+        """The subject of all warnings, for a single one; otherwise itself."""
+        return self._replace(name=f"{self.code} {self.label}") if self.code else self
 
     @property
     def label(self) -> str:

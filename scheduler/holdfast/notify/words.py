@@ -23,6 +23,7 @@ SHOWN = 20
 
 NAMED = 3
 LONGEST = 500
+ANOTHER = "warns of another problem"
 
 _OTHER_DATA = {
     CauseCode.FROM_BACKUP: "was restored from a backup",
@@ -35,16 +36,16 @@ _TITLES = {code.value: code.headline for code in Code}
 def title(change: Change) -> str:
     """Return the incident in a line, the same words when it is over but for the first."""
     incident, status = change
-    others = _sorted(each for each in incident.subjects if each.kind is SubjectKind.CONDITION)
-    rest = replace(incident, subjects=incident.subjects - set(others))
+    others = _sorted({each.whole for each in incident.subjects if each.code})
+    rest = replace(incident, subjects=frozenset(s for s in incident.subjects if not s.code))
     if rest.subjects == {SCHEDULER}:
         what = "the scheduler is not subscribed to Mesos"
     elif rest.subjects:
         what = f"{_who(rest)} {_how(rest, status)}"
     else:
         first, *others = others
-        code = first.name.partition(" ")[0]
-        what = f"{_name(first)} {_TITLES.get(code, code)}"
+        is_later = first not in incident.subjects
+        what = f"{_name(first)} {ANOTHER if is_later else _TITLES.get(first.code, first.code)}"
     if others:
         what += f", and {len(others)} more condition{'s' if others[1:] else ''}"
     return f"Resolved: {what}" if status is Status.RESOLVED else what
@@ -56,7 +57,8 @@ def text(change: Change, found: Alerts, view: FrameworkView, now: float) -> str:
     if status is Status.RESOLVED:
         lasted = f"It lasted {duration(now - incident.since)}."
         return "\n".join([lasted, *_left_behind(incident, view), *_removed(incident, view)])
-    subjects = _sorted(incident.left)
+    parted = {each.whole for each in incident.left if each != each.whole and each in found}
+    subjects = _sorted(incident.left - parted)
     told = [(subject, each) for subject in subjects[:SHOWN] for each in found.get(subject, ())]
     lines = [_line(subject, each) for subject, each in told]
     if len(subjects) > SHOWN:
@@ -89,7 +91,7 @@ def command_title(command: Journalled) -> str:
 
 
 def _sorted(subjects: Iterable[Subject]) -> list[Subject]:
-    return sorted(subjects, key=lambda each: (each.service, each.label))
+    return sorted(subjects, key=lambda each: (each.service, each.label, each.name))
 
 
 def _name(subject: Subject) -> str:
@@ -137,7 +139,7 @@ def _left_behind(incident: Incident, view: FrameworkView) -> Iterator[str]:
 
 def _removed(incident: Incident, view: FrameworkView) -> Iterator[str]:
     """Say what is over only because it is no longer there."""
-    for subject in _sorted(each for each in incident.subjects if each.service)[:SHOWN]:
+    for subject in _sorted({each.whole for each in incident.subjects if each.service})[:SHOWN]:
         of_it = view.services.get(subject.service)
         if of_it is None or of_it.uninstalling is not None:
             yield f"{_name(subject)} was not repaired: the service is uninstalled."
