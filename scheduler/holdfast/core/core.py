@@ -224,6 +224,7 @@ class Core:
                 self._gate.unready(now),
                 self._gate.overdue.instances(now),
                 self._gate.checks.refused(now),
+                self._gate.deactivated,
             ),
             link=self._link(now),
             shortage=self._gate.shortage,
@@ -410,6 +411,8 @@ class Core:
                 self._coordinator.set_shortage(shortage)
                 self._short_since = now
                 self._evaluator.launcher.signer = shortage.signer
+            case ev.AgentsDeactivated(since):
+                self._coordinator.set_deactivated(since)
             case ev.VolumesMeasured():
                 note_volumes(self.ledger, event, now)
             case ev.ChecksReported(tasks):

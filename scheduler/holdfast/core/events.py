@@ -136,6 +136,13 @@ class QuotasTold:
 
 
 @dataclass(frozen=True, slots=True)
+class AgentsDeactivated:
+    """By id, all agents that make no offers on an operator's order, and `since` when."""
+
+    since: Mapping[str, float]
+
+
+@dataclass(frozen=True, slots=True)
 class FetchErrorRead:
     """Why the files of a task could not be fetched; "" when its agent does not tell."""
 
@@ -544,6 +551,7 @@ Event = (
     | DisruptionAnswered
     | RoleAnswered
     | QuotasTold
+    | AgentsDeactivated
     | ProgressReported
     | FetchErrorRead
     | VolumesMeasured

@@ -47,7 +47,8 @@ class Upkeep:
     are `going` since Mesos was told they may, or tells nothing of them. `since` is when each was
     first seen to be down. The `unready` run, but fail a readiness check that they had passed.
     The executors of the `overdue` have missed their report, and were last heard of then.
-    Disruption checks have `refused` to let some stop.
+    Disruption checks have `refused` to let some stop. `deactivated` has agents by id, and since
+    when they are.
     """
 
     cordons: Mapping[str, Cordon] = field(default_factory=dict)
@@ -58,6 +59,7 @@ class Upkeep:
     unready: Collection[str] = ()
     overdue: Mapping[str, float] = field(default_factory=dict)
     refused: Mapping[str, Refused] = field(default_factory=dict)
+    deactivated: Mapping[str, float] = field(default_factory=dict)
 
     def doubts(self, name: str) -> bool:
         """Return whether an instance that runs by the records cannot be relied on to serve."""

@@ -40,6 +40,7 @@ from holdfast.daemon.statsd import Reporter
 from holdfast.daemon.upgrading import UpgradingStore
 from holdfast.daemon.vitals import Monitor
 from holdfast.engine.agent_inspector import AgentInspector
+from holdfast.engine.deactivated_agents import DeactivatedAgents
 from holdfast.engine.disruption_checks import DisruptionAsker
 from holdfast.engine.exit import (
     EXIT_API,
@@ -57,6 +58,7 @@ from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.leader import LeaderDetector
+from holdfast.mesos.machines import ask_machines
 from holdfast.netloc import netloc
 from holdfast.notify.notifier import Notifier
 from holdfast.notify.sender import Sender
@@ -391,6 +393,14 @@ class Leader:
         if self.prepared.repositories is not None and core.launches:
             watch = partial(self.prepared.backup_store.watch.run, engine.post, ending.stop)
             threading.Thread(target=watch, name="repositories", daemon=True).start()
+        if core.launches:
+            machines = partial(ask_machines, self.access)
+            agents = DeactivatedAgents(
+                lambda: machines(connection.master_url), engine.post, engine.now
+            )
+            threading.Thread(
+                target=agents.run, args=[ending.stop], name="agents", daemon=True
+            ).start()
         if self._archive is not None and core.launches:
             self.monitor.copied()
             folders = partial(_folders, engine)

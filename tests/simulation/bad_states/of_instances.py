@@ -3,6 +3,7 @@
 from functools import partial
 
 from holdfast.core.conditions.codes import Code
+from holdfast.core.events import AgentsDeactivated
 from holdfast_executor.contract.report import HEALTH
 from tests.simulation.bad_states.of_scheduler import ENDPOINT
 from tests.simulation.bad_states.state import Table
@@ -115,6 +116,19 @@ def two_machines_are_to_be_serviced_together(stage):
     stage.install()
     plan(Planned(stage.world.clock.now + 1800.0, stage.world.clock.now + 2400.0))
     return lambda: plan(None)
+
+
+def deactivate(stage):
+    """Tell the scheduler so of the agent of db-0; return how that is taken back."""
+    agent_id = stage.scheduler.view.pods["db-0"].reservation.agent_id
+    stage.scheduler.post(AgentsDeactivated({agent_id: stage.scheduler.view.at}))
+    return lambda: stage.scheduler.post(AgentsDeactivated({}))
+
+
+@STATES.row(Code.AGENT_DEACTIVATED)
+def an_operator_of_mesos_deactivates_an_agent(stage):
+    stage.install()
+    return deactivate(stage)
 
 
 def refusing(stage):

@@ -1,7 +1,7 @@
-"""A maintenance that waits is told at every moment, with its reason."""
+"""A stop that waits is told at every moment, with its reason."""
 
 from holdfast.core.conditions.codes import INFO, WARNING, Code
-from tests.simulation.bad_states.of_instances import DISRUPTION_CHECK, refusing
+from tests.simulation.bad_states.of_instances import DISRUPTION_CHECK, deactivate, refusing
 
 WHY = "does not allow stopping it: a queue would lose its majority"
 
@@ -52,3 +52,22 @@ def test_a_refusal_ends_and_begins_anew_with_the_wish_to_stop(operator, tmp_path
         stage.wait(500.0)
         assert not blocked(stage)
         stage.until(lambda: blocked(stage), 120.0)
+
+
+def test_nothing_is_stopped_on_a_deactivated_agent_unless_it_is_forced(operator, tmp_path):
+    with operator.stage(tmp_path) as stage:
+        stage.install()
+        task, reactivate = stage.task(), deactivate(stage)
+        refused = operator.run("holdfast pod restart db-0")
+        assert refused.exit_code
+        assert "REACTIVATE_AGENT" in refused.output
+        stage.type("holdfast plan restart deploy")
+        stage.wait(120.0)
+        assert task.alive
+        assert "is deactivated in Mesos" in stage.scheduler.view.explanations["db-0"].reason
+        reactivate()
+        stage.until(lambda: not task.alive and not stage.codes())
+        task = stage.task()
+        deactivate(stage)
+        stage.type("holdfast pod restart db-0 --force")
+        stage.until(lambda: not task.alive)

@@ -54,6 +54,8 @@ ACTIONS = {
 NOT_STOPPED = "{name} was not stopped: {why}"
 DENIED = {
     **dict.fromkeys(CAN_START, "{name} was not stopped, because it could not start again: {why}"),
+    Rule.ACTIVE: "{name} was not stopped, because it could not start again: {why}. To stop it all"
+    " the same, repeat the command with --force",
     Rule.BUDGET: "{why}. Nothing was changed. Wait until it is up, or repeat the command with"
     " --force",
     Rule.READY: "{why}. Nothing was changed. `holdfast status` tells why. Repair or restart that"

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 
 from holdfast.core.conditions.codes import ERROR, INFO, Code
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
+from holdfast.core.disruption.cordon import deactivated
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.placement.constraints import first_refusal
@@ -43,6 +44,7 @@ def of_cluster(view: View) -> Iterator[Condition]:
         yield condition(Code.QUARANTINED, SERVICE, since, text, "holdfast orphans", severity)
     yield from _misplaced(view)
     yield from _declined(view)
+    yield from _deactivated(view)
 
 
 def _unconfirmed(view: View) -> Iterator[Condition]:
@@ -154,6 +156,20 @@ def _declined(view: View) -> Iterator[Condition]:
                 "holdfast maintenance show",
                 None if urgent <= view.at else INFO,
             )
+
+
+def _deactivated(view: View) -> Iterator[Condition]:
+    """Yield the deactivated agents with instances, unless they are in maintenance anyway."""
+    agents = view.upkeep.deactivated
+    there: dict[tuple[str, str], list[str]] = {}
+    for name, pod in view.pods.items() if agents else ():
+        held = pod.reservation
+        if held and held.agent_id in agents and held.hostname not in view.upkeep.cordons:
+            there.setdefault((held.agent_id, held.hostname), []).append(name)
+    for (agent_id, host), names in there.items():
+        text = f"{_some(sorted(names))} cannot restart: {deactivated(view.pods[names[0]], agents)}"
+        subject, command = Subject(About.AGENT, host), f"holdfast agents {host}"
+        yield condition(Code.AGENT_DEACTIVATED, subject, agents[agent_id], text, command)
 
 
 def _some(names: list[str]) -> str:

@@ -199,6 +199,12 @@ class Code(StrEnum):
         "is not placed as svc.yml says",
         "One failure may take more copies of the data than planned.",
     )
+    AGENT_DEACTIVATED = (
+        "agent-deactivated",
+        WARNING,
+        "starts no tasks",
+        "The volumes are kept, but an instance that stops there cannot start again.",
+    )
     STOP_BLOCKED = (
         "stop-blocked",
         WARNING,

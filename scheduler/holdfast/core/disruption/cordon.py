@@ -4,6 +4,7 @@ On a closed host instances are stopped as `max-unavailable` allows and wait ther
 nothing new is placed on it, nor where Mesos' schedule has planned maintenance.
 """
 
+from collections.abc import Container
 from difflib import get_close_matches
 
 from holdfast.core.errors import Conflict, Invalid, NotFound
@@ -11,6 +12,7 @@ from holdfast.core.placement.constraints import Refusal
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.maintenance import Cordon
+from holdfast.core.records.pods import Pod
 from holdfast.mesos.messages import Unavailability
 
 HORIZON_SECONDS = 3600.0
@@ -62,6 +64,17 @@ def closed(
         return None
     minutes = max(0.0, planned.start - now) / 60
     return Refusal("maintenance", f"the agent has planned maintenance in {minutes:.0f} min")
+
+
+def deactivated(pod: Pod | None, agents: Container[str]) -> str:
+    """Return why the instance cannot start, if its agent is one of these; otherwise ""."""
+    held = pod.reservation if pod else None
+    if held is None or held.agent_id not in agents:
+        return ""
+    return (
+        f"agent {held.hostname} is deactivated in Mesos, and starts no task until the master gets"
+        f" the call REACTIVATE_AGENT for {held.agent_id}"
+    )
 
 
 def rest_reason(hostname: str) -> Cause:

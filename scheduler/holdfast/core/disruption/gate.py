@@ -1,9 +1,10 @@
 """Decides whether an instance may stop. `Action` is the table of which rules apply to what."""
 
-from collections.abc import Callable, Collection, Container, Sequence
+from collections.abc import Callable, Collection, Container, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from holdfast.core.disruption.cordon import deactivated
 from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
 from holdfast.core.disruption.disruption_check import DisruptionAction as Kind
 from holdfast.core.disruption.disruption_check import DisruptionChecks
@@ -25,6 +26,7 @@ class Rule(Enum):
     REACHABLE = auto()  # no unreachable task may write to its external volumes
     RECOVERY = auto()  # its recovery is not paused, so it would start again
     SECRETS = auto()  # the secrets and certificates of its next launch can be had
+    ACTIVE = auto()  # its agent is not deactivated, so it would start there again
     BUDGET = auto()  # max-unavailable, as of this moment; the reason names all that are down
     QUEUE = auto()  # max-unavailable, as plans last noted it; the reason has the limit to wait for
     READY = auto()  # max-unavailable, counting those that are no longer ready or do not report
@@ -39,8 +41,9 @@ class Rule(Enum):
 CAN_START = (Rule.RECOVERY, Rule.SECRETS)
 AT_ONCE = (Rule.BUDGET, Rule.READY)
 IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
-PLANNED = (Rule.SECRETS, *IN_TURN)
-FORCE_SKIPS = frozenset({*AT_ONCE, Rule.CHECK})
+CAN_RESTART = (*CAN_START, Rule.ACTIVE)
+PLANNED = (Rule.SECRETS, Rule.ACTIVE, *IN_TURN)
+FORCE_SKIPS = frozenset({Rule.ACTIVE, *AT_ONCE, Rule.CHECK})
 
 
 class Row:
@@ -70,11 +73,11 @@ class Action(Enum):
     CORDON = Row(Kind.MAINTENANCE, *IN_TURN, Rule.CHECK)
     INVERSE_OFFER = Row(Kind.MAINTENANCE, *AT_ONCE, Rule.CHECK, urgent=True)
     # Timers. For POLICY, recovery/decision.py has counted max-unavailable when it set the deadline.
-    RENEW_CERTIFICATE = Row(Kind.RESTART, *CAN_START, *AT_ONCE, Rule.RECONCILED, Rule.CHECK)
+    RENEW_CERTIFICATE = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.CHECK)
     POLICY = Row(Kind.REPLACE, *CAN_START, Rule.CHECK)
     DELAYED_REPLACE = Row(Kind.REPLACE, Rule.REACHABLE, *CAN_START, Rule.CHECK)
     # Commands. RESTORE_ALL stops a whole type on purpose; RECOVER is for what has failed.
-    RESTART = Row(Kind.RESTART, *CAN_START, *AT_ONCE, Rule.CHECK, urgent=True)
+    RESTART = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.CHECK, urgent=True)
     PAUSE = Row(Kind.PAUSE, *CAN_START, Rule.CHECK, urgent=True)
     REPLACE = Row(Kind.REPLACE, *CAN_START, *AT_ONCE, Rule.CHECK, urgent=True)
     RESTORE = Row(Kind.REPLACE, *CAN_START, *AT_ONCE, Rule.CHECK, urgent=True)
@@ -105,7 +108,7 @@ class Denial:
 
 
 class Gate:
-    """Applies the rules. Plans keep `down`, `failing`, `reconciled` and `shortage` up to date."""
+    """Applies the rules. Plans keep its attributes up to date."""
 
     def __init__(
         self,
@@ -126,6 +129,7 @@ class Gate:
         """The instances that fail with what the update under way has changed, and how."""
         self.reconciled = False
         self.shortage = Shortage()
+        self.deactivated: Mapping[str, float] = {}
 
     def denial(self, request: StopRequest, now: float) -> Denial | None:
         """Return why the instance must not stop. After None, stop it and call `checks.done`."""
@@ -152,7 +156,7 @@ class Gate:
         match rule:
             case Rule.SECRETS if then:
                 return self.shortage.of(then.spec, then.tasks)
-            case Rule.RECOVERY | Rule.SECRETS if not self._starts_again(pod):
+            case Rule.RECOVERY | Rule.SECRETS | Rule.ACTIVE if not self._starts_again(pod):
                 return None
             case Rule.QUEUE | Rule.RECONCILED | Rule.UPDATE if self.down.fails(pod.name):
                 return None  # stopping what is down already costs nothing
@@ -165,6 +169,8 @@ class Gate:
                 new = row.kind is Kind.REPLACE
                 spec = ledger.service.pod(pod.type) if new else ledger.spec_of(pod)
                 return self.shortage.of(spec, (task.name for task in (spec if new else pod).tasks))
+            case Rule.ACTIVE:
+                return deactivated(pod, self.deactivated)
             case Rule.BUDGET:
                 return self._too_many(request)
             case Rule.READY:

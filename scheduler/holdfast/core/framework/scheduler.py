@@ -97,6 +97,7 @@ class FrameworkScheduler:
         self._removal_timeout = removal_timeout
         self._subscription: ev.Subscribed | None = None
         self._shortage: ev.ShortageChanged | None = None
+        self._deactivated: ev.AgentsDeactivated | None = None
         self._failed_calls = FailedCalls()
         self._votes = InverseOfferVotes()
         self._clashes = StoredClashes(settings.domains)
@@ -144,7 +145,8 @@ class FrameworkScheduler:
             return Core(ledger, self._settings, self._new_id, refused, self._conduct)
 
         def known() -> list[ev.Event]:
-            return [event for event in (self._shortage, self._subscription) if event is not None]
+            last = (self._shortage, self._deactivated, self._subscription)
+            return [event for event in last if event is not None]
 
         start = self._start if ledger.uninstalling is None else None
         return HostedService(
@@ -310,6 +312,8 @@ class FrameworkScheduler:
                 self._votes.clear()
             case ev.ShortageChanged():
                 self._shortage = event
+            case ev.AgentsDeactivated():
+                self._deactivated = event
             case ev.FrameworkRemoved():
                 self._removed()
                 return

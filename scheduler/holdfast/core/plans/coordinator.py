@@ -13,7 +13,7 @@ from heapq import heapify
 
 from sortedcontainers import SortedDict
 
-from holdfast.core.disruption.cordon import rest_reason
+from holdfast.core.disruption.cordon import deactivated, rest_reason
 from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest, blocked_by
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
@@ -110,7 +110,15 @@ class PlanCoordinator:
         """From now on these cannot be had: whoever waits is looked at again."""
         if shortage != self._gate.shortage:
             self._gate.shortage = shortage
-            self._look_again(name for name, known in self._outcomes.items() if known.reason)
+            self._look_at_waiting()
+
+    def set_deactivated(self, agents: Mapping[str, float]) -> None:
+        """From now on nothing can start on these agents."""
+        self._gate.deactivated = agents
+        self._look_at_waiting()
+
+    def _look_at_waiting(self) -> None:
+        self._look_again(name for name, known in self._outcomes.items() if known.reason)
 
     def situation(
         self,
@@ -347,6 +355,8 @@ class PlanCoordinator:
             self._for_writers.add(name)
             return WorkResult(reason)
         waits_for = self._unreachable.waits_for(name) or move.waits_for
+        if away := deactivated(pod, self._gate.deactivated):
+            waits_for += f"; {away}"
         if writers:
             waits_for += f"; {what_to_do(self._ledger, name, writers)}"
         elif pod is not None and pod.replace_at is not None:

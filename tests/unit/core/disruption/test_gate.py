@@ -17,26 +17,26 @@ from tests.unit.core.test_plan_engine import build, task
 from tests.unit.core.world import World
 
 TABLE = """
-UPDATE             restart       queued  SECRETS QUEUE READY RECONCILED WRITERS UPDATE ROOM CHECK
-PLAN               restart       queued  SECRETS QUEUE READY RECONCILED ROOM CHECK
-BACKUP             restart       queued  SECRETS QUEUE READY RECONCILED ROOM REPOSITORY CHECK
-PENDING_RESTART    restart       queued  SECRETS QUEUE READY RECONCILED ROOM CHECK
-RECOVERY           restart       queued  SECRETS
-UPDATE_OF_REPLACEMENT  restart   queued  SECRETS ROOM
-UNPLANNED_TASK     restart       queued  CHECK
-DECOMMISSION_STEP  decommission  queued  SECRETS CHECK
-DECOMMISSION       decommission  queued  CHECK
-CORDON             maintenance   queued  QUEUE READY RECONCILED CHECK
-INVERSE_OFFER      maintenance   urgent  BUDGET READY CHECK
-RENEW_CERTIFICATE  restart       queued  RECOVERY SECRETS BUDGET READY RECONCILED CHECK
-POLICY             replace       queued  RECOVERY SECRETS CHECK
-DELAYED_REPLACE    replace       queued  REACHABLE RECOVERY SECRETS CHECK
-RESTART            restart       urgent  RECOVERY SECRETS BUDGET READY CHECK
-PAUSE              pause         urgent  RECOVERY SECRETS CHECK
-REPLACE            replace       urgent  RECOVERY SECRETS BUDGET READY CHECK
-RESTORE            replace       urgent  RECOVERY SECRETS BUDGET READY CHECK
-RESTORE_ALL        replace       queued  RECOVERY SECRETS
-RECOVER            replace       queued  RECOVERY SECRETS
+UPDATE            restart queued SECRETS ACTIVE QUEUE READY RECONCILED WRITERS UPDATE ROOM CHECK
+PLAN              restart queued SECRETS ACTIVE QUEUE READY RECONCILED ROOM CHECK
+BACKUP            restart queued SECRETS ACTIVE QUEUE READY RECONCILED ROOM REPOSITORY CHECK
+PENDING_RESTART   restart queued SECRETS ACTIVE QUEUE READY RECONCILED ROOM CHECK
+RECOVERY          restart queued SECRETS
+UPDATE_OF_REPLACEMENT restart queued SECRETS ROOM
+UNPLANNED_TASK    restart queued CHECK
+DECOMMISSION_STEP decommission queued SECRETS CHECK
+DECOMMISSION      decommission queued CHECK
+CORDON            maintenance queued QUEUE READY RECONCILED CHECK
+INVERSE_OFFER     maintenance urgent BUDGET READY CHECK
+RENEW_CERTIFICATE restart queued RECOVERY SECRETS ACTIVE BUDGET READY RECONCILED CHECK
+POLICY            replace queued RECOVERY SECRETS CHECK
+DELAYED_REPLACE   replace queued REACHABLE RECOVERY SECRETS CHECK
+RESTART           restart urgent RECOVERY SECRETS ACTIVE BUDGET READY CHECK
+PAUSE             pause   urgent RECOVERY SECRETS CHECK
+REPLACE           replace urgent RECOVERY SECRETS BUDGET READY CHECK
+RESTORE           replace urgent RECOVERY SECRETS BUDGET READY CHECK
+RESTORE_ALL       replace queued RECOVERY SECRETS
+RECOVER           replace queued RECOVERY SECRETS
 """
 
 # What a rule is made of, and the modules outside disruption/ that use it for something else.

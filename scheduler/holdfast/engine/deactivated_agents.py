@@ -1,0 +1,58 @@
+"""Asks the master which agents an operator has deactivated: Mesos tells no scheduler of that."""
+
+import threading
+import time
+from collections.abc import Callable, Iterable, Mapping
+
+import structlog
+
+from holdfast.core.events import AgentsDeactivated
+from holdfast.mesos.inventory import NoInventory
+from holdfast.mesos.machines import AgentState, Machine
+
+EVERY_SECONDS = 20.0
+SHARE = 0.01
+"""The list of a large cluster is long: it is asked for at most this share of the time."""
+
+KEPT_SECONDS = 300.0
+"""While the master does not answer, its last answer counts for so long."""
+
+log = structlog.get_logger("holdfast.engine.deactivated_agents")
+
+
+class DeactivatedAgents:
+    """Posts each change. `machines` raises NoInventory; `clock` is the core's."""
+
+    def __init__(
+        self,
+        machines: Callable[[], Iterable[Machine]],
+        post: Callable[[AgentsDeactivated], object],
+        clock: Callable[[], float],
+    ) -> None:
+        self._machines, self._post, self._clock = machines, post, clock
+        self._told: Mapping[str, float] = {}
+        self._answered: float | None = clock()
+
+    def run(self, stop: threading.Event) -> None:
+        """Look again and again, until `stop`."""
+        took = 0.0
+        while not stop.wait(max(EVERY_SECONDS, took / SHARE)):
+            began = time.thread_time()
+            self.look()
+            took = time.thread_time() - began
+
+    def look(self) -> None:
+        """Ask once."""
+        now = self._clock()
+        try:
+            ids = [m.free.agent_id for m in self._machines() if m.state is AgentState.DEACTIVATED]
+            self._answered = now
+        except NoInventory as problem:
+            if self._answered is None or now - self._answered < KEPT_SECONDS:
+                return
+            log.warning("deactivated agents are not noticed", why=str(problem))
+            ids, self._answered = [], None
+        since = {id_: self._told.get(id_, now) for id_ in ids}
+        if since != self._told:
+            self._told = since
+            self._post(AgentsDeactivated(since))
