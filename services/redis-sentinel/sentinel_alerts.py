@@ -9,7 +9,7 @@ from typing import Iterator, Mapping
 
 import instance
 from alerts import Alert
-from redis_client import GROUP, ask, entries, fields, name_of, replicas_of, sentinel, server
+from redis_client import GROUP, Silent, ask, entries, fields, name_of, replicas_of, sentinel, server
 
 MOST_LAG_SECONDS = 10
 
@@ -28,6 +28,7 @@ class Faults:
         self._had_replica |= not leads or told.get("min_slaves_good_slaves", "0") != "0"
         if leads:
             yield from self.of_replicas(told)
+            yield from of_writes()
         try:
             yield from of_sentinels(leads)
         except OSError:
@@ -60,6 +61,17 @@ def of_server(info: str) -> Iterator[Alert]:
     command = ("awk", "-v", connect, "-f", "warnings.awk")
     done = subprocess.run(command, input=info, stdout=subprocess.PIPE, text=True, check=True)
     return (Alert(line, line, 10) for line in done.stdout.splitlines())
+
+
+def of_writes() -> Iterator[Alert]:
+    try:
+        server(instance.HOST, "pfcount", "holdfast:none")  # a pause holds up this read, too
+    except Silent:
+        text = (
+            "it leads and answers, but its writes hang, as after CLIENT PAUSE. To end that, type"
+            f" `holdfast connect server --instance {instance.NAME} -- client unpause`"
+        )
+        yield Alert("paused", text, 90)  # a handover pauses for up to a minute
 
 
 def of_sentinels(leads: bool) -> Iterator[Alert]:

@@ -31,6 +31,12 @@ warn() {
         echo 'it is the replica of another server, and refuses writes. To end that and keep the data,' \
             'type `holdfast connect -- replicaof no one`'
     esac
+    # CLIENT PAUSE WRITE holds this command up too, which writes nothing. Once may be by chance.
+    timeout 2 redis-cli -h "$MESOS_CONTAINER_IP" -p "$REDIS_PORT" pfcount holdfast:none >/dev/null 2>&1
+    [ $? = 124 ] || { rm -f hangs; return; }
+    [ ! -f hangs ] || echo 'it answers, but its writes hang, as after CLIENT PAUSE. To end that,' \
+        'type `holdfast connect -- client unpause`'
+    : >hangs
 }
 
 ready() {
@@ -39,7 +45,7 @@ ready() {
     [ "$told" = PONG ] || fail "${told:-Redis takes no connections: it is starting, or has stopped}"
     [ -f "$SERVED" ] || : >"$SERVED" || exit
     # After a slow answer the check has no time to spare.
-    [ $(($(date +%s) - began)) -gt 5 ] || warn | sed 's/^/holdfast-warning: /' || :
+    [ $(($(date +%s) - began)) -gt 3 ] || warn | sed 's/^/holdfast-warning: /' || :
 }
 
 case "${1:-}" in

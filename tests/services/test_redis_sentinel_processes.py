@@ -209,6 +209,10 @@ def test_faults_of_servers_that_serve_are_found_and_none_leads_in_a_circle(serve
     assert "refuses writes" in servers.finds(0, "min-replicas")
     servers.ask(0, "config", "set", "min-replicas-to-write", "1")
 
+    servers.ask(0, "client", "pause", "600000", "write")
+    assert "-- client unpause`" in servers.finds(0, "paused")
+    servers.ask(0, "client", "unpause")
+
     sentinel = servers.running[2][0]
     sentinel.send_signal(signal.SIGSTOP)
     assert "the Sentinel of redis-2 does not answer" in servers.finds(0, "sentinels down")

@@ -67,6 +67,12 @@ def server(tmp_path):
             redis.kill()
 
 
+def test_a_pause_of_writes_warns_until_it_is_ended(server):
+    server.type("client pause 600000 write")
+    server.follow("its writes hang")
+    assert server.run(server.service.clients[0].cmd, "dbsize").stdout == "0\n"
+
+
 def test_deleted_files_warn_until_they_are_written_again(server):
     server.type("set precious yes")
     shutil.rmtree(server.sandbox / "data/appendonlydir")
