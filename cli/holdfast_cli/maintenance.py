@@ -113,6 +113,11 @@ def _show_check(body: dict[str, Any]) -> None:
     kept = "The pods keep their data there and start again when the agent is back."
     if body["safe"] and body.get("service_down"):
         click.echo(f"No data is lost, but clients are not served while you work on {hosts}. {kept}")
+    elif body["safe"] and body.get("unready"):
+        click.echo(
+            f"No longer ready: {', '.join(body['unready'])}. max-unavailable allows it, but the"
+            f" service may be down without {hosts}. Look at `holdfast status` first."
+        )
     elif body["safe"] and body["unasked"]:
         click.echo(
             f"max-unavailable allows it, but only the service knows if it can do without {hosts}."

@@ -125,7 +125,7 @@ def _show(body: dict[str, Any]) -> None:
     if body["waiting"]:
         if body["actions"]:
             click.echo()
-        click.echo("There is no command to propose for these. For more of the reason, type")
+        click.echo("`recover` does nothing for these. For more of the reason, type")
         click.echo("`holdfast explain POD`, `holdfast logs POD` or `holdfast plan show PLAN`.")
         waiting = (
             (each["kind"], each["name"], output.status(each["state"]), each["reason"] or "-")

@@ -89,6 +89,13 @@ def test_a_disruption_check_that_was_not_asked_is_told(run: Run, source: Source)
     assert "Not run" not in run("maintenance", "check", "nosuchhost").stdout
 
 
+def test_nothing_is_called_safe_while_no_instance_is_ready(run, source):
+    source.view = replace(well(), upkeep=Upkeep(unready={"etcd-0", "etcd-1", "etcd-2"}))
+    told = run("maintenance", "check", "host-1").stdout
+    assert "No longer ready: etcd-1, etcd-2." in told
+    assert "Safe" not in told
+
+
 def test_the_plan_names_batches(run: Run, source: Source) -> None:
     closed(source, "etcd-2")
     lines = run("maintenance", "plan", "host-1", "host-2").stdout.splitlines()

@@ -113,6 +113,8 @@ def choice(view: View, client: ClientSpec, instance: str | None, leaders: Leader
             409, f"{instance} does not run: `holdfast explain {instance}` says why."
         )
     warnings = [] if is_ready(instance) else [f"{instance} is not ready"]
+    if running[instance].paused:
+        warnings = [f"{instance} is paused: `holdfast pod resume {instance}` starts its server"]
     if client.leader and instance != leader:
         warnings.append(f"{leader} leads, not {instance}" if leader else "no leader is known")
     return {

@@ -19,7 +19,7 @@ class Check:
     """Whether these hosts can be taken down together now: yes if `problems` is empty.
 
     `pods` would stop with them, `down` are already down, `unknown` are hosts without anything of
-    the service. `outages` is what clients would notice.
+    the service. `outages` is what clients would notice. The `unready` stay, but are not ready.
     """
 
     pods: tuple[str, ...]
@@ -27,6 +27,7 @@ class Check:
     problems: tuple[str, ...]
     unknown: tuple[str, ...]
     outages: tuple[Outage, ...]
+    unready: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +73,7 @@ def check(view: View, hosts: Sequence[str]) -> Check:
         problems=tuple(problems),
         unknown=tuple(host for host, of_host in there.items() if not of_host),
         outages=tuple(serving_in(view).without(names)),
+        unready=tuple(sorted(set(view.upkeep.unready) - set(names))),
     )
 
 

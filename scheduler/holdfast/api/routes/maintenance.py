@@ -70,8 +70,9 @@ class MaintenanceCheckBody(TypedDict):
     """`safe` is true if all `hosts` can be taken down together now, with `pods`; if not, `problems`
     says why.
 
-    `unasked` has those of `pods` whose disruption check was not run. `service_down` is true if
-    clients would not be served meanwhile, which can be so although it is `safe`.
+    `unasked` has those of `pods` whose disruption check was not run. `unready` run elsewhere,
+    but no longer pass their readiness check. `service_down` is true if clients would not be served
+    meanwhile, which can be so although it is `safe`.
     """
 
     hosts: Annotated[list[str], Example(["10.0.0.9"])]
@@ -89,6 +90,7 @@ class MaintenanceCheckBody(TypedDict):
     ]
     unknown: Annotated[list[str], Example([])]
     unasked: Annotated[list[str], Example([])]
+    unready: Annotated[list[str], Example([])]
     service_down: Annotated[bool, Example(True)]
     outages: list[OutageBody]
 
@@ -251,6 +253,7 @@ def check_body(views: Mapping[str, View], hosts: list[str]) -> MaintenanceCheckB
             for pod in check.pods
             if views[name].service.pod(type_of(pod)).disruption_check
         ],
+        "unready": told(lambda check: check.unready),
         "service_down": any(each["service_down"] for each in outages),
         "outages": outages,
     }
