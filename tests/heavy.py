@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-BUDGET_MINUTES = 22
+BUDGET_MINUTES = 20
 """For the heavy tests, which run one after the other beside all others."""
 RECENT_HOURS = 4
 
@@ -64,7 +64,7 @@ GROUPS = (
         1,
         ["postgres", "postgres_times", "postgres_outside", "postgres_settings"],
     ),
-    service("rabbitmq", "test_ready_nodes_replicate_also_after_a_restart", 11, 2.3),
+    service("rabbitmq", "test_ready_nodes_replicate_also_after_a_restart", 14, 2.5),
     service(
         "redis",
         "test_a_restart_ends_it_cleanly_and_keeps_everything",
