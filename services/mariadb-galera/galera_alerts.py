@@ -6,10 +6,12 @@ It needs Python 3.8 or later and nothing else.
 
 import os
 import socket
+import time
 from contextlib import suppress
 from typing import Dict, Iterator, Mapping
 
 import instance
+import table_files
 from alerts import NEAR, Alert, Growth, of_files
 from mariadb_state import DATABASE, State, ask, is_copying, members, state_of
 
@@ -24,6 +26,7 @@ NORMAL = {
 APART = ("wsrep_on", "wsrep_osu_method")
 """What was written under these stays on one server, also after they are set back."""
 FILES = (f"{DATABASE}/ibdata1", f"{DATABASE}/ib_logfile*")
+TABLES_SECONDS = 30.0
 MOST_PAUSED = 0.1
 """Of the time, by flow control."""
 
@@ -33,6 +36,7 @@ class Faults:
 
     def __init__(self) -> None:
         self._growth = Growth(60)
+        self._lost_tables, self._next = "", 0.0
 
     def __call__(self) -> Iterator[Alert]:
         yield from lost_socket()
@@ -72,6 +76,11 @@ class Faults:
                 " the README"
             )
             yield Alert("two clusters", text, 30)
+        if time.monotonic() >= self._next:
+            self._lost_tables = table_files.loss()
+            self._next = time.monotonic() + TABLES_SECONDS
+        if self._lost_tables:
+            yield Alert("tables", self._lost_tables, 0)
 
     def of_flow_control(self, status: Mapping[str, str]) -> Iterator[Alert]:
         """Only the server that asks for the pauses warns."""

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 import catch_up
 import instance
+import table_files
 from mariadb_state import DATABASE, USER, own_state
 
 LOGIN = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}")
@@ -38,6 +39,8 @@ def lag() -> str:
 def backup() -> None:
     """Write the data to the output. Damage fails the backup, so that another server makes it."""
     catch_up.wait(lag)
+    if lost := table_files.loss():
+        sys.exit(f"FATAL: {lost}")
     command = ("mariadb-backup", *LOGIN, "--datadir=.", "--backup", "--stream=mbstream")
     damaged = cause = ""
     pipe = subprocess.PIPE

@@ -78,6 +78,7 @@ pods:
           mariadb: {template: mariadb.py, dest: mariadb.py, render: false}
           state: {template: mariadb_state.py, dest: mariadb_state.py, render: false}
           inconsistency: {template: inconsistency.py, dest: inconsistency.py, render: false}
+          tables: {template: table_files.py, dest: table_files.py, render: false}
           faults: {template: galera_alerts.py, dest: galera_alerts.py, render: false}
           alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}

@@ -139,3 +139,24 @@ def test_compressed_tables_are_sound_and_a_damaged_table_is_named(first, stack):
     first.start(stack)
     said = first.back_up(60)
     assert said.startswith("FATAL: DAMAGED data in test/plain.ibd. If others are sound")
+
+
+def test_a_server_without_the_file_of_a_table_makes_no_backup(first, stack):
+    elsewhere = first.sandbox / "elsewhere"
+    elsewhere.mkdir()
+    first.start(stack)
+    for table in (
+        "orders (n int PRIMARY KEY)",
+        "`größe #1` (n int PRIMARY KEY, t text, FULLTEXT (t))",
+        "parts (n int PRIMARY KEY) PARTITION BY HASH (n) PARTITIONS 2",
+        f"far (n int PRIMARY KEY) DATA DIRECTORY='{elsewhere}'",
+    ):
+        first.sql(f"SET NAMES utf8mb4; USE test; CREATE TABLE {table}")
+    assert first.back_up(60) == ""
+    (first.data / "test/orders.ibd").unlink()
+    assert "its table test/orders is GONE" in first.back_up(60)
+    first.stop()
+    first.start(stack)
+    assert "its table test/orders is GONE" in first.back_up(60)
+    first.sql("SET SESSION wsrep_on=OFF; DROP TABLE test.orders")
+    assert first.back_up(60) == ""

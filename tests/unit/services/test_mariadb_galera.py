@@ -128,6 +128,7 @@ def faults(program, monkeypatch, tmp_path, port):
     """Return the grace times by key of the faults that a server with this status has."""
     alerts = program("mariadb-galera", "galera_alerts")
     look = alerts.Faults()
+    monkeypatch.setattr(alerts.table_files, "without_file", set)
     monkeypatch.chdir(tmp_path)
     alerts.DATABASE.mkdir(parents=True)
     for name in ("ibdata1", "ib_logfile0"):
