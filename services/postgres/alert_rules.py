@@ -171,8 +171,8 @@ class Crashes:
                 0,
                 f"PostgreSQL has crashed {'once' if count == 1 else 'repeatedly'} in the last"
                 f" {CRASH_SECONDS / MINUTE:g} minutes, and dropped all its clients. See `holdfast"
-                f" logs {member.name}`. Signal 9 usually means a lack of memory: raise NODE_MEM, or"
-                " lower work_mem",
+                f" logs {member.name}` for the cause. If it is signal 9, memory may be short: raise"
+                " NODE_MEM, or lower work_mem",
             )
 
 

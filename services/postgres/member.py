@@ -356,7 +356,9 @@ def require_ready() -> bool:
         if is_standby and instance.NAME not in streamed_to(ask_patroni("cluster")):
             not_ready("does not replicate: no leader streams to it", "`holdfast logs` says why")
     except HTTPError:
-        not_ready(serving.failed_start() or "PostgreSQL is starting, stopped, or far behind")
+        why = serving.failed_start() or "PostgreSQL is starting, stopped, or far behind"
+        new = f"If its files are damaged and others serve: `holdfast pod replace {instance.NAME}`"
+        not_ready(why, new if "PANIC" in why else "")
     except OSError as error:
         refused = isinstance(getattr(error, "reason", None), ConnectionRefusedError)
         if refused and not instance.WAS_READY.exists():

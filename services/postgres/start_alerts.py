@@ -1,4 +1,4 @@
-"""Finds settings with which PostgreSQL runs on, but will not start again.
+"""Finds settings and lost files with which PostgreSQL runs on, but will not start again.
 
 A reload logs a wrong setting and keeps the former one, or does not look at it. A start fails.
 
@@ -24,6 +24,8 @@ ACCESS = """SELECT json_build_object('file', current_setting('hba_file'),
   FROM pg_catalog.pg_hba_file_rules WHERE error IS NOT NULL"""
 OWN_FILES = ("ssl_cert_file", "ssl_key_file", "ssl_ca_file")
 """The service names them, and writes them at each start of the member."""
+NEEDED = ("global/pg_control", "PG_VERSION", "global/pg_filenode.map", "pg_xact/*", "pg_wal/0*")
+"""A server that runs misses these only at its next checkpoint or start."""
 GRACE = MINUTE / 2
 """Patroni, and a renewal of certificates, write their files in steps."""
 
@@ -34,6 +36,9 @@ Fault = Tuple[str, str]
 
 def found(member: Member, database: Path, ask: Ask) -> Iterator[Alert]:
     """`ask` returns the JSON of a query to the running server. Raises OSError."""
+    if lost := list(of_data(member, database)):
+        yield from lost
+        return
     altered = patroni_settings.in_files(database, "postgresql.auto.conf")
     for name, cause in (*of_files(database), *of_tls(ask(TLS), database)):
         if name in altered:
@@ -46,6 +51,16 @@ def found(member: Member, database: Path, ask: Ask) -> Iterator[Alert]:
             remedy = f"Correct the files of settings in {database}"
         yield _alert(name, cause, remedy)
     yield from of_access(ask)
+
+
+def of_data(member: Member, database: Path) -> Iterator[Alert]:
+    """Yield the fault that a server which runs has lost files of its database."""
+    if gone := [each for each in NEEDED if not any(database.glob(each))]:
+        remedy = (
+            f"If others replicate, type `holdfast pod replace {member.name}`. Otherwise do not"
+            " restart it: first export the data with pg_dumpall"
+        )
+        yield _alert("files", f"{gone[0]} is GONE from its volume", remedy)._replace(grace=0)
 
 
 def _alert(key: str, cause: str, remedy: str) -> Alert:

@@ -70,6 +70,19 @@ def test_what_is_warned_of_does_fail_the_start(program, monkeypatch, server, fil
     assert serving.failed_start() == ""
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["global/pg_control", "PG_VERSION", "pg_xact"])
+def test_a_lost_file_is_told_while_the_server_runs(program, server, name):
+    alerts, file = program("postgres", "start_alerts"), server.data / name
+    assert not list(alerts.of_data(MEMBER, server.data))
+    moved = file.rename(server.data / "moved")
+    try:
+        (told,) = alerts.found(MEMBER, server.data, server.sql)
+    finally:
+        moved.rename(file)
+    assert re.search(f"{name}.* is GONE.*pod replace postgres-1.*pg_dumpall", told.text)
+
+
 def test_errors_of_clients_are_not_taken_for_a_failed_start(monkeypatch, tmp_path):
     def told(*lines):
         with serving.LOG.open("a") as log:
