@@ -389,6 +389,14 @@ def _of_commits(member: Member, facts: Facts) -> Iterator[Alert]:
             MINUTE,
             f"no standby is synchronous, so a failover can lose acknowledged writes. Type {remedy}",
         )
+    elif facts.has_replicated and facts.shared.get("synchronous_mode"):
+        yield Alert(
+            "asynchronous",
+            MINUTE,
+            "no standby replicates, and writes are acknowledged all the same: they are on ONE disk."
+            " Bring a standby back. To let writes wait for a synchronous one, type"
+            f" `{PATRONICTL} edit-config --force --set synchronous_mode_strict=true`",
+        )
 
 
 def has_synchronous(state: Mapping[str, Any]) -> bool:

@@ -94,6 +94,7 @@ def test_what_is_normal_has_no_warning(normal):
         (facts(ALONE, patroni={"timeline": 3}, leader=Leader(3, 500)), 60, "does not stream"),
         (facts({"standbys": []}), 60, "writes wait"),
         (facts({"standbys": ["async"]}, has_replicated=False), 60, "writes wait"),
+        (facts({"standbys": []}, {"synchronous_standby_names": ""}), 60, "ONE disk.*strict=true"),
         (
             facts({"standbys": ["async"]}, {"synchronous_standby_names": ""}, "ALTER SYSTEM"),
             60,
