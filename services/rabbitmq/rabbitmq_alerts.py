@@ -8,7 +8,9 @@ import os
 import re
 import shlex
 import socket
+import ssl
 import time
+from contextlib import suppress
 from typing import Any, Collection, Iterator, List, Mapping, Sequence
 from urllib.error import HTTPError
 
@@ -101,7 +103,14 @@ def of_clients() -> Iterator[Alert]:
     control = f"holdfast connect --instance {instance.NAME} --"
     try:
         address = (instance.HOST, int(os.environ["CLIENT_PORT"]))
-        socket.create_connection(address, instance.SECONDS).close()
+        with socket.create_connection(address, instance.SECONDS) as connection:
+            greet(connection)
+    except socket.timeout:
+        text = (
+            "its API answers, but new clients wait in vain, as at connection_max. Raise that in"
+            f" SETTINGS, or find who leaks connections: `{control} list_connections peer_host user`"
+        )
+        yield Alert("full", text, 60)
     except ConnectionRefusedError:  # if the API is closed too, the health check warns
         text = f"its API answers, but its port for clients is closed, as after `drain`. {REVIVE}"
         yield Alert("closed", text, 30)
@@ -111,6 +120,13 @@ def of_clients() -> Iterator[Alert]:
             f" Then type `{control} restart_vhost -p {shlex.quote(name)}`"
         )
         yield Alert(f"virtual host {name}", text, 60)
+
+
+def greet(connection: socket.socket) -> None:
+    """Return when the node takes the connection. The kernel does so also while the node is full."""
+    trust = ssl.create_default_context(cafile="server.ca")
+    with suppress(ssl.SSLError, ConnectionResetError):  # a refusal is an answer, too
+        trust.wrap_socket(connection, server_hostname=instance.HOST).close()
 
 
 def of_strangers(nodes: Sequence[Node]) -> Iterator[Alert]:

@@ -9,7 +9,18 @@ from typing import Iterator, Mapping
 
 import instance
 from alerts import Alert
-from redis_client import GROUP, Silent, ask, entries, fields, name_of, replicas_of, sentinel, server
+from redis_client import (
+    GROUP,
+    Silent,
+    ask,
+    by_name,
+    entries,
+    fields,
+    name_of,
+    replicas_of,
+    sentinel,
+    server,
+)
 
 MOST_LAG_SECONDS = 10
 
@@ -82,6 +93,14 @@ def of_sentinels(leads: bool) -> Iterator[Alert]:
         )
         yield Alert("tilt", text, 90)  # one jump of the clock causes 30 s of it
     others = entries(sentinel(instance.HOST, "sentinels", GROUP))
+    quorum = int(by_name(sentinel(instance.HOST, "master", GROUP))["quorum"])
+    if quorum > len(others) >= 2:
+        text = (
+            f"its Sentinel has a quorum of {quorum}, so there is NO FAILOVER if one of the"
+            f" {len(others) + 1} machines is lost. Type `holdfast connect sentinel --instance"
+            f" {instance.NAME} -- sentinel set {GROUP} quorum {(len(others) + 1) // 2 + 1}`"
+        )
+        yield Alert("quorum", text, 60)
     down = sorted(name_of(each["ip"]) for each in others if "s_down" in each["flags"])
     if down:
         text = (

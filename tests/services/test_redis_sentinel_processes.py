@@ -209,6 +209,10 @@ def test_faults_of_servers_that_serve_are_found_and_none_leads_in_a_circle(serve
     assert "refuses writes" in servers.finds(0, "min-replicas")
     servers.ask(0, "config", "set", "min-replicas-to-write", "1")
 
+    servers.ask(1, "sentinel", "set", "redis", "quorum", "3", port=1)
+    servers.ask(1, *looks.remedy(servers.finds(1, "quorum")).partition(" -- ")[2].split(), port=1)
+    assert servers.faults(1) == {}
+
     servers.ask(0, "client", "pause", "600000", "write")
     assert "-- client unpause`" in servers.finds(0, "paused")
     servers.ask(0, "client", "unpause")

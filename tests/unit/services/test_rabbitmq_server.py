@@ -3,12 +3,14 @@
 import io
 import json
 import os
+import socket
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 from urllib.error import HTTPError
 
+import certifi
 import pytest
 
 from tests.unit.services.conftest import Program
@@ -236,3 +238,15 @@ def test_a_look_at_the_queues_that_keeps_failing_becomes_a_warning(program, monk
     lookout = program("shared", "alerts").Lookout(faults.Faults())
     *_, (warning,) = (lookout.warnings(now) for now in range(0, 310, 10))
     assert warning.startswith("some of its faults are not watched: <HTTPError 500")
+
+
+def test_a_node_that_leaves_clients_in_the_backlog_warns(program, monkeypatch, tmp_path):
+    faults = program("rabbitmq", "rabbitmq_alerts")
+    monkeypatch.setattr(faults, "failure_of", lambda _: {})
+    monkeypatch.setattr(faults.instance, "SECONDS", 0.2)
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "server.ca").write_text(Path(certifi.where()).read_text())
+    with socket.create_server((faults.instance.HOST, 0)) as full:
+        monkeypatch.setenv("CLIENT_PORT", str(full.getsockname()[1]))
+        assert [each.key for each in faults.of_clients()] == ["full"]
+    assert [each.key for each in faults.of_clients()] == ["closed"]
