@@ -16,10 +16,10 @@ import threading
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import IO, Callable, Mapping, NoReturn, Sequence
+from typing import IO, Callable, List, Mapping, NoReturn, Sequence
 
 import instance
-from mariadb_state import DATABASE, USER, ask
+from mariadb_state import DATABASE, NO_CLUSTER, USER, ask
 
 MARK = Path("data/inconsistent")
 """Has the cause. While it exists the server does not start."""
@@ -28,6 +28,10 @@ LOGGED = re.compile(
     rb"|Got negative vote|Vote .* is inconsistent with group|Node consistency compromi"
     rb"|Failed to vote .* Assuming inconsistency)"
 )
+DOUBTFUL = re.compile(
+    rb"[\d-]+ +[\d:]+ \d+ \[ERROR\] WSREP: (?:trx_replay failed for|Failed to apply write set)"
+)
+"""These have other causes too. They count if Galera has also given up its position."""
 LAST_LINES_SECONDS = 2.0
 """The programs of a state transfer can outlast the server, and keep its log open."""
 
@@ -44,32 +48,48 @@ def mark(cause: bytes) -> None:
 def refuse_if_marked() -> None:
     if MARK.exists():
         instance.fail(
-            "FATAL: its data is INCONSISTENT with the others', and joining would erase rows that"
-            " only it has. Save them: see 'Inconsistent server' in the README. Then type"
+            "FATAL: its data is INCONSISTENT with the others', and joining would erase any rows"
+            " that only it has. Save them: see 'Inconsistent server' in the README. Then type"
             f" `holdfast pod replace {instance.NAME}`"
         )
 
 
 def look_at(status: Mapping[str, str]) -> None:
     """Take the server's status. It tells also what is not logged, or is logged to a file."""
-    if status.get("wsrep_local_state_comment") == "Inconsistent":
+    state = status.get("wsrep_local_state_comment")
+    if state == "Inconsistent":
         mark(b"wsrep_local_state_comment was Inconsistent\n")
+    # Under wsrep_on=OFF the server neither logs Galera's lines nor tells its state.
+    elif state is None and status.get("wsrep_connected") == "OFF" and _has_no_position():
+        mark(b"it has left the cluster under wsrep_on=OFF, and given up its position\n")
+
+
+def _has_no_position() -> bool:
+    file = DATABASE / "grastate.dat"
+    return file.exists() and NO_CLUSTER in file.read_text()
 
 
 def run_server(command: Sequence[str]) -> NoReturn:
     """Run the server until it ends, and read its log: it may abort before it can be asked."""
     server = subprocess.Popen(command, stderr=subprocess.PIPE, preexec_fn=instance.end_with_parent)
     signal.signal(signal.SIGTERM, lambda *_: server.terminate())
-    reader = threading.Thread(target=_read_log, args=(server.stderr,), daemon=True)
+    doubts: List[bytes] = []
+    reader = threading.Thread(target=_read_log, args=(server.stderr, doubts), daemon=True)
     reader.start()
-    status = server.wait()
+    # A signal that reaches the other thread, or comes just before, would not end a blocking wait.
+    while (status := server.poll()) is None:
+        time.sleep(0.1)
     reader.join(LAST_LINES_SECONDS)
+    if doubts and _has_no_position():
+        mark(doubts[0])
     refuse_if_marked()
     sys.exit(status if status >= 0 else 128 - status)
 
 
-def _read_log(log: IO[bytes]) -> None:
+def _read_log(log: IO[bytes], doubts: List[bytes]) -> None:
     for line in log:
+        if DOUBTFUL.match(line):
+            doubts[:] = [line]
         if LOGGED.match(line):
             try:
                 mark(line)
@@ -93,7 +113,8 @@ def dump(server: Sequence[str], before_start: Callable[[], None]) -> None:
             login = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}")
             # One row a line, so that `diff` compares two dumps.
             what = ("--all-databases", "--routines", "--events", "--skip-extended-insert")
-            if subprocess.call(("mariadb-dump", *login, *what), cwd=DATABASE):
+            past_errors = ("--force", "--skip-lock-tables", "--max-allowed-packet=1G")
+            if subprocess.call(("mariadb-dump", *login, *what, *past_errors), cwd=DATABASE):
                 instance.fail("mariadb-dump has failed: the dump is NOT complete")
         finally:
             process.terminate()

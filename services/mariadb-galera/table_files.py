@@ -6,20 +6,20 @@ It needs Python 3.8 or later and nothing else but MariaDB.
 
 import subprocess
 import time
-from typing import Set
+from typing import Set, Tuple
 
 import instance
 from mariadb_state import DATABASE, USER
 
-TABLES = "SELECT name FROM information_schema.innodb_sys_tables WHERE space > 0"
+TABLES = "SELECT table_id, name FROM information_schema.innodb_sys_tables WHERE space > 0"
 """Those with a file of their own, by its name without the ending."""
 SECONDS = 120.0
 CHANGE_SECONDS = 2.0
 """A table that is being created, renamed or dropped lacks its file for a shorter time."""
 
 
-def without_file() -> Set[str]:
-    """Return the tables that have no file now. Raises OSError."""
+def without_file() -> Set[Tuple[str, str]]:
+    """Return the name and id of each table that has no file now. Raises OSError."""
     login = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}")
     command = ("mariadb", *login, "--batch", "--skip-column-names", f"--execute={TABLES}")
     try:
@@ -32,8 +32,8 @@ def without_file() -> Set[str]:
         raise ConnectionError(done.stderr.strip())
     # An .isl file leads to a table with a DATA DIRECTORY.
     return {
-        name
-        for name in done.stdout.splitlines()
+        (name, id_)
+        for id_, _, name in (row.partition("\t") for row in done.stdout.splitlines())
         if "/#sql" not in name
         and not any((DATABASE / f"{name}.{ending}").exists() for ending in ("ibd", "isl"))
     }
@@ -49,7 +49,7 @@ def loss() -> str:
         return ""
     more = f" and {len(lost) - 1} more" if len(lost) > 1 else ""
     return (
-        f"the file of its table {min(lost)[:60]}{more} is GONE. If others can read it, type"
+        f"the file of its table {min(lost)[0][:60]}{more} is GONE. If others can read it, type"
         f" `holdfast pod replace {instance.NAME}`. Otherwise do not restart it, and see"
         " 'Monitoring' in the README"
     )

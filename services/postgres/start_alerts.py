@@ -24,7 +24,7 @@ ACCESS = """SELECT json_build_object('file', current_setting('hba_file'),
   FROM pg_catalog.pg_hba_file_rules WHERE error IS NOT NULL"""
 OWN_FILES = ("ssl_cert_file", "ssl_key_file", "ssl_ca_file")
 """The service names them, and writes them at each start of the member."""
-NEEDED = ("global/pg_control", "PG_VERSION", "global/pg_filenode.map", "pg_xact/*", "pg_wal/0*")
+NEEDED = ("global/pg_control", "PG_VERSION", "pg_xact/*", "pg_wal/0*")
 """A server that runs misses these only at its next checkpoint or start."""
 GRACE = MINUTE / 2
 """Patroni, and a renewal of certificates, write their files in steps."""

@@ -16,6 +16,7 @@ from holdfast_executor.output import telling_line
 from tests.services.harness import SERVICES
 from tests.unit.services.conftest import Program
 
+NO_POSITION = "00000000-0000-0000-0000-000000000000"
 CLUSTER = "de8b27d9-6d6b-11f0-8b0c-1b0e1c1f0a01"
 FORMER = "aa8b27d9-6d6b-11f0-8b0c-1b0e1c1f0a02"
 
@@ -229,6 +230,25 @@ def test_only_a_server_that_ends_as_inconsistent_stays_down(run_server, tmp_path
     assert (tmp_path / "data/inconsistent").exists() == is_kept
     assert process.returncode == (1 if is_kept else 128 + signal.SIGKILL)
     assert telling_line(log).endswith("`holdfast pod replace node-1`") == is_kept
+
+
+@pytest.mark.parametrize(("position", "is_kept"), [(CLUSTER, False), (NO_POSITION, True)])
+def test_a_failed_replay_counts_if_the_position_is_lost(run_server, tmp_path, position, is_kept):
+    (tmp_path / "data/mysql").mkdir()
+    (tmp_path / "data/mysql/grastate.dat").write_text(f"uuid:    {position}\n")
+    line = "2026-01-02  2:57:47 12 [ERROR] WSREP: trx_replay failed for: 7, schema: shop"
+    run_server('echo "$0" >&2; exit 1', line).communicate(timeout=60)
+    assert (tmp_path / "data/inconsistent").exists() == is_kept
+
+
+def test_an_expulsion_is_seen_also_while_wsrep_is_off(server, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    server.DATABASE.mkdir(parents=True)
+    for connected, position in (("ON", NO_POSITION), ("OFF", CLUSTER), ("OFF", NO_POSITION)):
+        assert not server.inconsistency.MARK.exists()
+        (server.DATABASE / "grastate.dat").write_text(f"uuid:    {position}\n")
+        server.inconsistency.look_at({"wsrep_connected": connected})
+    assert server.inconsistency.MARK.exists()
 
 
 def test_a_stop_reaches_the_server_and_waits_for_it(run_server):
