@@ -169,14 +169,14 @@ def _do(world: World, fault: Fault) -> None:
 
 
 def shrink(outcome: Outcome, budget_seconds: float = 60.0) -> Outcome:
-    """The same violation with as few faults and orders as can be found within the time given.
+    """The same violation with as few faults and orders as can be found in that processor time.
 
     Delta debugging: parts of the schedule are left out, ever smaller ones; what is left at the end
     is needed, each fault of it, if there was time enough.
     """
-    deadline = time.monotonic() + budget_seconds
+    deadline = time.process_time() + budget_seconds
     best, size = outcome, len(outcome.faults)
-    while size and time.monotonic() < deadline:
+    while size and time.process_time() < deadline:
         size = max(1, size // 2)
         before = best
         best = _without_parts(best, size, deadline)
@@ -188,7 +188,7 @@ def shrink(outcome: Outcome, budget_seconds: float = 60.0) -> Outcome:
 def _without_parts(outcome: Outcome, size: int, deadline: float) -> Outcome:
     """Leave out one part of the schedule after the other, `size` faults each, if it fails still."""
     best, start = outcome, 0
-    while start < len(best.faults) and time.monotonic() < deadline:
+    while start < len(best.faults) and time.process_time() < deadline:
         rest = best.faults[:start] + best.faults[start + size :]
         tried = run(best.seed, rest, service=best.service)
         if tried.violations and _kind(tried) == _kind(outcome):
