@@ -6,13 +6,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import IntEnum
 
-from holdfast.core.conditions.checks import awaits_report
+from holdfast.core.conditions.checks import awaits_report, single_warnings
 from holdfast.core.conditions.codes import CRITICAL, INFO, Code
 from holdfast.core.conditions.condition import About, Condition
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.summary import in_order, of_service
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.view import View
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 
 Alerts = Mapping[Subject, Sequence[Condition]]
@@ -92,22 +93,20 @@ def by_subject(view: FrameworkView, vitals: Vitals = UNKNOWN) -> Alerts:
                 named = unready.get(first, each) if runs else each
             sorted_.setdefault(_subject(service, named), []).append(each)
             if each.code is Code.SERVICE_WARNS:
-                sorted_.update(_single_warnings(_subject(service, each), each))
+                sorted_.update(_single_warnings(view.services[service], each))
     return sorted_
 
 
-def _single_warnings(whole: Subject, found: Condition) -> Iterator[tuple[Subject, list[Condition]]]:
+def _single_warnings(view: View, found: Condition) -> Iterator[tuple[Subject, list[Condition]]]:
     """Yield each warning as a subject of its own, so that one that comes later is told, too.
 
     One in which only numbers change stays the same.
     """
-    task = ""
-    for part in found.text.removeprefix(f"{found.subject}: ").split(" | "):
-        begins = re.match(r"\S+ warns: ", part)
-        task, line = (begins[0], part[begins.end() :]) if begins else (task, part)
-        digest = zlib.crc32(re.sub(r"\d[\d.,]*", "", task + line).encode())
+    whole = _subject(view.service.name, found)
+    for text in single_warnings(view, whole.owner):
+        digest = zlib.crc32(re.sub(r"\d[\d.,]*", "", text).encode(errors="replace"))
         name = f"{found.code}:{digest:08x} {whole.label}"
-        yield whole._replace(name=name), [replace(found, text=task + line)]
+        yield whole._replace(name=name), in_order([replace(found, text=text)])
 
 
 def levels(found: Alerts) -> dict[Subject, Level]:

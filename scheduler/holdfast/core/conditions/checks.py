@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.core.conditions.condition import Condition, condition, instance
 from holdfast.core.conditions.evidence_age import silence
-from holdfast.core.evidence.checks import Failing, Health, first_pass_due
+from holdfast.core.evidence.checks import Failing, Health, Warned, first_pass_due
 from holdfast.core.evidence.volumes import SILENT_SECONDS
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.executor_release import release_of
@@ -75,13 +75,20 @@ def _reports(view: View, pod: Pod, task: Task) -> bool:
     return EVIDENCE in release_of(pod.executor).features
 
 
+def _warned(view: View, pod: Pod) -> dict[str, Warned]:
+    known = view.evidence.warned
+    return {t.name: known[t.id] for t in pod.tasks if t.id in known and _is_checked(t)}
+
+
+def single_warnings(view: View, name: str) -> list[str]:
+    """Return each warning of the tasks of the instance."""
+    warned = _warned(view, view.pods[name])
+    return [f"{task} warns: {line}" for task, each in warned.items() for line in each.lines]
+
+
 def _warns(view: View, pod: Pod) -> Iterator[Condition]:
     """Yield one condition with the warnings of all tasks of the instance."""
-    known = view.evidence.warned
-    warned = {
-        task.name: known[task.id] for task in pod.tasks if task.id in known and _is_checked(task)
-    }
-    if warned:
+    if warned := _warned(view, pod):
         texts = (f"{task} warns: {' | '.join(each.lines)}" for task, each in warned.items())
         text = f"{pod.name}: {' | '.join(texts)}"
         since = min(each.since for each in warned.values())
