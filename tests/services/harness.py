@@ -141,7 +141,7 @@ def deployed(
         Service(cluster, kind, folder, settings, options) as service,
     ):
         service.start()
-        service.wait_well(2 * DEPLOY_SECONDS)  # HDFS starts ten JVMs, most one after the other
+        service.wait_well(3 * DEPLOY_SECONDS)  # RabbitMQ has taken 8 minutes on two busy cores
         yield service
 
 

@@ -133,7 +133,7 @@ def rabbitmqctl(service: Service, *words: str) -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1200)
 def test_ready_nodes_replicate_also_after_a_restart(service: Service) -> None:
     with connected(service) as channel:
         channel.queue_declare("early", durable=True, arguments={"x-queue-type": "quorum"})
