@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import IO, Callable, List, Mapping, NoReturn, Sequence
 
 import instance
-from mariadb_state import DATABASE, NO_CLUSTER, USER, ask
+from mariadb_state import DATABASE, LOGIN, NO_CLUSTER, ask
 
 MARK = Path("data/inconsistent")
 """Has the cause. While it exists the server does not start."""
@@ -110,11 +110,10 @@ def dump(server: Sequence[str], before_start: Callable[[], None]) -> None:
                 if process.poll() is not None:
                     instance.fail("the server does not start, so nothing was dumped")
                 time.sleep(0.2)
-            login = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}")
             # One row a line, so that `diff` compares two dumps.
             what = ("--all-databases", "--routines", "--events", "--skip-extended-insert")
             past_errors = ("--force", "--skip-lock-tables", "--max-allowed-packet=1G")
-            if subprocess.call(("mariadb-dump", *login, *what, *past_errors), cwd=DATABASE):
+            if subprocess.call(("mariadb-dump", *LOGIN, *what, *past_errors), cwd=DATABASE):
                 instance.fail("mariadb-dump has failed: the dump is NOT complete")
         finally:
             process.terminate()

@@ -11,9 +11,8 @@ from contextlib import suppress
 import catch_up
 import instance
 import table_files
-from mariadb_state import DATABASE, USER, own_state
+from mariadb_state import DATABASE, LOGIN, own_state
 
-LOGIN = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}")
 DAMAGE = re.compile(r"File '?(?:\./)?(.+?)'? (?:seems|appears) to be corrupted")
 ERROR = re.compile(r"error", re.IGNORECASE)
 

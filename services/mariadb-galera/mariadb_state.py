@@ -17,6 +17,8 @@ import instance
 
 USER = pwd.getpwuid(os.geteuid()).pw_name  # of the machine
 DATABASE = Path("data/mysql")
+LOGIN = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}")
+"""For the programs of MariaDB, when they run in DATABASE."""
 WAITING = Path("waiting.json")
 """The state of this server while it waits for the others. It must not be on the volume: after a
 loss of power a file that was removed can be there again."""

@@ -9,7 +9,7 @@ import time
 from typing import Set, Tuple
 
 import instance
-from mariadb_state import DATABASE, USER
+from mariadb_state import DATABASE, LOGIN
 
 TABLES = "SELECT table_id, name FROM information_schema.innodb_sys_tables WHERE space > 0"
 """Those with a file of their own, by its name without the ending."""
@@ -20,8 +20,7 @@ CHANGE_SECONDS = 2.0
 
 def without_file() -> Set[Tuple[str, str]]:
     """Return the name and id of each table that has no file now. Raises OSError."""
-    login = ("--no-defaults", "--socket=mysqld.sock", f"--user={USER}")
-    command = ("mariadb", *login, "--batch", "--skip-column-names", f"--execute={TABLES}")
+    command = ("mariadb", *LOGIN, "--batch", "--skip-column-names", f"--execute={TABLES}")
     try:
         done = subprocess.run(
             command, cwd=DATABASE, capture_output=True, text=True, timeout=SECONDS

@@ -26,9 +26,8 @@ SECONDS = 600.0
 ERRORS = (AMQPError, OSError, queue.Empty)
 
 pytestmark = harness.needs("rabbitmqctl")
-logging.getLogger("pika").setLevel(
-    logging.CRITICAL
-)  # it logs five errors for each node that is down
+# It logs five errors for each node that is down.
+logging.getLogger("pika").setLevel(logging.CRITICAL)
 
 
 @pytest.fixture(scope="module")
