@@ -27,6 +27,9 @@ EVIDENCE = "evidence"
 """Its reports have the state of volumes and checks, and come once a minute whatever the size of the
 volumes. No launch requires it."""
 
+TRANSFER = "transfer"
+"""It runs an end of the transfer of a move, and the hook `move`."""
+
 VOLUME_SETTINGS: Mapping[str, type] = {}
 """The settings of a volume that a step of this executor acts on, with their types in JSON. The
 names are those of the fields of the scheduler's VolumeSpec."""
@@ -34,7 +37,7 @@ names are those of the fields of the scheduler's VolumeSpec."""
 VOLUME_SETTING = "volume."
 """Each setting is a feature: its name after this prefix."""
 
-FEATURES = OF_0_2_0 | {EVIDENCE} | {VOLUME_SETTING + name for name in VOLUME_SETTINGS}
+FEATURES = OF_0_2_0 | {EVIDENCE, TRANSFER} | {VOLUME_SETTING + name for name in VOLUME_SETTINGS}
 """What this executor has. Add new features here."""
 
 REQUIRES = "requires"

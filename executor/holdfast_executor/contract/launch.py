@@ -14,6 +14,7 @@ import signal
 from typing import Any, Mapping, NamedTuple
 
 from holdfast_executor.contract import confidential, features
+from holdfast_executor.contract.transfer import Transfer
 
 VERSION = 1
 VERSION_WITH_CONTAINER = 2
@@ -25,7 +26,7 @@ VERSION_WITH_FEATURES = 3
 other unknown keys, but they refuse this version.
 """
 
-HOOK_NAMES = ("create", "replace")
+HOOK_NAMES = ("create", "replace", "move")
 
 
 class ContractError(ValueError):
@@ -44,7 +45,7 @@ class ConfigTemplate(NamedTuple):
 
 
 class Hook(NamedTuple):
-    """A command that runs once before the task's own; `name` is `create` or `replace`."""
+    """A command that runs once before the task's own; `name` is one of HOOK_NAMES."""
 
     name: str
     command: str
@@ -80,6 +81,7 @@ class TaskLaunch(NamedTuple):
     `for_0_2_0`: it goes to an executor of that release, so it has a version that this one reads,
     unless it requires more than that has.
     `volumes`: only those with settings are sent; the executor finds all in its ExecutorInfo.
+    `transfer`: the task is an end of that, and the executor runs it in the place of `command`.
 
     A new field is written only if it is used, and `requires` names its feature.
     """
@@ -99,6 +101,7 @@ class TaskLaunch(NamedTuple):
     beside: bool = False
     for_0_2_0: bool = False
     volumes: tuple[Volume, ...] = ()
+    transfer: Transfer | None = None
 
     @property
     def requires(self) -> frozenset[str]:
@@ -108,6 +111,7 @@ class TaskLaunch(NamedTuple):
             features.KILL_SIGNAL: self.kill_signal != "SIGTERM",
             features.REPORTS: self.reports,
             features.BESIDE: self.beside,
+            features.TRANSFER: self.transfer is not None,
         }
         settings = {features.VOLUME_SETTING + name for v in self.volumes for name in v.settings}
         return frozenset(name for name in used if used[name]) | settings
@@ -135,6 +139,7 @@ class TaskLaunch(NamedTuple):
             "reports": self.reports,
             "beside": self.beside,
             "volumes": [volume._asdict() for volume in self.volumes if volume.settings],
+            "transfer": self.transfer and self.transfer._asdict(),
         }
         document.update({key: value for key, value in optional.items() if value})
         if self.container is not None:
@@ -155,6 +160,7 @@ _PARTS: Mapping[str, tuple[str, ...]] = {
     "hook": Hook._fields,
     "rlimits": RLimit._fields,
     "volumes": Volume._fields,
+    "transfer": Transfer._fields,
     "secrets": confidential.Secret._fields,
     "certificates": confidential.Certificate._fields,
 }
@@ -231,6 +237,23 @@ def _decode(data: str) -> TaskLaunch:
         beside=document.get("beside") is True,
         for_0_2_0=version != VERSION_WITH_FEATURES and features.REQUIRES in document,
         volumes=tuple(_volume(item, where) for where, item in _objects(document, "volumes")),
+        transfer=_transfer(document["transfer"]) if "transfer" in document else None,
+    )
+
+
+def _transfer(value: object) -> Transfer:
+    item = _object(value, "transfer")
+    paths = item.get("volumes")
+    if not isinstance(paths, list):
+        raise ContractError(f"transfer.volumes: expected a list, found {_kind(paths)}")
+    return Transfer(
+        session=_text(item, "session", "transfer"),
+        sends=item.get("sends") is True,
+        host=_text(item, "host", "transfer"),
+        port=_limit(item, "port", "transfer") or 0,
+        volumes=tuple(_plain_name({"volumes": path}, "volumes", "transfer") for path in paths),
+        limit=_limit(item, "limit", "transfer") or 0,
+        fresh=item.get("fresh") is True,
     )
 
 

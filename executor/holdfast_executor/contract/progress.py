@@ -1,7 +1,8 @@
-"""The progress of a backup's task, and the message in which the executor sends it to the scheduler.
+"""The progress of the task of a backup or a move, and the message that takes it to the scheduler.
 
 The executor creates the file `progress_file`. The task writes a line to it twice a second, with its
-stage and two numbers: "save 1048576 5000000". Under an executor before 0.5.0 there is no file.
+stage and two numbers: "save 1048576 5000000". The sender of a move adds `pause`. Under an executor
+before 0.5.0 there is no file.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ class Progress(NamedTuple):
     """The task has `done` so much of the `total` of its `stage`; a total of 0 is not known.
 
     `rate` is per second, and None at first. `done` has not changed for `idle` seconds.
+    `pause` is how many seconds the last pass of a move would take now, with its verification.
     """
 
     stage: str
@@ -25,6 +27,7 @@ class Progress(NamedTuple):
     total: int
     rate: float | None
     idle: float
+    pause: float | None = None
 
 
 def encode(task_id: str, progress: Progress) -> str:
@@ -38,9 +41,11 @@ def decode(data: str) -> tuple[str, Progress] | None:
         found = framework_message.decode(_KEY, data)
         rate = None if found["rate"] is None else float(found["rate"])
         done, total, idle = int(found["done"]), int(found["total"]), float(found["idle"])
-        numbers = (done, total, rate or 0.0, idle)
+        pause = None if found.get("pause") is None else float(found["pause"])
+        numbers = (done, total, rate or 0.0, idle, pause or 0.0)
         if not all(math.isfinite(number) and 0 <= number < 1 << 63 for number in numbers):
             return None
-        return str(found["task"]), Progress(str(found["stage"])[:40], done, total, rate, idle)
+        stage = str(found["stage"])[:40]
+        return str(found["task"]), Progress(stage, done, total, rate, idle, pause)
     except (ValueError, TypeError, KeyError, OverflowError):
         return None
