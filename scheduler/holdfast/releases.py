@@ -6,7 +6,14 @@ docs/upgrading.md describes the rules; tests/records/ has what each release stor
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-RELEASES: Mapping[int, str] = {1: "0.1.0", 2: "0.2.0", 3: "0.3.0", 4: "0.4.0", 5: "0.5.0"}
+RELEASES: Mapping[int, str] = {
+    1: "0.1.0",
+    2: "0.2.0",
+    3: "0.3.0",
+    4: "0.4.0",
+    5: "0.5.0",
+    6: "0.10.0",
+}
 """The first release that wrote each format."""
 
 FORMAT = max(RELEASES)
@@ -50,6 +57,7 @@ DECLARED: Mapping[str, Feature] = {
             "ClientSpec.leader",
         ),
     ),
+    "moves": Feature(6, ("HooksSpec.move",)),
 }
 """Declare each new feature here."""
 

@@ -33,6 +33,8 @@ from holdfast.core.effects import (
 )
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.moves.offers import MoveOffers
+from holdfast.core.moves.runner import MoveRunner
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.evaluator import OfferEvaluator, launched_tasks
 from holdfast.core.offers.headroom import Headroom
@@ -126,6 +128,19 @@ class Core:
         self._quotas = Quotas(self._out)
         self._evaluator = OfferEvaluator(
             ledger, settings, new_id, self._inspections, self._headroom
+        )
+        self._move_offers = MoveOffers(ledger, self._out, settings, new_id, self._inspections)
+        self._moves = MoveRunner(
+            ledger,
+            self._out,
+            new_id,
+            gate=self._gate,
+            stopper=self._stopper,
+            tasks=self._tasks,
+            reports=self._reports,
+            unreachable=self._unreachable,
+            offers=self._move_offers,
+            sweep=self._demand.sweep,
         )
         self._uninstall = Uninstall(ledger)
         self._restores = VolumeRestores(ledger, settings.executor, new_id, self._offers.values)
@@ -230,6 +245,9 @@ class Core:
             shortage=self._gate.shortage,
             short_since=self._short_since,
             begun=self._begun or now,
+            moves=dict(ledger.moves),
+            move_waits=self._moves.waits,
+            evacuations=dict(ledger.evacuations),
         )
         if self._uninstall.begun:
             plan, blocked = self._uninstall.plan(now), self._uninstall.blocked(now)
@@ -471,11 +489,13 @@ class Core:
     def _keep_up(self, now: float) -> None:
         self._decide(now)
         if self.ledger.unrecorded.settled(now) or not self._coordinator.starts_instances:
-            self._match(self._coordinator.wanted.values(), self._restores.agents(), now)
+            closing = {*self._restores.agents(), *self._move_offers.agents()}
+            self._match(self._coordinator.wanted.values(), closing, now)
         self._follow_up((), now)
 
     def _take_down(self, now: float) -> None:
         self._waits.nobody_waits()
+        self._moves.step(self._subscribed_at, now)
         self._uninstall.offered(self._offers.values(), now)
         self._match((), self._uninstall.closing_agents(), now)
         self._follow_up(self._uninstall.needs(), now)
@@ -489,6 +509,7 @@ class Core:
             self._renewal.step(now)
             self._growth.step(now)
         give_way_to_restores(self.ledger, now)
+        self._moves.step(self._subscribed_at, now)
         self._out.send(*self._schedule.step(self._connected, now))
         going = self._inverse_offers.going(now) | self._unreachable.silent
         if self._coordinator.update(going, now):
@@ -524,7 +545,8 @@ class Core:
             return
         self._demand.offered(now)
         offers = tuple(self._offers.values())
-        result = self._evaluator.use(offers, wanted, self._home_region, now, closing)
+        moves = self._move_offers.use if self.ledger.unrecorded.settled(now) else None
+        result = self._evaluator.use(offers, wanted, self._home_region, now, closing, moves)
         for id_ in result.answered:
             del self._offers[id_]
         self.unfinished = bool(self._offers)
@@ -549,6 +571,7 @@ class Core:
         """Ask for offers while something waits for one. Each new need is worth a REVIVE."""
         ledger, waits = self.ledger, self._demand.instances_wait
         needs = {*others, *self._unmounts.needs(self._coordinator.waits_for_writers)}
+        needs.update(self._move_offers.needs(now))
         needs |= {f"room for {name} as of {ledger.target_id}" for name in self._headroom.waiting}
         needs |= {f"who has what was on {agent_id}" for agent_id in self._unreachable.silent}
         if waits and self._inspections.answers:

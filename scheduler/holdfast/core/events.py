@@ -171,7 +171,7 @@ class ChecksReported:
 
 @dataclass(frozen=True, slots=True)
 class ProgressReported:
-    """An executor has told how far the task of a backup is."""
+    """An executor has told how far the task of a backup or a move is."""
 
     task_id: str
     progress: Progress
@@ -214,6 +214,8 @@ class Verb(StrEnum):
 
     POD_RESTART = "pod restart"
     POD_REPLACE = "pod replace"
+    POD_MOVE = "pod move"
+    POD_MOVE_CANCEL = "pod move --cancel"
     POD_RESTORE = "restore"
     BACKUP_VERIFY = "backup verify"
     BACKUP_DELETE = "backup delete"
@@ -232,6 +234,7 @@ class Verb(StrEnum):
     SERVICE_ADD = "service add"
     UPDATE_START = "update start"
     MAINTENANCE_START = "maintenance start"
+    MAINTENANCE_MOVE = "maintenance start --move"
     MAINTENANCE_END = "maintenance end"
     PLAN_START = "plan start"
     PLAN_STOP = "plan stop"
@@ -290,6 +293,24 @@ class ReplacePod(Command):
     """Instances that may start EMPTY although they may have the only copy of their data."""
     stopped: tuple[str, ...] = ()
     force: bool = False
+
+
+@dataclass(frozen=True)
+class MovePod(Command):
+    """Move the instance with its data `to` that host, or to any that fits.
+
+    `limit` is in bytes per second, 0 for none; `max_pause` in seconds. With None, a move that is
+    under way keeps what it has.
+    """
+
+    verb = Verb.POD_MOVE
+    to: str = ""
+    limit: int | None = None
+    max_pause: float | None = None
+
+
+class CancelMove(Command):
+    verb = Verb.POD_MOVE_CANCEL
 
 
 @dataclass(frozen=True)
@@ -440,6 +461,15 @@ class UninstallService(Command):
 
 class StartMaintenance(Command):
     verb = Verb.MAINTENANCE_START
+
+
+@dataclass(frozen=True)
+class EmptyHost(Command):
+    """Move all instances off the host; the rest is as in `MovePod`."""
+
+    verb = Verb.MAINTENANCE_MOVE
+    limit: int | None = None
+    max_pause: float | None = None
 
 
 class EndMaintenance(Command):

@@ -195,7 +195,7 @@ class Uninstall:
                 self._drop(left)
                 yield Log(f"released what {left.pod} had reserved on {left.reservation.hostname}")
         yield from self._forget_gone(now)
-        if self._ledger.retired:
+        if self._ledger.retired or self._ledger.moves:
             return
         record = self._ledger.uninstalling
         assert record is not None

@@ -11,6 +11,7 @@ from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
 from holdfast.core.records.maintenance import Answered, Cordon
+from holdfast.core.records.moves import Evacuation, Move, MoveWait
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Plan
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
@@ -104,7 +105,8 @@ class View:
     `runs` and `results` are those of backups. `repositories_checked` is when the scheduler last
     looked at their repositories: 0 if not yet, None if it has none.
     `shortage` is what cannot be delivered to tasks, since `short_since`. `begun` is when this
-    scheduler began to work with the definition.
+    scheduler began to work with the definition. `moves` and `move_waits` are by instance,
+    `evacuations` by host.
     """
 
     service: ServiceSpec
@@ -153,12 +155,15 @@ class View:
     runs: Mapping[str, RunLog] = field(default_factory=dict)
     results: AllResults = field(default_factory=dict)
     progress: Mapping[str, Report] = field(default_factory=dict)
-    """How far the tasks of backups are, by task id."""
+    """How far the tasks of backups and moves are, by task id."""
     starting: Mapping[str, float] = field(default_factory=dict)
     at: float = 0.0
     policy: Policy = DEFAULT_POLICY
     roles: Mapping[str, RoleStatus] = field(default_factory=dict)
     clashes: Mapping[str, str] = field(default_factory=dict)
+    moves: Mapping[str, Move] = field(default_factory=dict)
+    move_waits: Mapping[str, MoveWait] = field(default_factory=dict)
+    evacuations: Mapping[str, Evacuation] = field(default_factory=dict)
 
     @property
     def backup_faults(self) -> dict[BackupOf, str]:

@@ -16,10 +16,12 @@ from holdfast.secrets.authority import Authority, to_pem
 from holdfast.secrets.history import History
 from holdfast.secrets.own import OwnAuthority
 from holdfast.secrets.store import SecretStore, Unavailable
+from holdfast.secrets.transfer_keys import TransferKeys
 from holdfast.service.name_limits import LONGEST_TEXT
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.masking import ENV_REPOSITORY, Mask
+from holdfast_executor.contract.transfer import ENV_KEYS
 
 NO_AUTHORITY = (
     "the scheduler has no certificate authority; start it with --state-key-file, or with"
@@ -89,6 +91,7 @@ class Delivery:
         self._repositories = repositories
         self._looked_at: dict[PodSecrets, _Looked] = {}
         self._history = History(store) if store else None
+        self._transfer_keys = TransferKeys()
         self._mask = Mask()
         for access in repositories.values():
             self._mask.add_repository(access.environment)
@@ -176,6 +179,9 @@ class Delivery:
 
     def _filled(self, info: Mapping[str, Any]) -> Mapping[str, Any]:
         launch = TaskLaunch.decode(info["data"])
+        if launch.transfer is not None:
+            keys = Secret("move", ENV_KEYS, content=self._transfer_keys.of(launch.transfer))
+            return {**info, "data": launch._replace(secrets=(keys,)).encode()}
         if not (launch.secrets or launch.certificates or launch.repository):
             return info
         secrets = (

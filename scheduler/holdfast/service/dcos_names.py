@@ -72,7 +72,7 @@ def dcos_names(
 def _texts(pod: PodSpec) -> Iterator[tuple[Path, str]]:
     """Return all texts that an instance runs or reads."""
     at = ("pods", pod.type)
-    for name, hook in (("create", pod.hooks.create), ("replace", pod.hooks.replace)):
+    for name, hook in pod.hooks.by_name.items():
         if hook is not None:
             yield (*at, "hooks", name, "cmd"), hook.cmd
     for task in pod.tasks:

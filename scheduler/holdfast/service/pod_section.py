@@ -314,7 +314,7 @@ def _hooks(section: Section) -> HooksSpec:
     hooks = section.child("hooks", vocabulary.HOOKS)
     if hooks is None:
         return HooksSpec()
-    return HooksSpec(create=_hook(hooks, "create"), replace=_hook(hooks, "replace"))
+    return HooksSpec(*(_hook(hooks, name) for name in ("create", "replace", "move")))
 
 
 def _after_replace(section: Section, type_: str) -> tuple[AfterReplaceSpec, ...]:

@@ -65,7 +65,7 @@ REPLACEMENT = Keys(
 )
 DISASTER = Keys(("lost-pods-percent", "lost-agents", "window-secs"))
 DISRUPTION_CHECK = Keys(("url", "command"))
-HOOKS = Keys(("create", "replace"))
+HOOKS = Keys(("create", "replace", "move"))
 HOOK = Keys(("cmd", "timeout"))
 AFTER_REPLACE = Keys(("restart", "index-below"))
 RLIMIT = Keys(("soft", "hard"))

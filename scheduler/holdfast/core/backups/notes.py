@@ -7,7 +7,7 @@ from holdfast.core.backups.run_book import RunBook
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.backup_runs import result_words, warning_words
 from holdfast.core.records.backups import BackupOf, Finding, FindingKind
-from holdfast.core.records.causes import STARTS_EMPTY
+from holdfast.core.records.causes import OF_MOVES, STARTS_EMPTY
 from holdfast.core.records.runs import InstanceResults, Result
 from holdfast.core.tasks.backup_end import backup_end
 
@@ -108,7 +108,8 @@ def _not_restored(book: RunBook, now: float) -> Iterator[Finding]:
     """
     ledger = book.ledger
     record = ledger.backups.get(book.task)
-    last = {left.pod: left for left in sorted(ledger.retired.values(), key=lambda left: left.at)}
+    with_other_data = (e for e in ledger.retired.values() if e.reason.code not in OF_MOVES)
+    last = {left.pod: left for left in sorted(with_other_data, key=lambda left: left.at)}
     for name, left in last.items():
         had_data = left.reservation.volumes and left.former.source is None
         wanted = record is not None and name in record.made and ledger.rank(name) is not None

@@ -153,6 +153,7 @@ def _replaced(book: RunBook, name: str, result: Result, now: float) -> None:
     """The instance no longer has the task of the try."""
     words = "the instance was restarted or replaced"
     left = (each for each in book.ledger.retired.values() if each.pod == name)
+    left = (each for each in left if each.reason.code is not CauseCode.HALF_COPY)
     if any(each.at >= result.began and each.reason.code not in _AFTER_FAULT for each in left):
         _break_off(book, name, result, words, now)
     else:

@@ -30,6 +30,7 @@ from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
 from holdfast.core.errors import CannotRestore, CommandRefused, Conflict, NotYet, Outcome
 from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
 from holdfast.core.instances.replace import ORDERED, replace_pod, restart_pod
+from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, stop_emptying
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
@@ -126,6 +127,8 @@ class CommandHandler:
         return (
             _on(ev.RestartPod, self._disrupt),
             _on(ev.ReplacePod, self._disrupt),
+            _on(ev.MovePod, lambda c, now: move_pod(ledger, c, self._new_id, now)),
+            _on(ev.CancelMove, lambda c, now: cancel_move(ledger, c.target, now)),
             _on(ev.RestorePod, self._restore_backup),
             _on(ev.Recover, self._recover),
             _on(ev.PausePod, self._pause),
@@ -145,7 +148,8 @@ class CommandHandler:
             _on(ev.KillOrphan, self._kill_orphan),
             _on(ev.UninstallService, lambda c, now: self._uninstall.order(c.target, now)),
             _on(ev.StartMaintenance, lambda c, now: start_maintenance(ledger, c.target, now)),
-            _on(ev.EndMaintenance, lambda c, now: end_maintenance(ledger, c.target)),
+            _on(ev.EmptyHost, lambda c, now: empty_host(ledger, c, self._new_id, now)),
+            _on(ev.EndMaintenance, self._end_maintenance),
             _on(ev.StartPlan, self._plan),
             _on(ev.StopPlan, self._plan),
             _on(ev.ContinuePlan, self._plan),
@@ -202,6 +206,13 @@ class CommandHandler:
         plans = all_plans(self._coordinator.situation(now, errors=self._errors))
         return command_plan(self._ledger, plans, command, now)
 
+    def _end_maintenance(self, command: ev.EndMaintenance, now: float) -> str:
+        ledger, host = self._ledger, command.target
+        told = [stop_emptying(ledger, host, now)] if host in ledger.evacuations else []
+        if host in ledger.cordons or not told:
+            told.append(end_maintenance(ledger, host))
+        return "; ".join(told)
+
     def _destroy_volume(self, command: ev.DestroyVolume, now: float) -> str:
         quarantined = self._unexpected.quarantined
         text = destroy_volume(self._ledger, command.target, command.owner, quarantined, now)
@@ -213,6 +224,11 @@ class CommandHandler:
 
     def _kill_orphan(self, command: ev.KillOrphan, now: float) -> str:
         """Kill a task by its id, but only if no record explains it."""
+        if (moving := self._ledger.index.transfers.get(command.target)) is not None:
+            raise Conflict(
+                f"{command.target} copies the data of {moving}; nothing was changed. Use `holdfast"
+                f" pod move {moving} --cancel`"
+            )
         if (owner := self._ledger.index.owners.get(command.target)) is not None:
             raise Conflict(
                 f"{command.target} belongs to {owner}; nothing was changed. Use `holdfast pod"

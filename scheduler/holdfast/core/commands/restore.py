@@ -7,12 +7,14 @@ is stopped only once the agent has offered the volume, and room for the instance
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.errors import Conflict, NotFound
 from holdfast.core.instances.after_replace import owe_restarts
 from holdfast.core.instances.replace import (
     REPLACE,
+    origin_of,
     predecessor,
     replace_pod,
     what_is_kept,
@@ -79,6 +81,7 @@ class VolumeRestores:
         left = self._left_with(volume_id)
         returning = [left] if alone else self._together(left)
         for each in returning:
+            _refuse_half_copy(each)
             self._refuse_destroyed(each)
             _refuse_half_restored(each)
             if len(returning) == 1:
@@ -265,10 +268,14 @@ class VolumeRestores:
         held = pod.reservation if pod is not None else None
         ids = ", ".join(volume.id for volume in left.reservation.volumes)
         kept = ""
+        moved = left.reason.code is CauseCode.MOVED
         own = (each for each in ledger.retired.values() if each.pod == name)
+        own = (each for each in own if each.reason.code is not CauseCode.HALF_COPY)
         last = max(own, key=lambda each: each.at)
         if pod is not None and held is not None:
-            why = reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
+            # After a move both volumes are of one member, which has another address on each.
+            code = CauseCode.MOVED if moved and not pod.replaced else CauseCode.VOLUME_RESTORED
+            why = reason or Cause(code, f"restored {ids} in its place")
             newer = Retired(self._new_id(), pod, why, now)
             ledger.put_retired(newer)
             kept = what_is_kept(newer)
@@ -285,14 +292,34 @@ class VolumeRestores:
             # It left before it was deployed, and takes over from what has run since. No backup is
             # restored over its volumes.
             back = replace(back, hook=REPLACE, replaced=replace(before, source=None))
+        if moved and pod is not None and held is not None:
+            back = replace(back, moved=origin_of(pod))
+            kept = ". ".join(filter(None, (gives_up(left, held), kept)))
         ledger.put_pod(back)
         ledger.drop_retired(left.id)
         serves = pod is not None and held is not None and pod.replaced is None
-        if serves and back.replaced is None and reason is None:
+        if serves and back.replaced is None and reason is None and not moved:
             owe_restarts(ledger, back)  # the others know it at another address
         host = left.reservation.hostname
         text = f"{name} starts on volume {ids} when agent {host} offers it"
         return f"{text}. {kept}" if kept else text
+
+
+def gives_up(left: Retired, held: Reservation) -> str:
+    """Return which writes an instance loses that returns to a volume that it has moved from."""
+    at = datetime.fromtimestamp(left.at, UTC)
+    return (
+        f"This gives up all that {left.pod} has written on {held.hostname} since"
+        f" {at:%Y-%m-%d %H:%M:%S} UTC"
+    )
+
+
+def _refuse_half_copy(left: Retired) -> None:
+    if left.reason.code is CauseCode.HALF_COPY:
+        raise Conflict(
+            f"volume {left.reservation.volumes[0].id} is the half copy of a move of {left.pod} that"
+            " did not finish, so nothing can start on it. Nothing was changed"
+        )
 
 
 def _refuse_half_restored(left: Retired) -> None:

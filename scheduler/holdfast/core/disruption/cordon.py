@@ -19,10 +19,15 @@ HORIZON_SECONDS = 3600.0
 """An agent that goes away within this time is no place for a new instance."""
 
 
-def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
-    """Close the host; what is there is stopped in turn. Returns the words for the operator."""
+def refuse_bad_hostname(hostname: str) -> None:
+    """Raise Invalid if no agent can have that name."""
     if not hostname or "/" in hostname or len(hostname) > 253:
         raise Invalid(f"{hostname!r} is not a valid host name; nothing was changed")
+
+
+def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
+    """Close the host; what is there is stopped in turn. Returns the words for the operator."""
+    refuse_bad_hostname(hostname)
     if hostname in ledger.cordons:
         raise Conflict(f"{hostname} is already in maintenance; nothing was changed")
     ledger.put_cordon(Cordon(hostname, now))
@@ -42,9 +47,8 @@ def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
 def end_maintenance(ledger: Ledger, hostname: str) -> str:
     """Open the host again: its instances start there on their volumes."""
     if hostname not in ledger.cordons:
-        near = "".join(
-            f". Did you mean {h}?" for h in get_close_matches(hostname, ledger.cordons, 1)
-        )
+        known = (*ledger.cordons, *ledger.evacuations)
+        near = "".join(f". Did you mean {h}?" for h in get_close_matches(hostname, known, 1))
         raise NotFound(f"{hostname} is not in maintenance; nothing was changed{near}")
     ledger.drop_cordon(hostname)
     names = ledger.names_on_host(hostname)
@@ -56,7 +60,7 @@ def closed(
     ledger: Ledger, hostname: str, planned: Unavailability | None = None, now: float = 0.0
 ) -> Refusal | None:
     """Return why nothing new is placed on the host; `planned` is its window in Mesos' schedule."""
-    if hostname in ledger.cordons:
+    if hostname in ledger.cordons or hostname in ledger.evacuations:
         return Refusal("maintenance", f"`holdfast maintenance end {hostname}` ends it")
     if planned is None or planned.start - now > HORIZON_SECONDS:
         return None

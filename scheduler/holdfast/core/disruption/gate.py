@@ -72,6 +72,8 @@ class Action(Enum):
     # Maintenance of a host: by `maintenance start`, and by Mesos' schedule.
     CORDON = Row(Kind.MAINTENANCE, *IN_TURN, Rule.CHECK)
     INVERSE_OFFER = Row(Kind.MAINTENANCE, *AT_ONCE, Rule.CHECK, urgent=True)
+    # The stop for the last pass of a move.
+    MOVE = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.CHECK)
     # Timers. For POLICY, recovery/decision.py has counted max-unavailable when it set the deadline.
     RENEW_CERTIFICATE = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.CHECK)
     POLICY = Row(Kind.REPLACE, *CAN_START, Rule.CHECK)

@@ -38,7 +38,7 @@ from holdfast.state.store import LAST_RECORD
 
 RECORD_FOLDERS = (
     *("configs", "files", "intents", "journal", "paused", "plans", "pods", "retired", "starts"),
-    *("uninstall", "windows", "cordons", "backups"),
+    *("uninstall", "windows", "cordons", "backups", "moves", "evacuations"),
     "backup-runs",
     "backup-results",
 )

@@ -1,4 +1,4 @@
-"""Restarts dependent pods after a replacement."""
+"""Restarts dependent pods after a replacement or a move."""
 
 from dataclasses import replace
 
@@ -7,7 +7,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 
 
-def owe_restarts(ledger: Ledger, replaced: Pod) -> list[str]:
+def owe_restarts(ledger: Ledger, replaced: Pod, event: str = "was replaced") -> list[str]:
     """Record for each instance concerned that it is to be restarted; their names.
 
     Stored with the record that says that the replacement is over, so that neither is lost.
@@ -15,7 +15,7 @@ def owe_restarts(ledger: Ledger, replaced: Pod) -> list[str]:
     types = {spec.type: spec for spec in ledger.service.pods}
     rules = types[replaced.type].after_replace if replaced.type in types else ()
     concerned = {rule.restart for rule in rules if rule.concerns(replaced.index)}
-    cause = Cause(CauseCode.PEER_REPLACED, f"restarted since {replaced.name} was replaced")
+    cause = Cause(CauseCode.PEER_REPLACED, f"restarted since {replaced.name} {event}")
     names = []
     for name in ledger.instance_names():
         pod = ledger.pods.get(name)

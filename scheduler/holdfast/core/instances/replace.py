@@ -11,6 +11,7 @@ from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import (
     BackupSource,
+    Origin,
     Pod,
     Predecessor,
     Retired,
@@ -101,8 +102,15 @@ def predecessor(pod: Pod) -> Predecessor | None:
     """
     if pod.replaced is not None or pod.hook not in (None, REPLACE) or pod.reservation is None:
         return pod.replaced
+    known = origin_of(pod)
+    return Predecessor(known.ip, known.hostname)
+
+
+def origin_of(pod: Pod) -> Origin:
+    """Return where its peers know an instance that is about to get another address."""
+    assert pod.reservation is not None
     own = next((task.ip for task in pod.tasks if task.ip), None)
-    return Predecessor(own or pod.reservation.ip, pod.reservation.hostname)
+    return pod.moved or Origin(own or pod.reservation.ip, pod.reservation.hostname)
 
 
 def from_backup(source: BackupSource) -> Cause:
@@ -158,6 +166,11 @@ def what_is_kept(left: Retired) -> str:
         return (
             f"{', '.join(volumes)} on agent {left.reservation.hostname} is half restored, and only"
             f" takes up room. To free that, type `holdfast volumes destroy {volumes[0]}`"
+        )
+    if left.reason.code is CauseCode.MOVED:
+        return (
+            f"The data of {left.pod} up to then is kept on agent {left.reservation.hostname} as"
+            f" {', '.join(volumes)}. To free that, type `holdfast volumes destroy {volumes[0]}`"
         )
     return (
         f"The former data of {left.pod} is kept on agent {left.reservation.hostname} as"

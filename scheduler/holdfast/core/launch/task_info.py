@@ -152,51 +152,74 @@ def executor_info(
     `cached` lets the agent take the executor from its cache, where a damaged copy would stay.
     """
     container = executor_container(service.name, spec, index, held.ports)
-    grace = max(task.kill_grace_period for task in spec.tasks)
-    uris: list[Json] = [
+    # The volumes belong to the executor, so that Mesos itself keeps a second one off them.
+    share = holding.share(settings.executor.cpus, settings.executor.memory_mb)
+    info = bare_executor_info(
+        service,
+        f"{spec.type}-{index}",
+        executor_id,
+        framework_id,
+        [*share, *holding.volumes],
+        settings,
+        grace=max(task.kill_grace_period for task in spec.tasks),
+        # An entry of the cache is complete when all URIs of its container are (fetcher.cpp,
+        # __fetch). Until then, every other launch on that agent waits for it.
+        cached=cached and not spec.uris,
+    )
+    # The agent leaves them packed: it would unpack them over the volumes. The executor does it.
+    info["command"]["uris"] += (
         {
-            "value": settings.executor_uri,
-            "output_file": ARCHIVE_NAME,
+            "value": uri,
+            "output_file": f"{FETCHED_FOLDER}/{number}/{fetched_name(uri)}",
             "extract": False,
-            # An entry of the cache is complete when all URIs of its container are (fetcher.cpp,
-            # __fetch). Until then, every other launch on that agent waits for it.
-            "cache": cached and not spec.uris,
-        },
-        # The agent leaves them packed: it would unpack them over the volumes. The executor does it.
-        *(
-            {
-                "value": uri,
-                "output_file": f"{FETCHED_FOLDER}/{number}/{fetched_name(uri)}",
-                "extract": False,
-            }
-            for number, uri in enumerate(spec.uris)
-        ),
-    ]
-    info = {
+        }
+        for number, uri in enumerate(spec.uris)
+    )
+    if container:
+        info["container"] = container
+    if settings.secret_space is None:
+        return info
+    return confidential.with_references(info, spec, settings.secret_space)
+
+
+def bare_executor_info(
+    service: ServiceSpec,
+    name: str,
+    executor_id: str,
+    framework_id: str,
+    resources: list[Json],
+    settings: LaunchSettings,
+    *,
+    grace: int,
+    cached: bool,
+) -> Json:
+    """Return an ExecutorInfo without a container and without files of the service.
+
+    `grace` is the longest that its tasks take to stop, in seconds.
+    """
+    archive = {
+        "value": settings.executor_uri,
+        "output_file": ARCHIVE_NAME,
+        "extract": False,
+        "cache": cached,
+    }
+    return {
         "type": "CUSTOM",
         "executor_id": {"value": executor_id},
         "framework_id": {"value": framework_id},
-        "name": f"{spec.type}-{index}",
+        "name": name,
         "source": service.name,
         "labels": as_labels(release_labels()),
         "command": {
             "shell": True,
             "value": start_command(settings.executor_sha256),
-            "uris": uris,
+            "uris": [archive],
             "user": service.user,
         },
-        # The volumes belong to the executor, so that Mesos itself keeps a second one off them.
-        "resources": [
-            *holding.share(settings.executor.cpus, settings.executor.memory_mb),
-            *holding.volumes,
-        ],
+        "resources": resources,
         # Longer than the tasks' own grace, so that the agent never cuts it short.
         "shutdown_grace_period": {"nanoseconds": (grace + 10) * NANOSECONDS},
-        **({"container": container} if container else {}),
     }
-    if settings.secret_space is None:
-        return info
-    return confidential.with_references(info, spec, settings.secret_space)
 
 
 def _task(
@@ -300,6 +323,7 @@ def _data(
         environment={
             **environment,
             **_replaced(launch.pod),
+            **_moved(launch.pod),
             **launch.parameters,
             **_of_restore(launch, spec.name),
             **_vanished(launch.reservation),
@@ -382,6 +406,13 @@ def _replaced(pod: Pod) -> dict[str, str]:
     return {"REPLACED_IP": pod.replaced.ip, "REPLACED_HOSTNAME": pod.replaced.hostname}
 
 
+def _moved(pod: Pod) -> dict[str, str]:
+    """Return where the instance was before its move, for its hook and its tasks."""
+    if pod.moved is None:
+        return {}
+    return {"MOVED_FROM_IP": pod.moved.ip, "MOVED_FROM_HOSTNAME": pod.moved.hostname}
+
+
 def _restored_by(launch: Launch, task: str) -> str:
     """Return the backup that the task restores, as in the mark of a volume; "" for other tasks."""
     source = launch.pod.source
@@ -406,9 +437,9 @@ def _vanished(held: Reservation) -> dict[str, str]:
 
 
 def _hook(launch: Launch) -> Hook | None:
-    hooks = launch.spec.hooks
-    spec = {"create": hooks.create, "replace": hooks.replace}.get(launch.pod.hook or "")
-    return Hook(launch.pod.hook or "", spec.cmd, float(spec.timeout)) if spec else None
+    name = launch.pod.hook or ("move" if launch.pod.moved else "")
+    spec = launch.spec.hooks.by_name.get(name)
+    return Hook(name, spec.cmd, float(spec.timeout)) if spec else None
 
 
 def _health_check(check: HealthCheckSpec) -> Json:

@@ -51,6 +51,9 @@ GROW_AGAIN_SECONDS = 300.0
 """After so long it is tried again, when the instance starts the next time."""
 
 
+Others = Callable[[Owner, OfferedAgents, str | None, float], Iterable[tuple[PoolKey, list[Json]]]]
+"""Uses what the instances have left of the offers, given the region: yields where, and what."""
+
 ANEW = "as a new instance"
 FALLEN_BACK = "with its former resources on its volumes, since there is no room for it to grow"
 
@@ -126,6 +129,7 @@ class OfferEvaluator:
         home_region: str | None,
         now: float,
         closing: Iterable[str] = (),
+        others: Others | None = None,
     ) -> Evaluation:
         """Use the offers for the wanted pod instances in their order, as many as one step may take.
 
@@ -137,6 +141,11 @@ class OfferEvaluator:
         todo: dict[PoolKey, list[Json]] = defaultdict(list)
         in_use = self.unexpected.contradicted(round_.pools.values())
         waits = self._start(wanted, round_, agents, home_region, todo, result, now)
+        if others is not None and not waits:
+            region = self._ledger.service.region or home_region
+            for key, launch in others(self._owner(), agents, region, now):
+                agents.taken(key)
+                todo[key] += launch
         kept = {}
         if waits and not agents.too_full:
             kept = {key: pool for key, pool in round_.pools.items() if key not in todo}
@@ -162,10 +171,7 @@ class OfferEvaluator:
     ) -> bool:
         """Start as many of the wanted instances as one step may; whether any has not had its turn,
         or must wait for agents with more room."""
-        ledger = self._ledger
-        assert ledger.framework.current is not None
-        labels = cache(partial(restore_labels, ledger))
-        owner = Owner(ledger.service, ledger.framework.current, self._settings.executor, labels)
+        ledger, owner = self._ledger, self._owner()
         result.unrecorded = self.unexpected.unrecorded(round_.pools.values()) if wanted else {}
         for some in wanted:
             if round_.has_tried(some):
@@ -180,6 +186,12 @@ class OfferEvaluator:
                 agents.taken(key)
                 todo[key] += operations
         return agents.too_full
+
+    def _owner(self) -> Owner:
+        ledger = self._ledger
+        assert ledger.framework.current is not None
+        labels = cache(partial(restore_labels, ledger))
+        return Owner(ledger.service, ledger.framework.current, self._settings.executor, labels)
 
     def _continued(self, offers: Sequence[Offer]) -> _Round:
         """What is left of the round under way; if there is none, one begins with all offers."""

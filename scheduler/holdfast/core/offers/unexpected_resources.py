@@ -18,6 +18,7 @@ from holdfast.core.placement.owner import (
     role_for,
 )
 from holdfast.core.placement.pool import AgentPool, PoolKey
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Retired
 from holdfast.core.records.writers import awaits_unmount, may_write
@@ -61,7 +62,7 @@ class UnexpectedResources:
         self._seen = set()
         emptied = []
         for id_, resources in pool.reserved.items():
-            if id_ in index.holders:
+            if id_ in index.holders or id_ in index.targets:
                 continue
             left = index.left.get(id_)
             if left is not None:
@@ -76,10 +77,9 @@ class UnexpectedResources:
                     emptied.append(left or ordered)
                     destroy.append(resource.raw)
                     unreserve.append(operations.without_volume(resource.raw))
-                    decisions.append(
-                        f"destroying volume {ordered} on {pool.hostname}, as ordered by the"
-                        " operator"
-                    )
+                    half = left and self._ledger.retired[left].reason.code is CauseCode.HALF_COPY
+                    why = "a half copy" if half else "as ordered by the operator"
+                    decisions.append(f"destroying volume {ordered} on {pool.hostname}, {why}")
                 elif left is not None and resource.persistence_id is None:
                     unreserve.append(resource.raw)
                 elif left is None and self._is_ordered(name := _name(pool, id_, resource), foreign):
@@ -113,7 +113,7 @@ class UnexpectedResources:
             (resource.labels, resource.persistence_id, pool.hostname)
             for pool in pools
             for id_, resources in pool.reserved.items()
-            if id_ not in index.holders and id_ not in index.left
+            if id_ not in index.holders and id_ not in index.left and id_ not in index.targets
             for resource in resources
             if resource.persistence_id and self._foreign_owner(resource) is None
         ]

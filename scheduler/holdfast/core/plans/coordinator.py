@@ -38,6 +38,7 @@ from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.overrides import Canary, PlanOverrides
 from holdfast.core.records.plan import Plan, Status, Step
 from holdfast.core.records.pods import Pod
@@ -394,8 +395,11 @@ class PlanCoordinator:
         return None
 
     def _rest(self, rank: Rank, pod: Pod, now: float) -> WorkResult | None:
-        """On a host in maintenance an instance is stopped, as the budget allows, and waits."""
-        held = pod.reservation
+        """On a host in maintenance an instance is stopped, as the budget allows, and waits. So
+        does one that is stopped for a move."""
+        held, move = pod.reservation, self._ledger.moves.get(pod.name)
+        if move is not None and move.phase is MovePhase.STOPPED:
+            return WorkResult(Reason(f"it is stopped until it is copied to {move.target_host}"))
         if held is None or held.hostname not in self._ledger.cordons:
             return None
         why = rest_reason(held.hostname)

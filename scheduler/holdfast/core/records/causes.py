@@ -36,6 +36,7 @@ class CauseCode(StrEnum):
     RESUMED = "resumed"
     PLAN_STOPPED = "plan_stopped"
     NEW_CERTIFICATE = "new_certificate"
+    MOVING = "moving"
 
     # Pod.restart, and then Task.stopping: why an instance restarts when its turn comes.
     VOLUME_GROWS = "volume_grows"
@@ -53,6 +54,8 @@ class CauseCode(StrEnum):
     NEVER_STARTED = "never_started"
     UNINSTALLED = "uninstalled"
     REBUILT = "rebuilt"
+    MOVED = "moved"
+    HALF_COPY = "half_copy"
 
     # Trial.fault.
     TRIAL_FAILED = "trial_failed"
@@ -63,6 +66,9 @@ class CauseCode(StrEnum):
 
 STARTS_EMPTY = (CauseCode.OPERATOR_REPLACE, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
 """An instance that leaves its volumes for such a reason gets empty ones."""
+
+OF_MOVES = (CauseCode.MOVING, CauseCode.MOVED, CauseCode.HALF_COPY)
+"""A record with such a code requires the feature `moves`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,12 +9,13 @@ from typing import Any
 from urllib.parse import quote
 
 from holdfast.codec import Codec
-from holdfast.core.records.causes import NO_MESSAGE, Cause, cause_from_json, cause_to_json
+from holdfast.core.records.causes import NO_MESSAGE, OF_MOVES, Cause, cause_from_json, cause_to_json
 from holdfast.core.records.failures import FAILURE
 from holdfast.core.records.pods import (
     Certified,
     DestroyIntent,
     Mount,
+    Origin,
     Pod,
     Port,
     Predecessor,
@@ -25,6 +26,7 @@ from holdfast.core.records.pods import (
     Volume,
 )
 from holdfast.mesos.messages import TaskState
+from holdfast.releases import REQUIRES
 from holdfast.service.model import ANY_ROLE
 
 Json = Mapping[str, Any]
@@ -32,6 +34,9 @@ Json = Mapping[str, Any]
 INTENT = Codec(DestroyIntent)
 _SEEN = Codec(Seen)
 _PREDECESSOR = Codec(Predecessor)
+_ORIGIN = Codec(Origin)
+
+REQUIRES_MOVES: Json = {REQUIRES: ["moves"]}
 
 
 def pod_path(name: str) -> str:
@@ -112,7 +117,8 @@ def _task_from_json(data: Json) -> Task:
     )
 
 
-def _reservation_to_json(reservation: Reservation) -> dict[str, Any]:
+def reservation_to_json(reservation: Reservation) -> dict[str, Any]:
+    """Return the reservation as JSON; `reservation_from_json` is its inverse."""
     return {
         "resource_id": reservation.resource_id,
         "agent_id": reservation.agent_id,
@@ -168,7 +174,8 @@ def _volume_from_json(data: Json) -> Volume:
     )
 
 
-def _reservation_from_json(data: Json) -> Reservation:
+def reservation_from_json(data: Json) -> Reservation:
+    """Raises KeyError, TypeError or ValueError when `data` is not a reservation."""
     return Reservation(
         resource_id=data["resource_id"],
         agent_id=data["agent_id"],
@@ -195,7 +202,7 @@ def pod_to_json(pod: Pod) -> dict[str, Any]:
     return {
         "type": pod.type,
         "index": pod.index,
-        "reservation": _reservation_to_json(pod.reservation) if pod.reservation else None,
+        "reservation": reservation_to_json(pod.reservation) if pod.reservation else None,
         "tasks": [_task_to_json(task) for task in pod.tasks],
         "executor": pod.executor,
         "deployed": pod.deployed,
@@ -204,7 +211,16 @@ def pod_to_json(pod: Pod) -> dict[str, Any]:
         "spared": dict(pod.spared),
         "restart": cause_to_json(pod.restart) if pod.restart else None,
         "replace_at": pod.replace_at,
+        **({"moved": _ORIGIN.to_json(pod.moved)} if pod.moved else {}),
+        **(REQUIRES_MOVES if _knows_moves(pod) else {}),
     }
+
+
+def _knows_moves(pod: Pod) -> bool:
+    """Return whether the record has something of a move, which earlier releases cannot read."""
+    return pod.moved is not None or any(
+        t.stopping.code in OF_MOVES for t in pod.tasks if t.stopping
+    )
 
 
 def pod_from_json(data: Json) -> Pod:
@@ -212,7 +228,7 @@ def pod_from_json(data: Json) -> Pod:
     return Pod(
         type=data["type"],
         index=data["index"],
-        reservation=_reservation_from_json(data["reservation"]) if data["reservation"] else None,
+        reservation=reservation_from_json(data["reservation"]) if data["reservation"] else None,
         tasks=tuple(_task_from_json(task) for task in data["tasks"]),
         executor=data["executor"],
         deployed=data["deployed"],
@@ -221,6 +237,7 @@ def pod_from_json(data: Json) -> Pod:
         spared=data["spared"],
         restart=_optional_cause(data["restart"]),
         replace_at=data["replace_at"],
+        moved=_ORIGIN.from_json(data["moved"]) if "moved" in data else None,
     )
 
 
@@ -231,6 +248,11 @@ def retired_to_json(retired: Retired) -> dict[str, Any]:
         "former": pod_to_json(retired.former),
         "reason": cause_to_json(retired.reason),
         "at": retired.at,
+        **(
+            REQUIRES_MOVES
+            if retired.reason.code in OF_MOVES or _knows_moves(retired.former)
+            else {}
+        ),
     }
 
 

@@ -6,7 +6,9 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Protocol
 
 from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod, Retired
+from holdfast.service.instance_names import type_of
 
 
 class Place(Protocol):
@@ -91,6 +93,10 @@ class Index:
         """By persistence id the pod instance."""
         self.left: dict[str, str] = {}
         """By resource id the retired reservation."""
+        self.targets: dict[str, str] = {}
+        """By resource id the pod instance whose move has reserved it."""
+        self.transfers: dict[str, str] = {}
+        """By task id the pod instance whose volumes the task copies."""
         self.reached: dict[str, None] = {}
         """The pod instances in which a task has reached its goal."""
         self.uncertain: dict[str, None] = {}
@@ -168,6 +174,20 @@ class Index:
         if for_good:
             del self._numbers[retired.id]
 
+    def add_move(self, move: Move) -> None:
+        self.transfers.update((task.id, move.pod) for task in move.tasks)
+        if move.target is not None:
+            self.targets.update((id_, move.pod) for id_ in move.target.resource_ids)
+            if move.copies:
+                self._peers[type_of(move.pod)].add(_target_of(move.pod), move.target)
+
+    def remove_move(self, move: Move) -> None:
+        _forget(self.transfers, (task.id for task in move.tasks), move.pod)
+        if move.target is not None:
+            _forget(self.targets, move.target.resource_ids, move.pod)
+            if move.copies:
+                self._peers[type_of(move.pod)].remove(_target_of(move.pod))
+
     def on_agent(self, agent_id: str) -> tuple[str, ...]:
         """Return the pod instances that hold a reservation there."""
         return tuple(self._on_agent.get(agent_id, ()))
@@ -181,8 +201,9 @@ class Index:
         return tuple(self._left_by.get(name, ()))
 
     def peers_of(self, name: str, pod_type: str) -> Peers:
-        """Return where the other instances of the type are, and where former ones still may run."""
-        return self._peers[pod_type].without(name, *self.alive_of(name))
+        """Return where the other instances of the type are or are moving to, and where former ones
+        still may run."""
+        return self._peers[pod_type].without(name, _target_of(name), *self.alive_of(name))
 
     def stopping(self) -> list[str]:
         """Return the pod instances with a live task that is being stopped, in the order they
@@ -229,6 +250,10 @@ class PeerAddresses:
 
     def _joined(self, indexes: Iterable[int]) -> str:
         return ",".join(self._texts[index] for index in sorted(indexes))
+
+
+def _target_of(name: str) -> str:
+    return f"{name}/target"
 
 
 def _discard(groups: dict[str, dict[str, Any]], group: str, member: str) -> None:

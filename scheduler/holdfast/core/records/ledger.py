@@ -9,7 +9,7 @@ from immutables import Map
 from holdfast.core.effects import Journalled, Reply
 from holdfast.core.evidence.known import Evidence
 from holdfast.core.records import encode as records
-from holdfast.core.records import maintenance
+from holdfast.core.records import maintenance, moves
 from holdfast.core.records.backups import BackupOf, BackupRecord, backup_path, backup_to_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.index import Index, PeerAddresses
@@ -112,6 +112,11 @@ class Ledger:
         self.files: dict[str, str] = {}
         self.windows: dict[str, maintenance.Window] = {}
         self.cordons: dict[str, maintenance.Cordon] = {}
+        self.moves: dict[str, moves.Move] = {}
+        self.evacuations: dict[str, moves.Evacuation] = {}
+        self.doubted: dict[str, frozenset[str]] = {}
+        """The moves whose target may have more than a half copy: with restored records, the move
+        may have switched long ago. News of one of these tasks ends the doubt. It is not stored."""
         self.deployed: str | None = None
         """The configuration that the whole service was last deployed under."""
         self.updating = False
@@ -154,6 +159,15 @@ class Ledger:
         for left in retired:
             self._set_retired(left)
 
+    def load_moves(self, stored: Iterable[moves.Move]) -> None:
+        """Take in the stored moves, after the pod instances."""
+        for move in stored:
+            self._set_move(move)
+            if move.target is not None and not move.disposable:
+                pod = self.pods.get(move.pod)
+                own = [task.id for task in pod.tasks if not task.dead] if pod else []
+                self.doubted[move.pod] = frozenset((*own, *(task.id for task in move.tasks)))
+
     # -- changes ------------------------------------------------------------------------------
 
     def put_pod(self, pod: Pod) -> None:
@@ -177,6 +191,24 @@ class Ledger:
     def put_retired(self, retired: Retired) -> None:
         self._set_retired(retired)
         self._write(records.retired_path(retired.id), records.retired_to_json(retired))
+
+    def put_move(self, move: moves.Move) -> None:
+        self._set_move(move)
+        self._write(f"{moves.MOVES}{move.pod}", moves.move_to_json(move))
+
+    def drop_move(self, name: str) -> None:
+        self.index.remove_move(self.moves.pop(name))
+        self._write(f"{moves.MOVES}{name}", None)
+
+    def put_evacuation(self, evacuation: moves.Evacuation) -> None:
+        self.evacuations[evacuation.hostname] = evacuation
+        self._write(
+            f"{moves.EVACUATIONS}{evacuation.hostname}", moves.evacuation_to_json(evacuation)
+        )
+
+    def drop_evacuation(self, hostname: str) -> None:
+        del self.evacuations[hostname]
+        self._write(f"{moves.EVACUATIONS}{hostname}", None)
 
     def put_sizes(self, sizes: Mapping[str, OrderedSize | None]) -> None:
         """Volumes are to have at least these sizes from now on; None forgets what was ordered."""
@@ -416,6 +448,8 @@ class Ledger:
         return self.index.owners.get(task_id)
 
     def agent_of(self, task_id: str) -> str | None:
+        if (moving := self.index.transfers.get(task_id)) is not None:
+            return next(task.agent_id for task in self.moves[moving].tasks if task.id == task_id)
         owner = self.index.owners.get(task_id, "")
         holder: Pod | Retired | None = self.pods.get(owner) or self.retired.get(owner)
         return holder.reservation.agent_id if holder and holder.reservation else None
@@ -426,6 +460,12 @@ class Ledger:
             yield from self._unsettled(pod)
         for retired in self.retired.values():
             yield from (t.id for t in retired.tasks if not t.dead or self._holds(retired.former, t))
+        yield from self._copying()
+
+    def _copying(self, agent_id: str | None = None) -> Iterator[str]:
+        """Yield the live tasks of moves: all, or those on one agent."""
+        tasks = (task for move in self.moves.values() for task in move.tasks if task.live)
+        yield from (task.id for task in tasks if agent_id in (None, task.agent_id))
 
     def _holds(self, pod: Pod, task: Task) -> bool:
         """Return whether the container of an ended task may still have an unfenced volume."""
@@ -434,6 +474,7 @@ class Ledger:
     def live_tasks_on(self, agent_id: str) -> Iterator[str]:
         for name in self.index.on_agent(agent_id):
             yield from (task.id for task in self.pods[name].tasks if not task.dead)
+        yield from self._copying(agent_id)
 
     def unsettled_on(self, agent_id: str) -> Iterator[str]:
         """Those of `unsettled_tasks` that the pod instances on that agent have, and the former
@@ -443,6 +484,7 @@ class Ledger:
         for id_ in self.index.left_on(agent_id):
             former = self.retired[id_].former
             yield from (task.id for task in former.tasks if unfenced_volumes(self, former, task))
+        yield from self._copying(agent_id)
 
     def _unsettled(self, pod: Pod) -> list[str]:
         """Return the tasks that are not known to be dead; of an instance that is down one, for its
@@ -674,6 +716,15 @@ class Ledger:
         self.retired[retired.id] = retired
         self.index.add_retired(retired)
         self.look_again(retired.pod)
+
+    def _set_move(self, move: moves.Move) -> None:
+        before = self.moves.get(move.pod)
+        if before is not None:
+            self.index.remove_move(before)
+        self.moves[move.pod] = move
+        self.index.add_move(move)
+        if before is None or before.phase is not move.phase:
+            self.look_again(move.pod)
 
     def names_on_host(self, hostname: str) -> list[str]:
         """Return the pod instances that hold a reservation there. It looks at all."""

@@ -18,6 +18,7 @@ from holdfast.core.records.ledger import (
     Ledger,
 )
 from holdfast.core.records.maintenance import CORDON, WINDOW
+from holdfast.core.records.moves import EVACUATION, EVACUATIONS, MOVES, move_from_json
 from holdfast.core.records.overrides import OVERRIDES
 from holdfast.core.records.replacements import HISTORY
 from holdfast.core.records.runs import INSTANCE_RESULTS, RESULTS, RUN_LOG, RUNS
@@ -76,6 +77,8 @@ def _fill(ledger: Ledger, stored: Stored) -> None:
         return read_folder(stored, prefix, read).values()
 
     ledger.load_pods(each("pods/", pod_from_json), each("retired/", retired_from_json))
+    ledger.load_moves(each(MOVES, move_from_json))
+    ledger.evacuations = read_folder(stored, EVACUATIONS, EVACUATION.from_json)
     ledger.given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
     ledger.intents = {i.volume_id: i for i in each("intents/", INTENT.from_json)}
     ledger.orders = {o.plan: o for o in each("plans/", OVERRIDES.from_json)}

@@ -340,6 +340,14 @@ class Predecessor:
 
 
 @dataclass(frozen=True, slots=True)
+class Origin:
+    """Where an instance served before it moved."""
+
+    ip: str
+    hostname: str
+
+
+@dataclass(frozen=True, slots=True)
 class Pod:
     """One pod instance.
 
@@ -348,7 +356,8 @@ class Pod:
     with it, `hook` the hook still owed before its tasks may start. `replaced` is whom it takes over
     from, until all that was deployed in it has reached its goal again; `restart` says why its tasks
     are to be restarted when their turn comes. It was ordered replaced at `replace_at`, if it is not
-    back before (seconds since the epoch).
+    back before (seconds since the epoch). `moved` is where its peers know it, until it serves at
+    its new address.
 
     `spared` are tasks without a record that count as done, each with the configuration they were
     done under: the plan `replace` leaves them out, or svc.yml did not have them for a while.
@@ -365,6 +374,7 @@ class Pod:
     spared: Mapping[str, str] = field(default_factory=dict)
     restart: Cause | None = None
     replace_at: float | None = None
+    moved: Origin | None = None
 
     @property
     def name(self) -> str:

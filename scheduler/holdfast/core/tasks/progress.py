@@ -1,4 +1,4 @@
-"""Keeps the last report of each task that backs up or restores. Reports are never stored."""
+"""Keeps the last report of each task that backs up, restores or copies. None is stored."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -28,5 +28,7 @@ class Reports:
             self.latest = {**others, task_id: Report(progress, now)}
 
     def _is_live(self, task_id: str) -> bool:
+        if (moving := self._ledger.index.transfers.get(task_id)) is not None:
+            return any(t.id == task_id and t.live for t in self._ledger.moves[moving].tasks)
         pod = self._ledger.pods.get(self._ledger.index.owners.get(task_id, ""))
         return pod is not None and any(task.id == task_id and task.live for task in pod.tasks)

@@ -9,6 +9,7 @@ from functools import partial
 from holdfast.core.effects import Acknowledge, Kill, ReadFetchError, Reconcile
 from holdfast.core.events import FetchErrorRead
 from holdfast.core.instances.after_replace import owe_restarts
+from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.half_restored import restore_again
 from holdfast.core.instances.homes import addresses, home_of, restored_words
 from holdfast.core.instances.pod_plans import has_taken_over
@@ -25,6 +26,7 @@ from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after
+from holdfast.core.tasks.transfers import move_after, note_current
 from holdfast.core.tasks.volume_faults import note_missing
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
@@ -136,7 +138,11 @@ class TaskTracker:
         if status.uuid and status.agent_id:
             self._out.send(Acknowledge(status.task_id, status.agent_id, status.uuid))
         owner = self._ledger.owner_of(status.task_id)
-        if owner is None:
+        if self._ledger.doubted:
+            note_current(self._ledger, status)
+        if status.task_id in self._ledger.index.transfers:
+            self._of_transfer(status, now)
+        elif owner is None:
             self._unowned(status, now)
         elif owner in self._ledger.pods:
             self._of_pod(self._ledger.pods[owner], status, now)
@@ -212,6 +218,14 @@ class TaskTracker:
             launches = executor_id(ledger.service.name, pod.name, "")
             self._out.send(ReadFetchError(pod.name, task_id, agent_id, framework_id, launches))
 
+    def _of_transfer(self, status: TaskStatus, now: float) -> None:
+        old = self._ledger.moves[self._ledger.index.transfers[status.task_id]]
+        new = move_after(old, status, now)
+        if new != old:
+            self._ledger.put_move(new)
+        if runs(status) and not any(t.live for t in new.tasks if t.id == status.task_id):
+            self.kill(status.task_id, status.agent_id, now)
+
     def _unowned(self, status: TaskStatus, now: float) -> None:
         """A task that no record knows: killed if it was given up, as another may have its place."""
         ledger = self._ledger
@@ -244,7 +258,10 @@ class TaskTracker:
         taken_over = new.replaced is not None and has_taken_over(ledger.service, begun)
         if taken_over:
             new = replace(new, replaced=None)
-        ledger.put_pod(new)
+        arrived = new.moved is not None and task.running and not is_down(ledger, new)
+        ledger.put_pod(replace(new, moved=None) if arrived else new)
+        for name in owe_restarts(ledger, new, "has moved") if arrived else ():
+            log(f"{name} will be restarted, because {new.name} has moved")
         if taken_over and old.home is not None and (here := home_of(new)) is not None:
             moved = addresses(old.home) != addresses(here)
             log(restored_words(new.name, old.home, here), warning=moved)

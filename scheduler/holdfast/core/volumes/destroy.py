@@ -28,6 +28,12 @@ def destroy_volume(
             f"{user} uses volume {volume_id}. Nothing was changed. To release it first, type"
             f" `holdfast pod replace {user}`",
         )
+    for name, move in ledger.moves.items():
+        if move.target is not None and any(v.id == volume_id for v in move.target.volumes):
+            raise Conflict(
+                f"{name} is being copied to volume {volume_id}. Nothing was changed. To remove the"
+                f" half copy, type `holdfast pod move {name} --cancel`"
+            )
     retired = {v.id for left in ledger.retired.values() for v in left.reservation.volumes}
     if volume_id not in retired and volume_id not in quarantined:
         raise NotFound(f"there is no volume {volume_id}; `holdfast volumes list` shows all")

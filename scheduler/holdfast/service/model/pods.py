@@ -75,10 +75,16 @@ class HookSpec:
 
 @dataclass(frozen=True, slots=True)
 class HooksSpec:
-    """`create` runs in a new instance, `replace` in one that replaces a lost instance."""
+    """`create` runs in a new instance, `replace` in one that replaces a lost instance, and `move`
+    in one that has come to another address with its data."""
 
     create: HookSpec | None = None
     replace: HookSpec | None = None
+    move: HookSpec | None = None
+
+    @property
+    def by_name(self) -> dict[str, HookSpec | None]:
+        return {"create": self.create, "replace": self.replace, "move": self.move}
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,176 @@
+"""Builds the launches of the two tasks that copy the volumes of a move.
+
+An end in an executor of its own has the cpus and memory of the reservation. What it needs beyond
+that it borrows from the agent's free resources, without a reservation.
+"""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from holdfast.core.launch.task_info import NANOSECONDS, LaunchSettings, bare_executor_info
+from holdfast.core.placement.constraints import Refusal
+from holdfast.core.placement.difference import Json, Placement
+from holdfast.core.placement.pool import AgentPool, Free
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import MOVE_LABEL, Move, TransferTask
+from holdfast.core.records.pods import Pod, Reservation
+from holdfast.mesos import operations
+from holdfast.mesos.scalars import scalar_text
+from holdfast.service.instance_names import executor_id, task_id
+from holdfast.service.model import ANY_ROLE
+from holdfast_executor.contract.launch import TaskLaunch
+from holdfast_executor.contract.transfer import Transfer
+
+RECEIVER, SENDER = "receiver", "sender"
+OUTPUT = "move"
+"""The ends write to `move.stdout` and `move.stderr` in their sandboxes."""
+
+MIN_MEMORY_MB = 96.0
+WANTED = {"cpus": 1.0, "mem": 512.0}
+"""An end needs that much memory. It borrows up to this, but at most half of what is free."""
+
+KILL_GRACE_SECONDS = 2
+
+
+@dataclass(frozen=True, slots=True)
+class Extra:
+    """The `resources` that an end borrows, with the `port` of a receiver."""
+
+    resources: tuple[Json, ...]
+    port: int = 0
+
+
+class TransferLaunches:
+    """Makes the TaskInfo of receivers and senders."""
+
+    def __init__(self, ledger: Ledger, settings: LaunchSettings, new_id: Callable[[], str]) -> None:
+        self._ledger, self._settings, self._new_id = ledger, settings, new_id
+
+    def task_id(self, pod: Pod, end: str) -> str:
+        """Return a new id. It does not begin like those of the instance's own tasks."""
+        return task_id(self._ledger.service.name, f"move.{pod.name}", end, self._new_id())
+
+    def extra(
+        self, pool: AgentPool, held: Reservation, port: bool, beside: bool = False
+    ) -> Extra | Refusal:
+        """Take from the pool what an end lacks, which runs on `held` or `beside` its tasks."""
+        share = self._settings.executor
+        own = {"cpus": held.cpus - share.cpus, "mem": held.memory_mb - share.memory_mb}
+        if beside:
+            own = dict.fromkeys(own, 0.0)
+        refusal = None
+        for role in dict.fromkeys((held.pre_reserved_role, ANY_ROLE)):
+            free = pool.free(role)
+            found = _borrow(free, own, port)
+            if isinstance(found, Extra):
+                pool.leave(free)
+                return found
+            refusal = refusal or found
+        assert refusal is not None
+        if not beside:
+            return refusal
+        remedy = f"`holdfast maintenance start {held.hostname}` stops it, and it is copied then"
+        return Refusal(refusal.rule, f"{refusal.detail} beside the instance. {remedy}")
+
+    def receiver(self, move: Move, pod: Pod, found: Placement, extra: Extra) -> Json:
+        """Return the receiver, in an executor that holds the target volumes."""
+        assert move.session is not None
+        holding = found.holding
+        own = self._alone(pod, [holding.cpus, holding.mem], holding.volumes, move.failures)
+        return self._task(move, pod, move.session.receiver, *own, extra)
+
+    def sender(self, move: Move, pod: Pod, pool: AgentPool, extra: Extra) -> Json:
+        """Return the sender: in the instance's executor, or in one of its own if that is down."""
+        held = pod.reservation
+        assert held is not None
+        assert move.session is not None
+        assert move.session.sender is not None
+        if pod.has_live_tasks:
+            return self._task(move, pod, move.session.sender, dict(pod.executor or {}), [], extra)
+        offered = [r for id_ in sorted(held.resource_ids) for r in pool.reserved.get(id_, ())]
+        scalars = [r.raw for r in offered if r.name in WANTED]
+        volumes = [r.raw for r in offered if r.persistence_id is not None]
+        own = self._alone(pod, scalars, volumes, move.failures)
+        return self._task(move, pod, move.session.sender, *own, extra)
+
+    def _alone(
+        self, pod: Pod, scalars: Iterable[Json], volumes: Iterable[Json], failures: int
+    ) -> tuple[Json, list[Json]]:
+        """Return an executor with the volumes and its share of `scalars`, and the rest of those."""
+        ledger, share = self._ledger, self._settings.executor
+        needs = {"cpus": share.cpus, "mem": share.memory_mb}
+        of_executor, rest = [], []
+        for resource in filter(None, scalars):
+            amount = resource["scalar"]["value"]
+            taken = min(amount, needs[resource["name"]])
+            needs[resource["name"]] = round(needs[resource["name"]] - taken, 3)
+            of_executor += [operations.portion(resource, taken)] if taken else []
+            rest += [operations.portion(resource, amount - taken)] if amount > taken else []
+        name = f"move.{pod.name}"
+        info = bare_executor_info(
+            ledger.service,
+            name,
+            executor_id(ledger.service.name, name, self._new_id()),
+            ledger.framework.current or "",
+            [*of_executor, *volumes],
+            self._settings,
+            grace=KILL_GRACE_SECONDS,
+            cached=not failures,
+        )
+        return info, rest
+
+    def _task(
+        self,
+        move: Move,
+        pod: Pod,
+        task: TransferTask,
+        executor: Json,
+        reserved: list[Json],
+        extra: Extra,
+    ) -> Json:
+        assert move.session is not None
+        assert move.target is not None
+        sends = task is move.session.sender
+        paths = tuple(volume.path for volume in move.target.volumes)
+        transfer = Transfer(
+            session=move.session.id,
+            sends=sends,
+            host=move.target.ip,
+            port=move.session.port,
+            volumes=paths,
+            limit=move.limit,
+            fresh=not sends and (not move.sent or move.pod in self._ledger.doubted),
+        )
+        labels = {"service": self._ledger.service.name, MOVE_LABEL: pod.name}
+        launch = TaskLaunch("", {}, output=OUTPUT, reports=True, transfer=transfer)
+        return {
+            "name": f"move.{pod.name}-{SENDER if sends else RECEIVER}",
+            "task_id": {"value": task.id},
+            "agent_id": {"value": task.agent_id},
+            "resources": [*reserved, *extra.resources],
+            "executor": executor,
+            "kill_policy": {"grace_period": {"nanoseconds": KILL_GRACE_SECONDS * NANOSECONDS}},
+            "labels": operations.as_labels(labels),
+            "data": launch.encode(),
+        }
+
+
+def _borrow(free: Free, own: dict[str, float], port: bool) -> Extra | Refusal:
+    """Take from `free` what an end needs and can use in addition to its `own`."""
+    needs = MIN_MEMORY_MB - own["mem"]
+    if needs > free.amounts["mem"]:
+        offers = scalar_text(free.amounts["mem"])
+        return Refusal("mem", f"the copy needs {scalar_text(needs)} MB, the agent offers {offers}")
+    if port and not free.ports:
+        return Refusal("ports", "the copy needs a free port")
+    number = max(end for _, end in free.ports) if port else 0
+    amounts = {name: min(most - own[name], free.amounts[name] / 2) for name, most in WANTED.items()}
+    amounts = {"cpus": int(amounts["cpus"] * 100) / 100, "mem": max(needs, int(amounts["mem"]))}
+    amounts = {name: amount for name, amount in amounts.items() if amount > 0}
+    free.take(amounts, [number] if port else ())
+    resources = [operations.scalar(name, amount) for name, amount in amounts.items()]
+    resources += [operations.ports([number])] if port else []
+    if free.role != ANY_ROLE:
+        static = {"reservations": [{"type": "STATIC", "role": free.role}]}
+        resources = [each | static for each in resources]
+    return Extra(tuple(resources), number)

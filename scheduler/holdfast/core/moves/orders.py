@@ -1,0 +1,177 @@
+"""Begins, changes and cancels moves, as operators order. Each function returns the answer."""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from holdfast.core import events as ev
+from holdfast.core.disruption.cordon import closed, refuse_bad_hostname
+from holdfast.core.errors import Conflict, Invalid, NotFound
+from holdfast.core.instances.replace import known_pod
+from holdfast.core.moves.obstacles import obstacle, source_lost
+from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import (
+    BEFORE_SWITCH,
+    DEFAULT_MAX_PAUSE,
+    Evacuation,
+    Move,
+    MovePhase,
+)
+from holdfast.core.records.pods import Pod
+
+Order = ev.MovePod | ev.EmptyHost
+
+
+def move_pod(ledger: Ledger, order: ev.MovePod, new_id: Callable[[], str], now: float) -> str:
+    """Begin a move. Given again, the order changes the limit and the longest pause."""
+    _refuse_bad_numbers(order)
+    name = order.target
+    pod = known_pod(ledger, name)
+    if order.to:
+        refuse_bad_hostname(order.to)
+    known = ledger.moves.get(name)
+    if known is not None and known.phase in BEFORE_SWITCH:
+        if order.to and order.to not in (known.to, known.target_host):
+            raise Conflict(
+                f"{name} is moving to {known.target_host or known.to or 'another agent'} already."
+                f" Nothing was changed. To stop that, type `holdfast pod move {name} --cancel`"
+            )
+        return _change(ledger, known, order)
+    if pod.reservation is None:
+        raise Conflict(f"{name} has no reservation yet; there is nothing to move")
+    if ledger.rank(name) is None:
+        raise Conflict(f"{name} is being decommissioned; nothing was changed")
+    if why := source_lost(pod) or obstacle(pod):
+        raise Conflict(f"{name} cannot move: {why}. Nothing was changed")
+    if order.to and (refusal := closed(ledger, order.to)):
+        raise Conflict(f"{order.to} is in maintenance, and {refusal.detail}. Nothing was changed")
+    move = _begin(ledger, pod, order, new_id, now)
+    text = f"{name} moves from {move.source_host} to {move.to or 'another agent'} with its data"
+    return f"{text}{_left_behind(ledger, pod)}"
+
+
+def empty_host(ledger: Ledger, order: ev.EmptyHost, new_id: Callable[[], str], now: float) -> str:
+    """Close the host for new instances, and move those that are there. Given again, the order
+    repeats the moves that have failed."""
+    _refuse_bad_numbers(order)
+    host = order.target
+    refuse_bad_hostname(host)
+    if host not in ledger.evacuations:
+        ledger.put_evacuation(Evacuation(host, now))
+    names = sorted(name for name in ledger.names_on_host(host) if ledger.rank(name) is not None)
+    remarks = ""
+    for name in names:
+        known = ledger.moves.get(name)
+        if known is not None and known.phase in BEFORE_SWITCH and known.to != host:
+            _change(ledger, replace(known, evacuates=True), order)
+        else:
+            _begin(ledger, ledger.pods[name], order, new_id, now)
+        remarks += _left_behind(ledger, ledger.pods[name])
+    if not names:
+        return f"{host} is in maintenance: nothing starts there. No pod of this service is there"
+    return (
+        f"{host} is being emptied: {', '.join(names)} will move to other agents with the data,"
+        f" within max-unavailable. Nothing new starts there until `holdfast maintenance end {host}`"
+        f"{remarks}"
+    )
+
+
+def stop_emptying(ledger: Ledger, host: str, now: float) -> str:
+    """Open the host again, and cancel the moves away from it that have not switched."""
+    ledger.drop_evacuation(host)
+    of_host = [m for m in ledger.moves.values() if m.evacuates and m.source_host == host]
+    cancelled = sorted(move.pod for move in of_host if move.phase in BEFORE_SWITCH)
+    for move in of_host:
+        if move.phase in (*BEFORE_SWITCH, MovePhase.FAILED):
+            ledger.put_move(move.entering(MovePhase.CANCELLED, now).without_session())
+    text = f"{host} is no longer being emptied, and can be used again"
+    return f"{text}. Cancelled the move of {', '.join(cancelled)}" if cancelled else text
+
+
+def cancel_move(ledger: Ledger, name: str, now: float) -> str:
+    """Cancel a move that has not switched, or take note of one that has failed."""
+    move = ledger.moves.get(name)
+    if move is None:
+        known_pod(ledger, name)
+        raise NotFound(f"{name} is not moving; nothing was changed")
+    if move.phase is MovePhase.CANCELLED:
+        return f"the move of {name} is cancelled already"
+    if move.phase in (MovePhase.SWITCHED, MovePhase.DONE):
+        raise Conflict(
+            f"{name} has moved to {move.target_host} already. Nothing was changed. To move it back"
+            f" with all its data, type `holdfast pod move {name} --to {move.source_host}`"
+            f"{_way_back(ledger, move)}"
+        )
+    ledger.put_move(move.entering(MovePhase.CANCELLED, now).without_session())
+    if move.phase is MovePhase.FAILED:
+        return f"the failed move of {name} is no longer reported"
+    how = "starts again" if move.phase is MovePhase.STOPPED else "stays"
+    copy = f". The half copy on {move.target_host} is removed" if move.copies else ""
+    return f"the move is cancelled: {name} {how} on {move.source_host} with all its data{copy}"
+
+
+def _way_back(ledger: Ledger, move: Move) -> str:
+    for id_ in ledger.index.left_by(move.pod):
+        left = ledger.retired[id_]
+        held = left.reservation
+        if left.reason.code is CauseCode.MOVED and held.resource_id == move.source and held.volumes:
+            return (
+                f". `holdfast volumes restore {held.volumes[0].id}` returns to the data from before"
+                " the move"
+            )
+    return ""
+
+
+def _begin(ledger: Ledger, pod: Pod, order: Order, new_id: Callable[[], str], now: float) -> Move:
+    """Store a new move. It inherits what the last one has yet to give up."""
+    assert pod.reservation is not None
+    last = ledger.moves.get(pod.name)
+    move = Move(
+        id=new_id(),
+        pod=pod.name,
+        phase=MovePhase.WAITING,
+        ordered=now,
+        since=now,
+        source=pod.reservation.resource_id,
+        source_host=pod.reservation.hostname,
+        to=order.to if isinstance(order, ev.MovePod) else "",
+        limit=order.limit or 0,
+        max_pause=order.max_pause or DEFAULT_MAX_PAUSE,
+        evacuates=pod.reservation.hostname in ledger.evacuations and not _names_host(order),
+        target=last.target if last else None,
+        disposable=last.disposable if last else False,
+        session=last.session if last else None,
+    ).without_session()
+    ledger.put_move(move)
+    return move
+
+
+def _names_host(order: Order) -> bool:
+    return isinstance(order, ev.MovePod) and bool(order.to)
+
+
+def _change(ledger: Ledger, move: Move, order: Order) -> str:
+    limit = move.limit if order.limit is None else order.limit
+    changed = replace(move, limit=limit, max_pause=order.max_pause or move.max_pause)
+    if limit != move.limit and move.phase is MovePhase.COPYING:
+        changed = changed.without_session()  # the next one goes on where this one is
+    ledger.put_move(changed)
+    text = f"{move.pod} is moving already"
+    if (changed.limit, changed.max_pause) == (move.limit, move.max_pause):
+        return text
+    return f"{text}, and goes on with the new settings"
+
+
+def _refuse_bad_numbers(order: Order) -> None:
+    if order.limit is not None and order.limit < 0:
+        raise Invalid("the limit must not be negative; nothing was changed")
+    if order.max_pause is not None and not 0 < order.max_pause < float("inf"):
+        raise Invalid("the longest pause must be more than 0 seconds; nothing was changed")
+
+
+def _left_behind(ledger: Ledger, pod: Pod) -> str:
+    """Return a warning if the instance uses folders of its host."""
+    paths = [volume.host_path for volume in ledger.service.pod(pod.type).host_volumes]
+    if not paths:
+        return ""
+    return f". The host volumes of {pod.name} are NOT copied: {', '.join(paths)}"

@@ -1,0 +1,363 @@
+"""Takes each move through its phases: all that needs no offer."""
+
+from collections.abc import Callable, Container
+from dataclasses import replace
+
+from holdfast.core.disruption.gate import Action, Gate, StopRequest
+from holdfast.core.instances.availability import is_down
+from holdfast.core.instances.replace import what_is_kept
+from holdfast.core.moves import switch as switching
+from holdfast.core.moves.obstacles import busy, obstacle, source_lost
+from holdfast.core.moves.offers import MoveOffers
+from holdfast.core.moves.sessions import Failure, failure_of
+from holdfast.core.moves.target import outgrown, unusable
+from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.outbox import Outbox
+from holdfast.core.plans.actions import Stop
+from holdfast.core.plans.stopping import TaskStopper
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase, MoveWait
+from holdfast.core.records.pods import Pod
+from holdfast.core.tasks.progress import Reports
+from holdfast.core.tasks.tracker import STAGING_SECONDS, TaskTracker
+from holdfast.mesos.messages import TaskState
+from holdfast_executor.contract import transfer
+
+MOVING = Cause(CauseCode.MOVING, "it moves to another agent")
+
+MAX_FAILURES = 5
+RETRY_SECONDS = 2.0
+"""A move fails with so many sessions. The pause between two begins with that, and doubles."""
+
+MAX_TARGETS = 3
+"""So many agents are tried, if the operator has named none."""
+
+PLACE_SECONDS = 30.0
+OFFER_SECONDS = 300.0
+"""How long a move waits for an agent that fits, and for an offer of its source or its target."""
+
+FRESH_SECONDS = 15.0
+"""An older report of the sender is no reason to stop the instance."""
+
+TOO_LONG_SECONDS = 30.0
+"""For so long the expected pause may be over the limit: the load may drop."""
+
+SETTLE_SECONDS = 10.0
+"""After a subscription, the proof of a move may still be on its way for so long."""
+
+KEPT_SECONDS = 3600.0
+"""How long a move is shown that is done or cancelled. A failed one stays until its cancel."""
+
+
+class MoveRunner:
+    """Drives the moves of one ledger. `waits` says by instance what each waits for."""
+
+    def __init__(
+        self,
+        ledger: Ledger,
+        out: Outbox,
+        new_id: Callable[[], str],
+        *,
+        gate: Gate,
+        stopper: TaskStopper,
+        tasks: TaskTracker,
+        reports: Reports,
+        unreachable: UnreachableAgents,
+        offers: MoveOffers,
+        sweep: Callable[[float], None],
+    ) -> None:
+        """`sweep` looks for what is left behind."""
+        self._ledger, self._out, self._new_id = ledger, out, new_id
+        self._gate, self._stopper, self._tasks = gate, stopper, tasks
+        self._reports, self._unreachable, self._offers = reports, unreachable, offers
+        self._sweep = sweep
+        self._too_long: dict[str, float] = {}
+        """By session, since when its pause would be too long."""
+        self._asked: dict[str, float] = {}
+        self.waits: dict[str, MoveWait] = {}
+
+    def step(self, subscribed: float | None, now: float) -> None:
+        """Take every move as far as it gets. `subscribed` is None without a master."""
+        ledger = self._ledger
+        self.waits = {}
+        self._offers.begin_step(subscribed)
+        if not ledger.moves:
+            return
+        turns = {ledger.instance(m.pod)[0] for m in ledger.moves.values() if m.copies}
+        for name in sorted(ledger.moves, key=lambda each: (ledger.moves[each].ordered, each)):
+            move = ledger.moves[name]
+            if move.phase in BEFORE_SWITCH and (why := self._overtaken(move)):
+                self._end(move, MovePhase.CANCELLED, why, now)
+            elif move.phase in BEFORE_SWITCH and subscribed is not None:
+                wait = self._advance(move, turns, subscribed, now)
+                self.waits.update({name: wait} if wait else {})
+            self._wind_down(name, now)
+            self._finish(ledger.moves[name], now)
+
+    # -- before the switch ----------------------------------------------------------------------
+
+    def _advance(
+        self, move: Move, turns: set[str], subscribed: float, now: float
+    ) -> MoveWait | None:
+        """Make the next step of the move, and return what it waits for then."""
+        pod = self._ledger.pods[move.pod]
+        if move.copies and switching.is_proven(move, pod):
+            self._switch(move, pod, now)
+            return None
+        if why := self._source_fault(pod):
+            self._end(move, MovePhase.FAILED, why, now)
+            return None
+        if move.phase is MovePhase.WAITING:
+            return self._wait_for_target(move, pod, turns, now)
+        assert move.target is not None
+        assert pod.reservation is not None
+        if why := unusable(self._ledger, pod, move.target, self._away()):
+            self._fail(move, Failure(why, of_target=True, final=True), now)
+        elif outgrown(pod.reservation, move.target):
+            self._look_anew(move, "its volumes have grown, so the copy begins anew", now)
+        elif move.session is None or move.session.over:
+            return self._wait_for_session(move, now)
+        elif failure := failure_of(move, subscribed, now):
+            self._fail(move, failure, now)
+        elif move.phase is MovePhase.STOPPED:
+            self._keep_down(move, pod, subscribed, now)
+        else:
+            return self._copy(move, pod, now)
+        return None
+
+    def _overtaken(self, move: Move) -> str:
+        """Return which other order has made the move pointless; "" if none has."""
+        ledger = self._ledger
+        pod = ledger.pods.get(move.pod)
+        if ledger.uninstalling is not None:
+            return "the service is being uninstalled"
+        if pod is None or ledger.rank(move.pod) is None:
+            return "it is being decommissioned"
+        if pod.reservation is None or pod.reservation.resource_id != move.source:
+            return "it was replaced or restored meanwhile"
+        return ""
+
+    def _source_fault(self, pod: Pod) -> str:
+        assert pod.reservation is not None
+        if pod.reservation.agent_id in self._unreachable.away:
+            return f"agent {pod.reservation.hostname}, which has its data, is unreachable"
+        return source_lost(pod)
+
+    def _away(self) -> Container[str]:
+        return {*self._unreachable.away, *self._gate.deactivated, *self._gate.down.serviced}
+
+    def _wait_for_target(
+        self, move: Move, pod: Pod, turns: set[str], now: float
+    ) -> MoveWait | None:
+        """Instances of one type are copied one after the other: each changes where others fit."""
+        if move.target is not None or move.session is not None:
+            return MoveWait("the last half copy is being removed")
+        if why := obstacle(pod):
+            return MoveWait(why, blocked=True)
+        if pod.type in turns:
+            return MoveWait(f"another instance of {pod.type} moves first")
+        waited, refusals = self._offers.want(move, now)
+        if waited < PLACE_SECONDS:
+            turns.add(pod.type)
+            return MoveWait("it waits for an agent that fits", refusals)
+        text = f"{move.to} does not fit" if move.to else "no other agent fits"
+        if move.to and move.to not in refusals:
+            text = f"no agent with the name {move.to} has made an offer"
+        if move.evacuates:  # a new machine may be on its way; the others need not wait for it
+            return MoveWait(text, refusals, blocked=True)
+        reasons = [f"{host}: {why}" for host, why in list(refusals.items())[:5]]
+        text = f"{text} ({'; '.join(reasons)})" if reasons else text
+        self._end(move, MovePhase.FAILED, ". ".join(filter(None, (move.message, text))), now)
+        return None
+
+    def _wait_for_session(self, move: Move, now: float) -> MoveWait | None:
+        if move.session is not None or now < move.not_before:
+            return MoveWait("the copy is interrupted, and goes on in a moment")
+        waited, refusals = self._offers.want(move, now)
+        if waited < OFFER_SECONDS:
+            return MoveWait(f"it waits for an offer of {move.target_host}", refusals)
+        why = refusals.get(move.target_host, "it makes no offer")
+        text = f"the copy cannot go on at {move.target_host}: {why}"
+        self._fail(move, Failure(text, of_target=True, final=True), now)
+        return None
+
+    def _copy(self, move: Move, pod: Pod, now: float) -> MoveWait | None:
+        """Have the sender launched, and stop the instance once the pause will be short."""
+        assert move.session is not None
+        session, sender = move.session, move.session.sender
+        if sender is None:
+            return self._wait_for_sender(move, pod, now)
+        sealed = not pod.has_live_tasks or session.executor != pod.executor_id
+        if sealed or sender.state is TaskState.FINISHED:
+            # The sender keeps the executor, and so the volumes, from whatever starts next.
+            self._ledger.put_move(move.without_session())
+            return MoveWait("the instance restarts, and the copy goes on after that")
+        report = self._reports.latest.get(sender.id)
+        pause = report.progress.pause if report else None
+        if report is None or pause is None or report.progress.stage != transfer.READY:
+            return None
+        if now - report.at > FRESH_SECONDS:
+            return MoveWait(f"agent {move.source_host} does not report how far the copy is")
+        pause += self._ledger.shutdown_delay(pod.type)
+        if pause > move.max_pause:
+            return self._pause_too_long(move, pause, now)
+        self._too_long.pop(session.id, None)
+        if why := obstacle(pod) or busy(self._ledger, pod):
+            return MoveWait(why)
+        live = tuple(task.name for task in pod.tasks if task.live)
+        if denial := self._gate.denial(StopRequest(Action.MOVE, pod, live, MOVING), now):
+            return MoveWait(denial.reason.text, blocked=True)
+        stopped = move.entering(MovePhase.STOPPED, now)
+        self._ledger.put_move(replace(stopped, stopped_at=now, offline=False))
+        self._stopper.stop(pod, Stop(live, MOVING))
+        return None
+
+    def _wait_for_sender(self, move: Move, pod: Pod, now: float) -> MoveWait | None:
+        assert move.session is not None
+        if move.session.receiver.state is not TaskState.RUNNING:
+            return MoveWait(f"the receiver starts on {move.target_host}")
+        waited, refusals = self._offers.want(move, now)
+        why = obstacle(pod) or refusals.get(move.source_host, "")
+        if waited < OFFER_SECONDS:
+            return MoveWait(why or f"it waits for an offer of {move.source_host}")
+        text = f"the copy cannot start on {move.source_host}: {why or 'the agent makes no offer'}"
+        self._end(move, MovePhase.FAILED, text, now)
+        return None
+
+    def _pause_too_long(self, move: Move, pause: float, now: float) -> MoveWait | None:
+        assert move.session is not None
+        text = (
+            f"the pause would be about {pause:.0f} s, and --max-pause allows {move.max_pause:g} s."
+            " Allow more, or move it when fewer files change"
+        )
+        if now - self._too_long.setdefault(move.session.id, now) < TOO_LONG_SECONDS:
+            return MoveWait(text)
+        self._end(move, MovePhase.FAILED, text, now)
+        return None
+
+    def _keep_down(self, move: Move, pod: Pod, subscribed: float, now: float) -> None:
+        """Wait for the proof, but no longer than the instance may be down."""
+        assert pod.reservation is not None
+        self._stopper.stop(pod, Stop(tuple(task.name for task in pod.tasks), MOVING))
+        if now < max(move.since + move.max_pause, subscribed + SETTLE_SECONDS):
+            return
+        if not move.offline:
+            text = (
+                f"the pause has lasted {move.max_pause:g} s, which is all that --max-pause allows"
+            )
+            self._end(move, MovePhase.FAILED, text, now)
+        elif is_down(self._ledger, pod) and pod.reservation.hostname not in self._ledger.cordons:
+            self._out.log(f"{move.pod} may try to start; its move goes on after that")
+            self._ledger.put_move(move.entering(MovePhase.COPYING, now).without_session())
+
+    def _switch(self, move: Move, pod: Pod, now: float) -> None:
+        assert move.target is not None
+        assert pod.reservation is not None
+        grown = "its volumes have changed" if outgrown(pod.reservation, move.target) else ""
+        if why := grown or unusable(self._ledger, pod, move.target, self._away()):
+            self._end(move, MovePhase.FAILED, why, now)
+            return
+        left = switching.switch(self._ledger, move, self._new_id, now)
+        text = f"{move.pod} has moved to {move.target_host}: the copy is proven equal"
+        self._out.log(". ".join(filter(None, (text, what_is_kept(left)))))
+        self._sweep(now)
+
+    # -- failures -------------------------------------------------------------------------------
+
+    def _fail(self, move: Move, failure: Failure, now: float) -> None:
+        """Try again, try another agent, or give up. An instance is paused only once."""
+        if failure.code == transfer.NOT_EMPTY:
+            self._ledger.doubted[move.pod] = frozenset()
+        elsewhere = failure.of_target and not move.to and len(move.avoid) + 1 < MAX_TARGETS
+        if move.phase is MovePhase.STOPPED and not move.offline:
+            self._end(move, MovePhase.FAILED, failure.text, now)
+        elif failure.final and elsewhere:
+            avoiding = replace(move, avoid=(*move.avoid, move.target_host))
+            self._look_anew(avoiding, failure.text, now)
+        elif failure.final or move.failures + 1 >= MAX_FAILURES:
+            self._end(move, MovePhase.FAILED, failure.text, now)
+        else:
+            self._out.log(f"the copy of {move.pod} is interrupted, and goes on: {failure.text}")
+            again = replace(
+                move.entering(MovePhase.COPYING, now).without_session(),
+                failures=move.failures + 1,
+                not_before=now + RETRY_SECONDS * 2**move.failures,
+                message=failure.text,
+            )
+            self._ledger.put_move(again)
+
+    def _look_anew(self, move: Move, why: str, now: float) -> None:
+        self._out.log(f"the move of {move.pod} needs another target: {why}")
+        waiting = move.entering(MovePhase.WAITING, now).without_session()
+        self._ledger.put_move(replace(waiting, target_host="", failures=0, message=why))
+
+    def _end(self, move: Move, phase: MovePhase, why: str, now: float) -> None:
+        self._ledger.put_move(replace(move.entering(phase, now).without_session(), message=why))
+        if phase is MovePhase.FAILED:
+            stays = f"It stays on {move.source_host} with all its data"
+            self._out.log(f"the move of {move.pod} has failed: {why}. {stays}", warning=True)
+        else:
+            self._out.log(f"the move of {move.pod} is cancelled: {why}")
+
+    # -- what is left of a session and of a target ----------------------------------------------
+
+    def _wind_down(self, name: str, now: float) -> None:
+        """Kill the tasks of a session that is over, then give up a target that nobody wants."""
+        ledger = self._ledger
+        move = ledger.moves[name]
+        unwanted = move.target is not None and not move.copies
+        if unwanted and not move.disposable and name not in ledger.doubted:
+            move = replace(move, disposable=True)
+            ledger.put_move(move)
+        if move.session is not None:
+            self._follow(move, now)
+            if not move.session.over or any(task.live for task in move.tasks):
+                return
+            # Should one of them show up after all, it is killed.
+            ledger.give_up(task.id for task in move.tasks if task.state is not TaskState.FINISHED)
+            self._too_long.pop(move.session.id, None)
+            move = replace(move, session=None)
+            ledger.put_move(move)
+        if unwanted and (move.disposable or self._gate.reconciled or ledger.uninstalling):
+            text = switching.give_up_target(ledger, move, self._new_id, now)
+            self._out.log(text, warning=not move.disposable)
+            ledger.doubted.pop(name, None)
+            self._sweep(now)
+
+    def _follow(self, move: Move, now: float) -> None:
+        """Kill what is to end, and ask for tasks of which nothing is heard."""
+        assert move.session is not None
+        for task in move.tasks:
+            if task.live and move.session.over:
+                self._tasks.kill(task.id, task.agent_id, now)
+            report = self._reports.latest.get(task.id)
+            heard = max(task.since, report.at if report else 0.0, self._asked.get(move.pod, 0.0))
+            if task.live and now - heard >= STAGING_SECONDS:
+                self._asked[move.pod] = now
+                self._tasks.ask((each.id for each in move.tasks if each.live), now)
+
+    # -- after the switch -----------------------------------------------------------------------
+
+    def _finish(self, move: Move, now: float) -> None:
+        """Note that the instance serves on its target, and forget old moves."""
+        ledger, pod = self._ledger, self._ledger.pods.get(move.pod)
+        held = pod.reservation if pod is not None else None
+        on_source = held is not None and held.resource_id == move.source
+        if move.phase is MovePhase.SWITCHED:
+            if pod is None or held is None or on_source or pod.replaced is not None:
+                self._end(move, MovePhase.CANCELLED, "it was replaced or restored meanwhile", now)
+            elif _has_started(ledger, pod):
+                paused = None if move.stopped_at is None else now - move.stopped_at
+                ledger.put_move(replace(move.entering(MovePhase.DONE, now), paused=paused))
+        elif move.phase in ENDED and move.target is None and move.session is None:
+            reported = move.phase is MovePhase.FAILED and on_source
+            if pod is None or (not reported and now - move.since >= KEPT_SECONDS):
+                self._asked.pop(move.pod, None)
+                ledger.drop_move(move.pod)
+
+
+def _has_started(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether the instance does on its target what it did on its source."""
+    sleeps = pod.name in ledger.paused and any(t.state is TaskState.RUNNING for t in pod.tasks)
+    return sleeps or not is_down(ledger, pod)

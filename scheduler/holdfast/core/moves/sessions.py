@@ -1,0 +1,58 @@
+"""Judges a session of a move by what its two tasks have reported. Pure."""
+
+from dataclasses import dataclass
+
+from holdfast.core.records.moves import Move, TransferTask
+from holdfast.core.records.pods import UNCERTAIN
+from holdfast.mesos.messages import TaskState
+from holdfast_executor.contract import transfer
+
+OTHER_END_SECONDS = 3.0
+"""An end that has only lost the other one knows no cause: so long the other one is waited for."""
+
+PROOF_SECONDS = 30.0
+"""How long a finished end waits for the other one, and for the update that has its proof."""
+
+FINAL = (transfer.NO_RSYNC, transfer.TARGET_FULL, transfer.NOT_EMPTY, transfer.CANNOT_COPY)
+"""Another session with the same two agents would fail in the same way."""
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """Why a session has failed. `of_target`: another target may do. `final`: this one will not."""
+
+    text: str
+    code: str = ""
+    of_target: bool = False
+    final: bool = False
+
+
+def failure_of(move: Move, subscribed: float, now: float) -> Failure | None:
+    """Return why the session has failed; None while it goes on, or may have succeeded."""
+    assert move.session is not None
+    receiver, sender = move.session.receiver, move.session.sender
+    if receiver.state in UNCERTAIN or receiver.state is TaskState.GONE_BY_OPERATOR:
+        return Failure(f"agent {move.target_host} is unreachable", of_target=True, final=True)
+    failed = [t for t in move.tasks if not t.live and t.state is not TaskState.FINISHED]
+    if failed:
+        telling = [task for task in failed if task.fault not in ("", transfer.CONNECTION)]
+        waited = now - min(task.since for task in failed) >= OTHER_END_SECONDS
+        if telling or waited or not any(task.live for task in move.tasks):
+            first = min(telling or failed, key=lambda task: task.fault == transfer.CONNECTION)
+            return _failure(move, first, first is receiver)
+        return None
+    finished = [task for task in move.tasks if task.state is TaskState.FINISHED]
+    if sender is not None and sender.digest and receiver.digest not in ("", sender.digest):
+        return Failure("the two agents have found different checksums", transfer.DIFFERENT)
+    if finished and now - max(subscribed, *(task.since for task in finished)) >= PROOF_SECONDS:
+        return Failure("the proof that the copy is equal has not arrived")
+    return None
+
+
+def _failure(move: Move, task: TransferTask, receives: bool) -> Failure:
+    host = move.target_host if receives else move.source_host
+    why = task.message or f"its task is {task.state}"
+    of_target = task.fault in (transfer.TARGET_FULL, transfer.NOT_EMPTY) or (
+        receives and task.fault == transfer.NO_RSYNC
+    )
+    return Failure(f"on {host}: {why}", task.fault, of_target, task.fault in FINAL)

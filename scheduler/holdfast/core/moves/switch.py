@@ -1,0 +1,83 @@
+"""Decides whether a copy may replace its source, and makes the records of either outcome."""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from holdfast.core.instances.replace import origin_of
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import Move, MovePhase
+from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
+from holdfast.service.instance_names import task_id
+
+
+def is_proven(move: Move, pod: Pod) -> bool:
+    """Return whether the target has exactly what the instance has written on its source.
+
+    The sender's executor starts nothing after the last pass has begun. Another one could have.
+    """
+    session = move.session
+    return (
+        move.phase is MovePhase.STOPPED
+        and session is not None
+        and not session.over
+        and session.sender is not None
+        and session.sender.digest != ""
+        and session.sender.digest == session.receiver.digest
+        and session.executor == pod.executor_id
+        and all(task.dead for task in pod.tasks)
+    )
+
+
+def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) -> Retired:
+    """Give the instance the target, and retire its source, in one transaction."""
+    pod, target = ledger.pods[move.pod], move.target
+    assert target is not None
+    moved = Cause(CauseCode.MOVED, f"moved to {target.hostname}")
+    left = Retired(new_id(), replace(pod, replace_at=None), moved, now)
+    switched = move.entering(MovePhase.SWITCHED, now)
+    ledger.put_move(replace(switched, target=None, session=None, message=""))
+    ledger.put_pod(
+        replace(
+            pod,
+            reservation=replace(target.proven(), used=True),
+            tasks=tuple(_carried_over(ledger, pod, task, new_id) for task in pod.tasks),
+            moved=origin_of(pod),
+            restart=None,
+            replace_at=None,
+        )
+    )
+    ledger.put_retired(left)
+    return left
+
+
+def _carried_over(ledger: Ledger, pod: Pod, task: Task, new_id: Callable[[], str]) -> Task:
+    """Return what the instance keeps of an ended task: its goal, but not its container.
+
+    The id stays with the source, whose agent Mesos is asked about. A backup's run knows its task
+    by the id.
+    """
+    kept = replace(task, failures=0, not_before=0.0, mount=None, fenced=(), ip=None)
+    if any(spec.name == task.name and spec.backup for spec in ledger.spec_of(pod).tasks):
+        return kept
+    return replace(kept, id=task_id(ledger.service.name, pod.name, task.name, new_id()))
+
+
+def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) -> str:
+    """Retire the half copy, and have it destroyed if it is known to be one. Return the words."""
+    target = move.target
+    assert target is not None
+    pod_type, index = ledger.instance(move.pod)
+    reason = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not finish")
+    ledger.put_move(replace(move, target=None, disposable=False, sent=False))
+    ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), reason, now))
+    if move.disposable or not target.volumes:
+        for volume in target.volumes:
+            ledger.put_intent(DestroyIntent(volume.id, now))
+        return f"removing the half copy of {move.pod} on {target.hostname}"
+    ids = ", ".join(volume.id for volume in target.volumes)
+    return (
+        f"volume {ids} on {target.hostname} was made for a move of {move.pod}, but may have other"
+        " data than a half copy, so it is kept. Look at it, then type `holdfast volumes destroy"
+        f" {target.volumes[0].id}`"
+    )

@@ -1,0 +1,77 @@
+"""Says what a move reserves on its target, and when a target is of no use any more."""
+
+import math
+from collections.abc import Container
+from dataclasses import replace
+
+from holdfast.core.disruption.cordon import closed
+from holdfast.core.placement.constraints import first_refusal
+from holdfast.core.placement.evaluate import amounts
+from holdfast.core.placement.owner import USUAL_SHARE
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod, Reservation, Volume
+from holdfast.service.model import Operator, PodSpec, VolumeKind, VolumeSpec
+
+SPARE = 1.1
+"""A volume that leaves a whole disk gets at least so many times the size of its files."""
+
+
+def target_spec(ledger: Ledger, pod: Pod, same_host: bool = False) -> PodSpec:
+    """Return the pod as its target is reserved: with room for every volume that it has.
+
+    On its own host the instance has its ports already, and reserves them after the switch.
+    """
+    assert pod.reservation is not None
+    wanted = ledger.service.pod(pod.type)
+    launched = ledger.spec_of(pod)
+    pairs = zip(amounts(wanted, USUAL_SHARE), amounts(launched, USUAL_SHARE), strict=True)
+    spec = wanted if all(new >= old for new, old in pairs) else launched
+    asked = {volume.path: volume for volume in ledger.sized(wanted, pod.name).volumes}
+    return replace(
+        spec,
+        placement=wanted.placement,
+        shared_volumes=tuple(_room(ledger, v, asked.get(v.path)) for v in pod.reservation.volumes),
+        tasks=tuple(
+            replace(task, volumes=(), ports=() if same_host else task.ports) for task in spec.tasks
+        ),
+        resource_sets=tuple(
+            replace(each, volumes=(), ports=() if same_host else each.ports)
+            for each in spec.resource_sets
+        ),
+    )
+
+
+def _room(ledger: Ledger, volume: Volume, asked: VolumeSpec | None) -> VolumeSpec:
+    """Return the volume that svc.yml asks for, but large enough for the data of this one."""
+    least = volume.size_mb
+    if volume.kind is VolumeKind.MOUNT and (use := ledger.used.get(volume.id)) is not None:
+        least = min(least, use.used * SPARE)
+    asked = asked or volume.spec
+    return replace(asked, size_mb=max(asked.size_mb, math.ceil(least)))
+
+
+def unusable(ledger: Ledger, pod: Pod, target: Reservation, away: Container[str]) -> str:
+    """Return why the instance must not go to that host; "" if it may.
+
+    `away` are the ids of the agents that are out of reach, serviced or deactivated.
+    """
+    host = target.hostname
+    if target.agent_id in away:
+        return f"agent {host} is unreachable, deactivated or being serviced"
+    if closed(ledger, host) is not None:
+        return f"{host} is in maintenance"
+    # The target counts as an instance's place meanwhile, which would upset a comparison.
+    rules = ledger.service.pod(pod.type).placement
+    strict = [rule for rule in rules if rule.operator is not Operator.GROUP_BY]
+    refusal = first_refusal(strict, target, ledger.index.peers_of(pod.name, pod.type))
+    return f"the placement rules no longer allow {host} ({refusal})" if refusal else ""
+
+
+def outgrown(source: Reservation, target: Reservation) -> bool:
+    """Return whether the instance has got another or a larger volume since the move began."""
+    room = {volume.path: volume.size_mb for volume in target.volumes}
+    return any(
+        volume.path not in room
+        or (volume.kind is not VolumeKind.MOUNT and volume.size_mb > room[volume.path])
+        for volume in source.volumes
+    )

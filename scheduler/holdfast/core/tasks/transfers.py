@@ -1,0 +1,57 @@
+"""Takes what Mesos says of the tasks that copy volumes into the records of their moves."""
+
+from dataclasses import replace
+
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.moves import Move, TransferTask
+from holdfast.core.records.pods import DEAD
+from holdfast.core.records.unrecorded import runs
+from holdfast.core.tasks.status import LAUNCHED
+from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast_executor.contract.transfer import fault_in, proof_in
+
+LONGEST_MESSAGE = 1000
+
+
+def move_after(move: Move, status: TaskStatus, now: float) -> Move:
+    """Return the move once the status of one of its tasks is known."""
+    assert move.session is not None
+    before = next(task for task in move.tasks if task.id == status.task_id)
+    task = _task_after(before, status, now)
+    target = move.target
+    if target is not None and before is move.session.receiver and task.state in LAUNCHED:
+        target = target.proven()
+    size = move.size
+    if task.digest and (proof := proof_in(task.message)) is not None:
+        size = proof.size
+    return replace(move, session=move.session.with_task(task), target=target, size=size)
+
+
+def _task_after(task: TransferTask, status: TaskStatus, now: float) -> TransferTask:
+    """What comes after death is not believed, except the update that has the words for it."""
+    if task.state in DEAD and (status.state is not task.state or status.uuid is None):
+        return task
+    if task.state is TaskState.RUNNING and status.state in (TaskState.STAGING, TaskState.STARTING):
+        return task  # an answer to an old question
+    if status.state is not task.state:
+        task = replace(task, state=status.state, since=now)
+    if task.live:
+        return task
+    proof = proof_in(status.message) if task.state is TaskState.FINISHED else None
+    fault = fault_in(status.message) if task.state is TaskState.FAILED else None
+    return replace(
+        task,
+        digest=proof.digest if proof else "",
+        fault=fault.code if fault else "",
+        message=(fault.text if fault else status.message)[:LONGEST_MESSAGE],
+    )
+
+
+def note_current(ledger: Ledger, status: TaskStatus) -> None:
+    """Drop the doubt about a move if the status shows that its record is not outdated.
+
+    A switch needs all its tasks to have ended, and their last updates are acknowledged right after.
+    """
+    if runs(status) or status.state is TaskState.UNREACHABLE or status.uuid is not None:
+        for name in [name for name, ids in ledger.doubted.items() if status.task_id in ids]:
+            del ledger.doubted[name]
