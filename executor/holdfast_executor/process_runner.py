@@ -39,8 +39,8 @@ from holdfast_executor.runner import (
 class ProcessRunner:
     """`groups` maps process groups to launch marks and is shared by all tasks.
 
-    `is_alone` returns whether no other task lives: then processes of unknown origin belong to this
-    task.
+    `is_alone` returns whether no other task lives, the sender of a move aside: then processes of
+    unknown origin belong to this task.
     """
 
     def __init__(
@@ -78,14 +78,7 @@ class ProcessRunner:
         failure = None
         killed_before = killed_for_memory()
         try:
-            pid = spawn(
-                shell(command),
-                self._plan.environment,
-                self._plan.sandbox,
-                stdout.write_end,
-                stderr.write_end,
-                self._plan.launch.rlimits,
-            )
+            pid = self._spawn(command, stdout.write_end, stderr.write_end)
         except SpawnError as error:
             failure = str(error)
         finally:
@@ -98,6 +91,10 @@ class ProcessRunner:
         self._groups[pid] = self._plan.mark
         self._reactor.on_exit(pid, lambda status: self._on_exit(status, killed_before, on_exit))
         on_started()
+
+    def _spawn(self, command: str, stdout: int, stderr: int) -> int:
+        plan, limits = self._plan, self._plan.launch.rlimits
+        return spawn(shell(command), plan.environment, plan.sandbox, stdout, stderr, limits)
 
     def _on_exit(self, status: int, killed_before: int, on_exit: Callable[[Exit], None]) -> None:
         self._pid = None

@@ -1,4 +1,4 @@
-"""Reads the progress that the tasks of backups write, and sends it to the scheduler."""
+"""Reads the progress that the tasks of backups and moves write, and sends it to the scheduler."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from holdfast_executor.contract.progress import Progress, encode
 from holdfast_executor.reactor import Reactor
 
 EVERY_SECONDS = 2.0
+STAGE_SECONDS = 0.05
+"""How often the file of a sender is read: the scheduler waits for its next stage."""
 WINDOW_SECONDS = 30.0
 """The rate is that of so many last seconds."""
 
@@ -55,15 +57,15 @@ class ProgressReporter:
         self._reactor, self._sandbox, self._send, self._log = reactor, sandbox, send, log
         self._files: dict[str, tuple[str, int]] = {}
 
-    def follow(self, task_id: str, mark: str) -> None:
-        """Create the file of a task that is about to start."""
+    def follow(self, task_id: str, mark: str, urgent: bool = False) -> None:
+        """Create the file of a task that is about to start. `urgent` sends a new stage at once."""
         path = os.path.join(self._sandbox, progress_file(mark))
         try:
             self._files[task_id] = path, os.open(path, os.O_RDONLY | os.O_CREAT | os.O_EXCL, 0o600)
         except OSError as error:
             self._log(f"task {task_id} shows no progress: {error}")
         else:
-            self._look(task_id, Pace())
+            self._look(task_id, Pace(), STAGE_SECONDS if urgent else EVERY_SECONDS)
 
     def ended(self, task_id: str) -> None:
         """Remove the file of a task, if it has one."""
@@ -73,14 +75,19 @@ class ProgressReporter:
             with suppress(OSError):  # a command of the service has cleaned the sandbox
                 os.unlink(path)
 
-    def _look(self, task_id: str, pace: Pace) -> None:
+    def _look(self, task_id: str, pace: Pace, every: float, sent: str = "", due: float = 0) -> None:
+        """Send the progress if it is `due`, or if the stage is not the one last `sent`."""
         if task_id not in self._files:
             return
+        now = self._reactor.now()
         try:
-            stage, done, total = os.pread(self._files[task_id][1], LONGEST, 0).decode().split()
-            progress = pace.note(stage, int(done), int(total), self._reactor.now())
+            line = os.pread(self._files[task_id][1], LONGEST, 0).decode()
+            stage, done, total, *more = line.split()
+            counts, pause = (int(done), int(total)), float(more[0]) if more else None
         except (OSError, ValueError):  # it has not written yet, or an earlier scheduler sent it
             pass
         else:
-            self._send(encode(task_id, progress))
-        self._reactor.call_later(EVERY_SECONDS, lambda: self._look(task_id, pace))
+            if stage != sent or now >= due:
+                self._send(encode(task_id, pace.note(stage, *counts, now)._replace(pause=pause)))
+                sent, due = stage, now + EVERY_SECONDS
+        self._reactor.call_later(every, lambda: self._look(task_id, pace, every, sent, due))

@@ -13,6 +13,7 @@ from holdfast_executor.output import Sink
 from holdfast_executor.preparation import Failure, StartingTask, Step, TaskPlan
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.safe_files import open_own
+from holdfast_executor.volumes.half_copied import HalfCopied
 from holdfast_executor.volumes.half_restored import HalfRestored
 from holdfast_executor.volumes.locks import VolumeLocks
 from holdfast_executor.volumes.vanished import Vanished
@@ -25,6 +26,7 @@ def preparation_steps(
     return [
         VolumeLocks(reactor, log),
         Vanished(),
+        HalfCopied(),
         HalfRestored(log),
         FetchedFiles(reactor, environment, stderr.write),
         TaskFiles(log),

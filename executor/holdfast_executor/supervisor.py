@@ -7,6 +7,7 @@ from __future__ import annotations
 import os
 import socket
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping
 
 from holdfast_executor import checks, environment, port_users, secret_files, status
@@ -48,6 +49,7 @@ from holdfast_executor.volumes.paths import Volumes, mounts_of, volumes_of
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
+    from holdfast_executor.transfer.runner import TransferRunner
 
 Message = Dict[str, Any]
 
@@ -55,6 +57,10 @@ DEFAULT_KILL_GRACE = 3.0
 """Seconds; the default of Mesos' own executors without a kill policy."""
 SHUTDOWN_MARGIN = 1.0
 """Seconds of the agent's shutdown grace period reserved for SIGKILL and the last updates."""
+SEALED = (
+    "not started: this executor has begun the last pass of a move, and nothing may write to its"
+    " volumes any more"
+)
 
 
 class _Entry:
@@ -92,6 +98,8 @@ class Supervisor:
         self._container_id: Message | None = None
         self._link = AgentLink(reactor, settings, tls, self._updates, self, log)
         self._tasks: dict[str, _Entry] = {}
+        self._senders: dict[str, TransferRunner] = {}
+        self._sealed = False
         self._groups: dict[int, str] = {}
         self._steps = preparation_steps(reactor, own_environment, stderr, log)
         self._reporter = Reporter(reactor, self._groups, self._checks, self._link.send_message)
@@ -207,6 +215,9 @@ class Supervisor:
         if self._stopping:
             self.ended(task_id, "TASK_KILLED", "the executor is shutting down")
             return
+        if self._sealed:
+            self.ended(task_id, "TASK_KILLED", SEALED)
+            return
         try:
             plan = self._plan(task_id, info)
             runner = self._runner(plan, info)
@@ -218,8 +229,17 @@ class Supervisor:
             return
         entry.task = Task(self._reactor, plan, runner, steps=self._steps, owner=self, log=self._log)
         if plan.launch.reports:
-            self._progress.follow(task_id, plan.mark)
+            self._progress.follow(task_id, plan.mark, urgent=task_id in self._senders)
+        self._seal_if_idle()
         entry.task.proceed()
+
+    def _seal_if_idle(self) -> None:
+        """If only the sender of a move is left, start no task any more, and tell the sender."""
+        if self._senders and not self._sealed and self._tasks.keys() == self._senders.keys():
+            self._sealed = True
+            self._log("sealed for the last pass of a move: no further task starts here")
+            for sender in self._senders.values():
+                sender.seal()
 
     def _plan(self, task_id: str, info: Message) -> TaskPlan:
         launch = TaskLaunch.decode(info.get("data", ""))
@@ -262,6 +282,8 @@ class Supervisor:
 
     def _runner(self, plan: TaskPlan, info: Message) -> Runner:
         launch = plan.launch
+        if launch.transfer is not None:
+            return self._transfer(plan, launch.transfer.sends)
         if launch.container is None:
             return self._process(plan)
         if not launch.beside:
@@ -278,11 +300,20 @@ class Supervisor:
         return EnteredContainer(self._reactor, container, entered, process, plan.sandbox)
 
     def _process(self, plan: TaskPlan) -> ProcessRunner:
-        def is_alone() -> bool:
-            return all(other == plan.task_id for other in self._tasks)
-
-        outputs = self._streams(plan.launch.output)
+        outputs, is_alone = self._streams(plan.launch.output), partial(self._is_alone, plan.task_id)
         return ProcessRunner(self._reactor, plan, outputs, groups=self._groups, is_alone=is_alone)
+
+    def _transfer(self, plan: TaskPlan, sends: bool) -> TransferRunner:
+        from holdfast_executor.transfer.runner import TransferRunner
+
+        outputs, is_alone = self._streams(plan.launch.output), partial(self._is_alone, plan.task_id)
+        end = TransferRunner(self._reactor, plan, outputs, groups=self._groups, is_alone=is_alone)
+        if sends:
+            self._senders[plan.task_id] = end
+        return end
+
+    def _is_alone(self, task_id: str) -> bool:
+        return all(other == task_id or other in self._senders for other in self._tasks)
 
     def _container(self, plan: TaskPlan, info: Message) -> ContainerRunner:
         if self._container_id is None:
@@ -371,7 +402,9 @@ class Supervisor:
         self._log(f"task {task_id}: {state}: {message}")
         self._send(task_id, state, message, reason, causes)
         del self._tasks[task_id]
+        self._senders.pop(task_id, None)
         self._progress.ended(task_id)
+        self._seal_if_idle()
         self._exit_when_done()
 
     def _send(

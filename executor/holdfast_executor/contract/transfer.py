@@ -19,7 +19,7 @@ HALF_COPY_MARK = ".holdfast-half-copied"
 # The stages in the sender's progress. `done` and `total` are bytes.
 COPY = "copy"
 READY = "ready"
-"""Further passes make the pause no shorter. The sender goes on with them, and stays in this stage."""
+"""Further passes make the pause no shorter. The sender goes on with them in this stage."""
 LAST_PASS = "last-pass"
 VERIFY = "verify"
 

@@ -10,6 +10,7 @@ import pytest
 from holdfast.core.launch.executor_release import required_by
 from holdfast.service.changes import executor_changed, pod_changed, refusals
 from holdfast.service.model import (
+    BY_MOVE,
     FOR_EXECUTOR,
     FREE,
     ON_CHANGE,
@@ -100,9 +101,9 @@ def launch(executor, task_id, **settings):
 
 
 def test_each_field_of_a_volume_says_what_its_change_does():
-    marks = {mark[ON_CHANGE] for mark in (FREE, RESTARTS, REFUSED)}
+    marks = {mark[ON_CHANGE] for mark in (FREE, RESTARTS, BY_MOVE, REFUSED)}
     silent = [each.name for each in fields(VolumeSpec) if each.metadata.get(ON_CHANGE) not in marks]
-    assert not silent, "give them the metadata FREE, RESTARTS or REFUSED"
+    assert not silent, "give them the metadata FREE, RESTARTS, BY_MOVE or REFUSED"
 
 
 def test_the_executor_knows_each_setting_that_it_is_sent():

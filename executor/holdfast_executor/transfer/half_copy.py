@@ -1,0 +1,57 @@
+"""Sets and removes the mark that keeps every task off an incomplete copy."""
+
+from __future__ import annotations
+
+import os
+from typing import Sequence
+
+from holdfast_executor.contract.transfer import HALF_COPY_MARK, NOT_EMPTY
+from holdfast_executor.transfer import entries, target_files
+from holdfast_executor.transfer.faults import Failed, cannot_read, cannot_store, shown
+from holdfast_executor.transfer.inventory import NOT_DATA
+
+_MARK = b"/" + HALF_COPY_MARK.encode()
+
+
+def require_empty(roots: Sequence[bytes]) -> None:
+    for root in roots:
+        try:
+            names = [name for name in os.listdir(root) if name not in NOT_DATA]
+        except OSError as error:
+            raise cannot_read(root, error) from None
+        if names:
+            raise Failed(
+                NOT_EMPTY,
+                f"the new volume already has files, such as {shown(root + b'/' + min(names))}."
+                " Nothing was changed. Empty that disk, or choose another target",
+            )
+
+
+def mark(root: bytes) -> None:
+    """Set the mark, durably."""
+    try:
+        target_files.open_up(root)
+        os.close(os.open(root + _MARK, os.O_RDONLY | os.O_CREAT | os.O_NOFOLLOW, 0o600))
+        _sync(root)
+    except OSError as error:
+        raise cannot_store(root + _MARK, error) from None
+
+
+def unmark(root: bytes) -> None:
+    """Remove the mark, durably. The folder keeps its attributes."""
+    try:
+        attributes = entries.read_attributes(root, os.lstat(root))
+        target_files.open_up(root)
+        os.unlink(root + _MARK)
+        target_files.settle(root, attributes)
+        _sync(root)
+    except OSError as error:
+        raise cannot_store(root + _MARK, error) from None
+
+
+def _sync(root: bytes) -> None:
+    folder = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(folder)
+    finally:
+        os.close(folder)

@@ -1,0 +1,179 @@
+"""Makes the target's folders equal to the source's listings, in one pass.
+
+rsync only carries the content of regular files. All deletions come before it, and a name that is
+no longer a hard link is deleted too, so writing in place never changes another file.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+import time
+from typing import NamedTuple
+
+from holdfast_executor.transfer import entries, holes, target_files
+from holdfast_executor.transfer.entries import (
+    ATTRIBUTES,
+    CHECKSUM,
+    FIRST_NAME,
+    HOLES,
+    ITSELF,
+    Entry,
+    Listing,
+)
+from holdfast_executor.transfer.faults import cannot_store, connection_lost, shown
+from holdfast_executor.transfer.inventory import Inventory
+from holdfast_executor.transfer.reader import QUIET_MARGIN
+
+BATCH_FILES = 20_000
+BATCH_BYTES = 256 << 20
+"""The receiver reads one batch while rsync copies the next."""
+
+
+class Batch(NamedTuple):
+    """The files for one run of rsync: a packed listing by path, all below one `root`."""
+
+    root: bytes
+    packed: bytes
+    size: int
+
+
+class Repair:
+    """Call `compare` for each folder that differs, copy the `batches`, then call `finish`."""
+
+    def __init__(self, inventory: Inventory) -> None:
+        self._inventory = inventory
+        self._batches: list[Batch] = []
+        self._wanted: Listing = {}
+        self._root, self._size = b"", 0
+        self._links: list[tuple[bytes, bytes]] = []
+        self._folders: list[tuple[bytes, bytes]] = []
+
+    def compare(self, folder: bytes, theirs: Listing) -> None:
+        """Change all in a folder that needs no content, and note the rest."""
+        root = self._root_of(folder)
+        if root != self._root:
+            self._close_batch()
+            self._root = root
+        ours, path = self._inventory.listing(folder), folder
+        self._folders.append((folder, theirs[ITSELF][ATTRIBUTES]))
+        try:
+            target_files.open_up(folder)
+            for name in ours.keys() - theirs.keys():
+                path = folder + b"/" + name
+                target_files.remove(path)
+            for name, entry in theirs.items():
+                own, path = ours.get(name), folder + b"/" + name
+                if b"/" in name or name in (b"", b".."):
+                    raise connection_lost(f"it sent the invalid name {shown(name)}")
+                if name != ITSELF and (own is None or own[1:] != entry[1:]):
+                    self._change(path, own, entry)
+        except OSError as error:
+            raise cannot_store(path, error) from None
+
+    def batches(self) -> list[Batch]:
+        self._close_batch()
+        batches, self._batches = self._batches, []
+        return batches
+
+    def accept(self, batch: Batch) -> None:
+        """Finish the files that rsync has written, and compute their checksums."""
+        arrived = []
+        for path, entry in entries.unpack_listing(batch.packed).items():
+            try:
+                found = os.lstat(path)
+                if stat.S_ISREG(found.st_mode):
+                    if found.st_size > holes.BLOCK or entry[HOLES]:
+                        target_files.shape(path, found, entry[HOLES])
+                    target_files.settle(path, entry[ATTRIBUTES])
+                    arrived.append(path)
+            except FileNotFoundError:  # the instance deleted it before rsync got there
+                continue
+            except OSError as error:
+                raise cannot_store(path, error) from None
+        time.sleep(QUIET_MARGIN)
+        self._inventory.learn(arrived)
+
+    def finish(self) -> None:
+        """Make the hard links, and give the folders their attributes."""
+        try:
+            for path, first in self._links:
+                self._root_of(first.rpartition(b"/")[0])
+                if os.path.lexists(first):  # else the next pass finds what has become of it
+                    os.link(first, path, follow_symlinks=False)
+            for path, attributes in reversed(self._folders):
+                target_files.settle(path, attributes)
+        except OSError as error:
+            raise cannot_store(path, error) from None
+
+    def _change(self, path: bytes, own: Entry | None, entry: Entry) -> None:
+        kind, size = entries.type_and_size(entry)
+        if own is not None and not kind == stat.S_IFREG == entries.type_and_size(own)[0]:
+            target_files.remove(path)
+            own = None
+        if entry[FIRST_NAME]:
+            self._links.append((path, entry[FIRST_NAME]))
+        elif kind == stat.S_IFDIR:
+            os.mkdir(path, 0o700)
+        elif kind != stat.S_IFREG:
+            target_files.create_special(path, entries.attributes_of(entry[ATTRIBUTES]))
+            target_files.settle(path, entry[ATTRIBUTES])
+        elif own is None:
+            if entry[HOLES]:  # rsync then finds the zeros there, and neither sends nor writes them
+                target_files.resize(path, size)
+            self._want(path, entry, size)
+        elif self._needs_content(own, entry):
+            target_files.open_up(path)
+            if entry[HOLES] or size < entries.type_and_size(own)[1]:
+                target_files.resize(path, size)
+            self._want(path, entry, size)
+        elif own[ATTRIBUTES] != entry[ATTRIBUTES]:
+            target_files.settle(path, entry[ATTRIBUTES])
+
+    def _needs_content(self, own: Entry, entry: Entry) -> bool:
+        """Judge by checksums; until both ends have theirs, by size and time."""
+        ours, theirs = (entries.attributes_of(each[ATTRIBUTES]) for each in (own, entry))
+        if ours.size != theirs.size:
+            return True
+        if not (own[CHECKSUM] and entry[CHECKSUM]):
+            return ours.mtime != theirs.mtime
+        other_holes = self._inventory.with_holes and own[HOLES] != entry[HOLES]
+        return other_holes or own[CHECKSUM] != entry[CHECKSUM]
+
+    def _want(self, path: bytes, entry: Entry, size: int) -> None:
+        self._wanted[path] = entry
+        self._size += size
+        if len(self._wanted) >= BATCH_FILES or self._size >= BATCH_BYTES:
+            self._close_batch()
+
+    def _close_batch(self) -> None:
+        if self._wanted:
+            self._batches.append(Batch(self._root, entries.pack_listing(self._wanted), self._size))
+            self._wanted, self._size = {}, 0
+
+    def _root_of(self, folder: bytes) -> bytes:
+        """Return the top folder above a folder. No link may lead out of it."""
+        for root in self._inventory.roots:
+            below = (folder + b"/").startswith(root + b"/")
+            if below and os.path.realpath(folder) == os.path.realpath(root) + folder[len(root) :]:
+                return root
+        raise connection_lost(f"it named {shown(folder)}, which is not a folder of a volume")
+
+
+def first_difference(folder: bytes, ours: Listing, theirs: Listing, with_holes: bool) -> str:
+    """Name a file that differs, and in what."""
+    for name in sorted(ours.keys() | theirs.keys()):
+        path = shown(folder if name == ITSELF else folder + b"/" + name)
+        if name not in ours or name not in theirs:
+            return f"{path} is only on the {'target' if name in ours else 'source'}"
+        own, entry = ours[name], theirs[name]
+        what = (
+            ("hard links" if own[FIRST_NAME] != entry[FIRST_NAME] else "")
+            or ("content" if own[CHECKSUM] != entry[CHECKSUM] else "")
+            or target_files.unequal(own[ATTRIBUTES], entry[ATTRIBUTES])
+            or ("size" if own[ATTRIBUTES] != entry[ATTRIBUTES] else "")
+            or ("holes" if with_holes and own[HOLES] != entry[HOLES] else "")
+        )
+        if what:
+            return f"{path} differs in its {what}"
+    return f"{shown(folder)} differs"

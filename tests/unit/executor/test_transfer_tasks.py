@@ -1,0 +1,123 @@
+"""Real executors run the ends of a move: sealing, strays, half copies."""
+
+import os
+
+import pytest
+
+from holdfast_executor.contract import ARCHIVE_NAME, progress
+from holdfast_executor.contract import transfer as contract
+from holdfast_executor.contract.confidential import Secret
+from holdfast_executor.contract.launch import Hook, TaskLaunch
+from holdfast_executor.contract.transfer import HALF_COPY_MARK, Transfer, fault_in, proof_in
+from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually, own_port
+from tests.unit.executor.movers import facts, key_pair
+from tests.unit.executor.test_volume_locks import RESOURCES
+
+STRAY = "(env -i setsid sh -c 'echo $$ >stray; while :; do echo x >>data/log; sleep 0.01; done' &)"
+SERVER = f"{STRAY}; exec sleep 600"
+
+
+@pytest.fixture
+def source(agent, start_executor):
+    agent.resources = RESOURCES
+    started = start_executor(lambda sandbox: (sandbox / "data").mkdir())
+    (started.sandbox / "data/rows").write_text("rows")
+    return started
+
+
+@pytest.fixture
+def target(archive, tmp_path):
+    agent = FakeAgent()
+    agent.resources = RESOURCES
+    (tmp_path / "target/data").mkdir(parents=True)
+    started = RunningExecutor(agent, archive, tmp_path / "target")
+    yield started
+    started.close()
+    agent.stop()
+
+
+@pytest.fixture
+def launches():
+    """The launches of a sender and its receiver."""
+    port = own_port()
+    return [
+        TaskLaunch(
+            "",
+            {},
+            output="move",
+            reports=True,
+            secrets=(Secret("keys", contract.ENV_KEYS, content=keys.encode()),),
+            transfer=Transfer("session", sends, "127.0.0.1", port, ("data",)),
+        )
+        for sends, keys in zip((True, False), key_pair(), strict=True)
+    ]
+
+
+def reports(agent):
+    return [found[1] for found in map(progress.decode, agent.messages) if found]
+
+
+def start_server(source):
+    source.launch(SERVER, "server")
+    return int(eventually(lambda: source.read("stray"), "the daemon runs"))
+
+
+def assert_proven(source, target):
+    ends = (source.agent, "sender"), (target.agent, "receiver")
+    proofs = [proof_in(agent.status("TASK_FINISHED", task)["message"]) for agent, task in ends]
+    assert proofs[0] == proofs[1] is not None
+    assert facts(target.sandbox / "data") == facts(source.sandbox / "data")
+    assert source.wait() == target.wait() == 0
+
+
+def test_a_sender_joins_the_server_and_finishes_when_nothing_writes(source, target, launches):
+    stray = start_server(source)
+    (source.sandbox / ARCHIVE_NAME).unlink()
+    target.launch(launches[1], "receiver")
+    source.launch(launches[0], "sender")
+    eventually(lambda: any(each.stage == contract.READY for each in reports(source.agent)), "ready")
+    assert all(each.pause for each in reports(source.agent))
+    source.agent.kill("server")
+    assert_proven(source, target)
+    assert not os.path.exists(f"/proc/{stray}")
+
+
+def test_a_sender_that_is_alone_seals_its_executor_at_once(source, target, launches):
+    source.launch(launches[0], "sender")
+    source.launch("touch ran", "server")
+    assert "last pass of a move" in source.agent.status("TASK_KILLED", "server")["message"]
+    (target.sandbox / "data" / HALF_COPY_MARK).touch()
+    target.launch(launches[1], "receiver")
+    assert_proven(source, target)
+    assert not (source.sandbox / "ran").exists()
+
+
+def test_the_end_of_a_sender_leaves_the_instance_alone(source, launches):
+    stray = start_server(source)
+    source.launch(launches[0], "sender")
+    eventually(lambda: reports(source.agent), "the sender reports")
+    source.agent.kill("sender")
+    source.agent.status("TASK_KILLED", "sender")
+    source.launch(TaskLaunch("true", {}, hook=Hook("move", "touch hooked", 20)), "later")
+    source.agent.status("TASK_FINISHED", "later")
+    assert (source.sandbox / "hooked").exists()
+    assert os.path.exists(f"/proc/{stray}")
+    assert source.agent.states("server") == ["TASK_RUNNING"]
+    source.agent.kill("server")
+    assert source.wait() == 0
+    assert not os.path.exists(f"/proc/{stray}")
+
+
+def test_a_fault_reaches_the_scheduler_whole(source, launches):
+    (source.sandbox / "data" / ("a error\n" * 30)).touch()
+    source.launch(launches[1]._replace(transfer=launches[1].transfer._replace(fresh=True)))
+    code, text = fault_in(source.agent.status("TASK_FAILED")["message"])
+    assert (code, text.endswith("choose another target")) == (contract.NOT_EMPTY, True)
+
+
+@pytest.mark.parametrize("sends", [False, True])
+def test_a_half_copy_is_neither_started_on_nor_sent(source, launches, sends):
+    (source.sandbox / "data" / HALF_COPY_MARK).touch()
+    source.launch(launches[0] if sends else "touch ran")
+    assert "incomplete copy of a move" in source.agent.status("TASK_FAILED")["message"]
+    assert source.agent.states() == ["TASK_FAILED"]
