@@ -11,6 +11,7 @@ from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.load import Record
 from holdfast.rebuild.choices import NO_CHOICES, CannotRebuild, Choices
 from holdfast.rebuild.cluster import Cluster
+from holdfast.rebuild.instances import only_copies
 from holdfast.rebuild.service import FoundService, RebuiltService
 from holdfast.service.hosted import HOSTED, HOSTED_PATH, Hosted, record_path
 from holdfast.service.model import ServiceSpec
@@ -236,6 +237,8 @@ def refuse_volumes_in_use(
             given |= {volume.id: pod.executor_id for volume in volumes}
     for executor in cluster.executors:
         ours = executor.framework_id in ids.all
+        if ours and only_copies(executor, cluster):
+            continue  # its task is killed
         for volume in sorted(executor.volumes if ours else executor.volumes & given.keys()):
             if not ours or given.get(volume) != executor.id:
                 remedy = "Restore a copy of the records (--restore-records), or end that executor"

@@ -11,7 +11,8 @@ from dataclasses import dataclass, replace
 
 from holdfast.core.placement.owner import FRAMEWORK_ID, RESERVATION, RESOURCE_ID
 from holdfast.core.records.half_restored import REPLACES_LABEL, RESTORE_LABEL
-from holdfast.mesos.messages import Resource
+from holdfast.core.records.moves import RECEIVER
+from holdfast.mesos.messages import Resource, TaskState
 from holdfast.rebuild.cluster import SeenAgent, SeenTask
 from holdfast.rebuild.instances import Instance
 
@@ -100,6 +101,18 @@ def holdings_of(instance: Instance) -> list[Holding]:
             loose.append(Holding(_new_id(resource.persistence_id), agent, (resource,), loose=True))
     found = [Holding(id_, agents[at], tuple(parts)) for (at, id_), parts in grouped.items()]
     return sorted(found + loose, key=lambda holding: (holding.agent.hostname, holding.id))
+
+
+def is_half_copy(instance: Instance, holding: Holding) -> bool:
+    """Return whether Mesos shows that a move has copied into the reservation, without success."""
+    if any(holding.id in task.reservations for task in (*instance.tasks, *instance.away)):
+        return False
+    receivers = [
+        task
+        for task in instance.transfers
+        if task.name.endswith(f"-{RECEIVER}") and holding.id in task.reservations
+    ]
+    return bool(receivers) and all(task.state is not TaskState.FINISHED for task in receivers)
 
 
 def _new_id(volume_id: str) -> str:

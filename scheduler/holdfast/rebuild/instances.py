@@ -5,6 +5,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from holdfast.core.placement.owner import FRAMEWORK_ID, POD, RESOURCE_ID, SERVICE, roles
+from holdfast.core.records.moves import MOVE_LABEL, TRANSFER_PREFIX
 from holdfast.mesos.messages import Resource
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild
 from holdfast.rebuild.cluster import Cluster, SeenAgent, SeenExecutor, SeenTask
@@ -22,6 +23,7 @@ class Instance:
     """What Mesos has under the name of one pod instance.
 
     `tasks` are those on agents in reach, ended ones first; `away` those on unreachable agents.
+    `transfers` are the tasks that copy its volumes for a move, or have.
     """
 
     name: str
@@ -29,6 +31,7 @@ class Instance:
     tasks: list[SeenTask] = field(default_factory=list)
     away: list[SeenTask] = field(default_factory=list)
     executors: list[SeenExecutor] = field(default_factory=list)
+    transfers: list[SeenTask] = field(default_factory=list)
 
     def short_name(self, task: SeenTask) -> str:
         """Return the name that the task has in svc.yml."""
@@ -75,11 +78,25 @@ def find_instances(
         (cluster.unreachable, True),
     ):
         for task in tasks:
-            if task.framework_id in ids and task.labels.get(SERVICE) == service.name:
-                name = task.labels.get(POD, "") if CONFIG in task.labels else ""
-                owner = instance(name, f"the task {task.id}", task.framework_id)
-                (owner.away if away else owner.tasks).append(task)
+            if task.framework_id not in ids or task.labels.get(SERVICE) != service.name:
+                continue
+            name = task.labels.get(POD, "") if CONFIG in task.labels else ""
+            moving = "" if name else task.labels.get(MOVE_LABEL, "")
+            owner = instance(name or moving, f"the task {task.id}", task.framework_id)
+            (owner.transfers if moving else owner.away if away else owner.tasks).append(task)
     for each in cluster.executors:
-        if each.framework_id in ids and each.service == service.name:
+        if (
+            each.framework_id in ids
+            and each.service == service.name
+            and not only_copies(each, cluster)
+        ):
             instance(each.name, f"the executor {each.id}", each.framework_id).executors.append(each)
     return dict(sorted(found.items()))
+
+
+def only_copies(executor: SeenExecutor, cluster: Cluster) -> bool:
+    """Return whether the executor was launched for one end of a move alone."""
+    if not executor.name.startswith(TRANSFER_PREFIX):
+        return False
+    own = [task for task in (*cluster.tasks, *cluster.ended) if task.executor_id == executor.id]
+    return bool(own) and all(CONFIG not in task.labels for task in own)

@@ -10,6 +10,7 @@ from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.instances.replace import REPLACE, from_backup
 from holdfast.core.placement.owner import role_for
 from holdfast.core.plans.derive import DEPLOY
+from holdfast.core.records.causes import HALF_COPY
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
@@ -18,7 +19,7 @@ from holdfast.core.records.step_status import planned_tasks
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.configs import Definition, add_configs, definition_of
-from holdfast.rebuild.holdings import Holding, holdings_of, left_behind
+from holdfast.rebuild.holdings import Holding, holdings_of, is_half_copy, left_behind
 from holdfast.rebuild.instances import Instance, find_instances
 from holdfast.rebuild.pod import Launches, last_launches, pod_record, retired_record, unconfirmed
 from holdfast.rebuild.present import Evidence, what_to_add
@@ -116,9 +117,13 @@ class FoundService:
                 joining[name] = None if fills else BackupSource(source.backup, "")
         return joining
 
+    def _candidates(self, name: str) -> list[Holding]:
+        """Return the reservations that the instance could continue with."""
+        return [h for h in self.holdings[name] if not is_half_copy(self.instances[name], h)]
+
     def _choose(self, name: str) -> None:
         service, spec = self._service, self._service.pod(type_of(name))
-        instance, holdings = self.instances[name], self.holdings[name]
+        instance, holdings = self.instances[name], self._candidates(name)
         held = Evidence(instance, spec, holdings, self._cluster, self._choices).present()
         if held is None or (name in self._choices.lost and broke_off(service, instance, held)):
             return
@@ -192,9 +197,9 @@ class FoundService:
             where = f" The agents {', '.join(hosts)} are unreachable." if hosts else ""
             left = "".join(
                 f".\n{name} has left volumes behind, which may be older."
-                f" {what_to_add(name, self.holdings[name], choices)}"
+                f" {what_to_add(name, self._candidates(name), choices)}"
                 for name in missing
-                if self.holdings[name]
+                if self._candidates(name)
             )
             raise CannotRebuild(
                 f"Mesos does not show {', '.join(missing)}.{where} Wait until their agents are"
@@ -247,6 +252,10 @@ class FoundService:
             notes += self._retire(ledger, name, now)
         if away := [task.id for each in self.instances.values() for task in each.away]:
             ledger.give_up(away)  # should they come back, others have taken their place
+        for name, instance in self.instances.items():
+            if copying := [task.id for task in instance.transfers if task.lives]:
+                ledger.give_up(copying)
+                notes.append(f"the move of {name} is cancelled: repeat `holdfast pod move {name}`")
         if differences := list(_differences(ledger, launches)):
             ledger.put_orders(PlanOverrides(DEPLOY, interrupted=True, about=target))
             notes.append(
@@ -270,6 +279,8 @@ class FoundService:
     def _retired(self, name: str, held: Holding, now: float) -> Retired:
         """Return the record of what the instance has left, with what restores tell of it."""
         left = retired_record(self._service, name, held, now)
+        if is_half_copy(self.instances[name], held):
+            return replace(left, reason=HALF_COPY)
         if source := broke_off(self._service, self.instances[name], held):
             return replace(left, former=being_restored(left.former, source))
         if named := sorted(held.names & self._left_for.keys()):

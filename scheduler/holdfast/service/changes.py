@@ -10,6 +10,7 @@ from typing import Any
 from holdfast.inputs.problems import Problem
 from holdfast.service.admission.rules import forbidden_changes
 from holdfast.service.model import (
+    BY_MOVE,
     FREE,
     REFUSED,
     HooksSpec,
@@ -94,9 +95,9 @@ def pod_changed(old: PodSpec, new: PodSpec) -> bool:
 
     Not for `count`, placement and the like, which matter for new instances or for how updates
     proceed; not for hooks, which run in new instances only; not for resource sets that no task
-    uses; not for the FREE fields of volumes; not for `fenced`.
+    uses; not for the FREE and BY_MOVE fields of volumes; not for `fenced`.
     """
-    return running_part(old) != running_part(_as_large(old, new))
+    return running_part(old) != running_part(_as_kept(old, new))
 
 
 def executor_changed(old: PodSpec, new: PodSpec) -> bool:
@@ -105,22 +106,25 @@ def executor_changed(old: PodSpec, new: PodSpec) -> bool:
     The pod's container gets its volumes, files and resources once, when it starts. An image can
     change: each task has its own container with it.
     """
-    return _container_part(old) != _container_part(_as_large(old, new))
+    return _container_part(old) != _container_part(_as_kept(old, new))
 
 
-def _as_large(old: PodSpec, new: PodSpec) -> PodSpec:
-    """Return `new` with the sizes that running instances of `old` get: no volume becomes smaller,
-    and a whole disk has the size that it has.
+def _as_kept(old: PodSpec, new: PodSpec) -> PodSpec:
+    """Return `new` with the volumes that running instances of `old` get: each stays on its disk,
+    none becomes smaller, and a whole disk has the size that it has.
     """
-    sizes = {volume.path: volume.size_mb for volume in old.volumes}
+    before = {volume.path: volume for volume in old.volumes}
 
-    def size(volume: VolumeSpec) -> int:
-        had = sizes.get(volume.path, volume.size_mb)
-        return had if volume.kind is VolumeKind.MOUNT else max(had, volume.size_mb)
+    def kept(volume: VolumeSpec) -> VolumeSpec:
+        had = before.get(volume.path, volume)
+        whole = VolumeKind.MOUNT in (had.kind, volume.kind)
+        size = had.size_mb if whole else max(had.size_mb, volume.size_mb)
+        marked = (*had.marked(BY_MOVE), *volume.marked(BY_MOVE))
+        return replace(volume, size_mb=size, **{e.name: getattr(had, e.name) for e in marked})
 
-    if all(volume.size_mb == size(volume) for volume in new.volumes):
+    if all(volume == before.get(volume.path, volume) for volume in new.volumes):
         return new
-    return new.with_volumes(lambda volume: replace(volume, size_mb=size(volume)))
+    return new.with_volumes(kept)
 
 
 def _container_part(pod: PodSpec) -> tuple[object, ...]:

@@ -16,7 +16,7 @@ START = "start"
 DECOMMISSION = "decommission"
 REFUSED = "refused"
 
-LARGER_DISK = "stays on its disk; `holdfast pod replace` moves an instance to a larger one"
+OTHER_DISK = "stays on its disk; `holdfast pod move` takes an instance to the new one with its data"
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +68,7 @@ def _change(old: PodSpec, new: PodSpec) -> tuple[str, str]:
         pod_changed(old, new) if task.backup else task_changed(old, new, task.name)
         for task in new.tasks
     ):
-        return NOTHING, LARGER_DISK if _has_small_disk(old, new) else ""
+        return NOTHING, OTHER_DISK if _needs_other_disk(old, new) else ""
     changed = ", ".join(_changes(old, new))
     if _size(old) != _size(new):
         return RESIZE, f"stopped, resized on its agent, started with its data: {changed}"
@@ -77,12 +77,14 @@ def _change(old: PodSpec, new: PodSpec) -> tuple[str, str]:
     return RESTART, f"its tasks restart on its agent with its data: {changed}"
 
 
-def _has_small_disk(old: PodSpec, new: PodSpec) -> bool:
-    """Return True if `new` asks for a larger whole disk, which `old` need not have."""
-    sizes = {volume.path: volume.size_mb for volume in old.volumes}
+def _needs_other_disk(old: PodSpec, new: PodSpec) -> bool:
+    """Return True if `new` asks for another kind of disk, or for a larger whole disk."""
+    before = {volume.path: volume for volume in old.volumes}
+    pairs = ((before.get(volume.path, volume), volume) for volume in new.volumes)
     return any(
-        volume.kind is VolumeKind.MOUNT and volume.size_mb > sizes.get(volume.path, volume.size_mb)
-        for volume in new.volumes
+        (had.kind, had.profiles) != (volume.kind, volume.profiles)
+        or (volume.kind is VolumeKind.MOUNT and volume.size_mb > had.size_mb)
+        for had, volume in pairs
     )
 
 

@@ -91,6 +91,7 @@ class Agent:
     def offer(self, id_: str, free_cpus: float) -> Offer:
         holders = [*(t.info for t in self.tasks.values()), *self.executors().values()]
         used = [resource for holder in holders for resource in holder["resources"]]
+        used = [resource for resource in used if "reservations" in resource]
         amounts: Counter[tuple[str, str]] = Counter()
         ports: set[int] = set()
         for resource in used:

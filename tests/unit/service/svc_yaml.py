@@ -169,7 +169,9 @@ def _pod(pod: PodSpec) -> Yaml:
         "shm-size": pod.shm_size_mb,
         "hooks": {
             name: {"cmd": hook.cmd, "timeout": hook.timeout}
-            for name, hook in (("create", pod.hooks.create), ("replace", pod.hooks.replace))
+            for name, hook in zip(
+                ("create", "replace", "move"), pod.hooks.by_name.values(), strict=True
+            )
             if hook
         },
         "tasks": {task.name: _task(pod, task) for task in pod.tasks if task.backup is None},

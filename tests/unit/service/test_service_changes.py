@@ -213,9 +213,9 @@ def test_allowed_in_the_service() -> None:
         ),
         (with_task(volumes=()), "pods.node.tasks.server.volumes", "from data 100 MB to none"),
         (
-            with_task(volumes=(VolumeSpec("data", 100, VolumeKind.MOUNT, ("fast",)),)),
+            with_task(volumes=(VolumeSpec("rows", 100),)),
             "pods.node.tasks.server.volumes",
-            "from data 100 MB to data 100 MB MOUNT (fast): the data",
+            "from data 100 MB to none: the data",
         ),
     ],
 )
@@ -224,6 +224,23 @@ def test_refused(new: ServiceSpec, path: str, message: str) -> None:
     assert problem.path == path
     assert message in problem.message
     assert problem.message.endswith(KEEP)
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        VolumeSpec("data", 5000, VolumeKind.MOUNT),
+        VolumeSpec("data", 100, VolumeKind.MOUNT, ("fast",)),
+        VolumeSpec("data", 100, VolumeKind.PATH),
+    ],
+    ids=str,
+)
+def test_another_kind_of_disk_is_accepted_and_restarts_nothing(other: VolumeSpec) -> None:
+    new = with_task(volumes=(other,))
+    for before, after in ((SERVICE, new), (new, SERVICE)):
+        assert refusals(before, after) == ()
+        assert not pod_changed(before.pods[0], after.pods[0])
+        assert not executor_changed(before.pods[0], after.pods[0])
 
 
 def test_refused_together() -> None:

@@ -247,7 +247,7 @@ def pods(draw: st.DrawFn, type_: str, number: int) -> PodSpec:
         placement=tuple(draw(st.lists(CONSTRAINT, max_size=2))),
         uris=tuple(draw(st.lists(LETTERS.map("http://x/{}.tgz".format), max_size=2))),
         rlimits=draw(RLIMITS),
-        hooks=HooksSpec(draw(HOOK), draw(HOOK)),
+        hooks=HooksSpec(draw(HOOK), draw(HOOK), draw(HOOK)),
         allow_decommission=draw(st.booleans()),
         max_unavailable=draw(st.integers(1, 3)),
         min_serving_copies=draw(st.none() | st.integers(0, 3)),

@@ -12,7 +12,14 @@ from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Json, Placement
 from holdfast.core.placement.pool import AgentPool, Free
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.moves import MOVE_LABEL, Move, TransferTask
+from holdfast.core.records.moves import (
+    MOVE_LABEL,
+    RECEIVER,
+    SENDER,
+    TRANSFER_PREFIX,
+    Move,
+    TransferTask,
+)
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
@@ -21,7 +28,6 @@ from holdfast.service.model import ANY_ROLE
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.transfer import Transfer
 
-RECEIVER, SENDER = "receiver", "sender"
 OUTPUT = "move"
 """The ends write to `move.stdout` and `move.stderr` in their sandboxes."""
 
@@ -48,7 +54,9 @@ class TransferLaunches:
 
     def task_id(self, pod: Pod, end: str) -> str:
         """Return a new id. It does not begin like those of the instance's own tasks."""
-        return task_id(self._ledger.service.name, f"move.{pod.name}", end, self._new_id())
+        return task_id(
+            self._ledger.service.name, f"{TRANSFER_PREFIX}{pod.name}", end, self._new_id()
+        )
 
     def extra(
         self, pool: AgentPool, held: Reservation, port: bool, beside: bool = False
@@ -106,7 +114,7 @@ class TransferLaunches:
             needs[resource["name"]] = round(needs[resource["name"]] - taken, 3)
             of_executor += [operations.portion(resource, taken)] if taken else []
             rest += [operations.portion(resource, amount - taken)] if amount > taken else []
-        name = f"move.{pod.name}"
+        name = f"{TRANSFER_PREFIX}{pod.name}"
         info = bare_executor_info(
             ledger.service,
             name,
@@ -144,7 +152,7 @@ class TransferLaunches:
         labels = {"service": self._ledger.service.name, MOVE_LABEL: pod.name}
         launch = TaskLaunch("", {}, output=OUTPUT, reports=True, transfer=transfer)
         return {
-            "name": f"move.{pod.name}-{SENDER if sends else RECEIVER}",
+            "name": f"{TRANSFER_PREFIX}{pod.name}-{SENDER if sends else RECEIVER}",
             "task_id": {"value": task.id},
             "agent_id": {"value": task.agent_id},
             "resources": [*reserved, *extra.resources],

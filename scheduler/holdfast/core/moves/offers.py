@@ -18,7 +18,7 @@ from holdfast.core.placement.evaluate import has_volumes, place, resume
 from holdfast.core.placement.owner import Owner, role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.moves import Move, MovePhase, Session, TransferTask
+from holdfast.core.records.moves import RECEIVER, SENDER, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.mesos import operations
@@ -192,7 +192,7 @@ class MoveOffers:
     def _receive(
         self, move: Move, pod: Pod, found: Placement, extra: launch.Extra, now: float
     ) -> Launched:
-        id_ = self._launches.task_id(pod, launch.RECEIVER)
+        id_ = self._launches.task_id(pod, RECEIVER)
         receiver = TransferTask(id_, found.reservation.agent_id, TaskState.STAGING, now)
         session = Session(self._new_id(), extra.port, receiver)
         move = replace(move, target=found.reservation, session=session)
@@ -224,7 +224,7 @@ class MoveOffers:
         if isinstance(extra, Refusal):
             want.refusals[move.source_host] = str(extra)
             return None
-        id_ = self._launches.task_id(pod, launch.SENDER)
+        id_ = self._launches.task_id(pod, SENDER)
         sender = TransferTask(id_, pool.agent_id, TaskState.STAGING, now)
         session = replace(move.session, sender=sender, executor=pod.executor_id)
         move = replace(move, session=session, sent=True)

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core.instances.replace import origin_of
-from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.causes import HALF_COPY, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
@@ -68,9 +68,8 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     target = move.target
     assert target is not None
     pod_type, index = ledger.instance(move.pod)
-    reason = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not finish")
     ledger.put_move(replace(move, target=None, disposable=False, sent=False))
-    ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), reason, now))
+    ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), HALF_COPY, now))
     if move.disposable or not target.volumes:
         for volume in target.volumes:
             ledger.put_intent(DestroyIntent(volume.id, now))

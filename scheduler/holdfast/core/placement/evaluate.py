@@ -155,9 +155,9 @@ def grow(
 def _growing(pod: PodSpec, volumes: Iterable[Volume]) -> Iterator[tuple[Volume, float]]:
     """Yield the volumes that are smaller than asked for, and how much they lack (MB).
 
-    A whole disk (MOUNT) has the size that it has.
+    A whole disk (MOUNT) has the size that it has, and only a move gets one.
     """
-    sizes = {volume.path: volume.size_mb for volume in pod.volumes}
+    sizes = {v.path: v.size_mb for v in pod.volumes if v.kind is not VolumeKind.MOUNT}
     for volume in volumes:
         lack = round(sizes.get(volume.path, 0) - volume.size_mb, 3)
         if lack > 0 and volume.kind is not VolumeKind.MOUNT:

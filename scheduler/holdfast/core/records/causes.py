@@ -98,6 +98,9 @@ BACK_AS_ANOTHER = Cause(
 )
 """The message of a task whose agent offers the volumes under another id."""
 
+HALF_COPY = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not finish")
+"""Why the target of a move is retired."""
+
 
 def reported(text: str) -> Cause:
     """Return a message from which nothing follows."""

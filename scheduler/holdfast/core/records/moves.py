@@ -20,6 +20,9 @@ EVACUATIONS = "evacuations/"
 MOVE_LABEL = "move"
 """The label of a task that copies, with the name of the instance. Such a task has no `pod`."""
 
+TRANSFER_PREFIX, RECEIVER, SENDER = "move.", "receiver", "sender"
+"""Those tasks are named like `move.db-0-sender`, and executors of their own `move.db-0`."""
+
 DEFAULT_MAX_PAUSE = 300.0
 """Seconds from the stop of an instance until it starts on its source again, unless it has moved."""
 

@@ -35,11 +35,12 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> tuple[str, str]:
         raise Conflict(
             f"{target} {what}: name one of {', '.join(volumes)} with --path. Nothing was changed",
         )
-    if volumes[path].kind is VolumeKind.MOUNT:
+    kinds = {volume.kind for volume in held_by(ledger, target, path).values()}
+    if VolumeKind.MOUNT in {volumes[path].kind, *kinds}:
         raise Conflict(
             f"volume {path} of {target} is a whole disk, whose size cannot change. Nothing was"
             " changed. To move to larger disks, set a larger `size` in svc.yml, update, and type"
-            " `holdfast pod replace` for one instance after the other: the service copies its data",
+            " `holdfast pod move` for each instance: its data is copied",
         )
     return target, path
 

@@ -13,7 +13,7 @@ from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.volumes.grow import have_grown
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import GrowthRule
+from holdfast.service.model import GrowthRule, VolumeKind
 
 LOOK_SECONDS = 5.0
 """How often it is looked for what is due."""
@@ -65,7 +65,7 @@ class GrowthRules:
             pod = self._ledger.pods.get(name)
             for volume in pod.reservation.volumes if pod and pod.reservation else ():
                 rule = self._rules.get((type_of(name), volume.path))
-                if pod is None or rule is None or pod.restart:
+                if pod is None or rule is None or pod.restart or volume.kind is VolumeKind.MOUNT:
                     continue
                 use = self._ledger.used.get(volume.id)
                 used = use.used if use else _told_full(pod, volume)

@@ -67,6 +67,8 @@ FREE: Final = {ON_CHANGE: "free"}
 """Marks a field of a volume that can change while its instances keep running."""
 RESTARTS: Final = {ON_CHANGE: "restarts"}
 """Marks one whose change restarts the instances, with a new executor and the same data."""
+BY_MOVE: Final = {ON_CHANGE: "by move"}
+"""Marks one that running instances keep as it is, until they are moved or replaced."""
 REFUSED: Final = {ON_CHANGE: "refused"}
 """Marks one whose change would need another volume, and so lose the data."""
 FOR_EXECUTOR: Final = {"for_executor": "yes"}
@@ -83,8 +85,8 @@ class VolumeSpec:
 
     path: str = field(metadata=REFUSED)
     size_mb: int = field(metadata=RESTARTS)
-    kind: VolumeKind = field(default=VolumeKind.ROOT, metadata=REFUSED)
-    profiles: tuple[str, ...] = field(default=(), metadata=REFUSED)
+    kind: VolumeKind = field(default=VolumeKind.ROOT, metadata=BY_MOVE)
+    profiles: tuple[str, ...] = field(default=(), metadata=BY_MOVE)
     grow: GrowthRule | None = field(default=None, metadata=FREE)
 
     def marked(self, mark: Mapping[str, str]) -> list[Field[Any]]:

@@ -197,4 +197,4 @@ def test_of_several_volumes_one_must_be_named() -> None:
 def test_a_whole_disk_cannot_grow() -> None:
     world = World(with_volumes(VolumeSpec("data", 100, VolumeKind.MOUNT)))
     assert grow(world, "db", 200) == 409
-    assert "holdfast pod replace" in world.answer
+    assert "holdfast pod move" in world.answer

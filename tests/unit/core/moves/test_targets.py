@@ -1,0 +1,128 @@
+"""What a move reserves, and what the instance is told at its new place."""
+
+from dataclasses import replace
+
+import pytest
+
+from holdfast.core.events import Verb
+from holdfast.core.moves.target import target_spec
+from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.moves import MovePhase
+from holdfast.core.records.plan import Status
+from holdfast.releases import REQUIRES
+from holdfast.service.model import AfterReplaceSpec, HookSpec, HooksSpec, VolumeKind, VolumeSpec
+from tests.commands import command_for
+from tests.unit.core.made_up_offers import service
+from tests.unit.core.moves.copying import copying, finish, move_of, moved
+from tests.unit.core.world import World
+
+
+def with_pod(spec, **changes):
+    return replace(spec, pods=(replace(spec.pods[0], **changes),))
+
+
+def with_volume(spec, volume):
+    return replace(spec, pods=(spec.pods[0].with_volumes(lambda _: volume),))
+
+
+def deployed(spec, agents=3):
+    world = World(spec, agents)
+    world.until(lambda: world.status() is Status.COMPLETE)
+    return world.settle()
+
+
+def test_the_instance_keeps_its_ports_and_its_source_is_retired():
+    world = deployed(service(1))
+    before = world.pod("db-0").reservation
+    moved(world)
+    after = world.pod("db-0").reservation
+    assert (after.hostname != before.hostname, after.ports) == (True, before.ports)
+    (left,) = world.core.ledger.retired.values()
+    assert (left.reason.code, left.reservation.volumes) == (CauseCode.MOVED, before.volumes)
+    assert not world.core.ledger.intents
+    assert world.running() == {"db-0-node"}
+
+
+def test_the_hook_runs_once_the_address_has_changed_also_on_the_way_back():
+    hooks = HooksSpec(replace=HookSpec("join", 5), move=HookSpec("tell", 5))
+    world = deployed(with_pod(service(1), hooks=hooks))
+    first = world.pod("db-0").reservation
+    moved(world)
+    second = world.pod("db-0").reservation
+    assert world.launch_of("db-0-node").hook.name == "move"
+    assert world.environment("db-0-node")["MOVED_FROM_IP"] == first.ip
+
+    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    world.settle()
+    assert world.launch_of("db-0-node").hook is None
+    assert "MOVED_FROM_IP" not in world.environment("db-0-node")
+
+    world.step(command_for(Verb.VOLUMES_RESTORE, first.volumes[0].id, id="back"))
+    world.until(lambda: "back" in world.replied)
+    assert f"gives up all that db-0 has written on {second.hostname} since" in str(
+        world.replied["back"].body["message"]
+    )
+    world.settle()
+    assert world.agent_of("db-0-node") is world.agents[first.agent_id]
+    assert world.launch_of("db-0-node").hook.name == "move"
+    assert world.environment("db-0-node")["MOVED_FROM_IP"] == second.ip
+
+
+def test_after_replace_restarts_the_others_when_it_serves_again():
+    world = deployed(with_pod(service(2), after_replace=(AfterReplaceSpec("db"),)))
+    other = world.pod("db-1").tasks[0].id
+    copying(world)
+    finish(world)
+    assert move_of(world).phase is MovePhase.SWITCHED
+    assert world.pod("db-1").restart is None
+    world.settle(rounds=30)
+    assert world.pod("db-1").tasks[0].id != other
+    assert world.running() == {"db-0-node", "db-1-node"}
+
+
+def test_the_target_has_the_size_that_found_no_room():
+    world = deployed(service(1))
+    world.agent_of("db-0-node").free_disk = 0
+    assert world.order(Verb.VOLUMES_GROW, "db-0", size=500) == 200
+    world.settle()
+    assert world.volumes("db-0")[0].size_mb == 100
+    moved(world)
+    assert world.volumes("db-0")[0].size_mb == 500
+    assert world.pod("db-0").restart is None
+
+
+@pytest.mark.parametrize(
+    ("asked", "reserved"),
+    [
+        (VolumeSpec("data", 5000, VolumeKind.MOUNT), VolumeSpec("data", 5000, VolumeKind.MOUNT)),
+        (VolumeSpec("data", 10, VolumeKind.PATH), VolumeSpec("data", 100, VolumeKind.PATH)),
+    ],
+    ids=str,
+)
+def test_another_disk_in_svc_yml_changes_nothing_until_a_move(asked, reserved):
+    world = deployed(service(1))
+    before = world.pod("db-0")
+    world.start(with_volume(service(1), asked))
+    world.settle(rounds=30)
+    assert (world.errors, world.status()) == ([], Status.COMPLETE)
+    assert world.pod("db-0").tasks[0].id == before.tasks[0].id
+
+    assert world.order(Verb.POD_RESTART, "db-0") == 200
+    world.settle()
+    assert world.running() == {"db-0-node"}
+    assert world.volumes("db-0") == before.reservation.volumes
+    assert target_spec(world.core.ledger, world.pod("db-0")).volumes == (reserved,)
+
+
+def test_earlier_releases_can_read_the_records_again_when_nothing_of_the_move_is_left():
+    def requiring():
+        return {path.split("/")[0] for path, data in world.records().items() if REQUIRES in data}
+
+    world = deployed(service(1))
+    assert not requiring()
+    source = world.volumes("db-0")[0].id
+    moved(world)
+    assert requiring() == {"moves", "retired"}
+    assert world.order(Verb.VOLUMES_DESTROY, source) == 200
+    world.settle(after=400)
+    assert not requiring()
