@@ -21,6 +21,7 @@ from holdfast_cli.importing import import_
 from holdfast_cli.logs import logs
 from holdfast_cli.maintenance import maintenance
 from holdfast_cli.many import service
+from holdfast_cli.move import move
 from holdfast_cli.notify import notify
 from holdfast_cli.options import connection_of
 from holdfast_cli.orphans import orphans
@@ -137,7 +138,7 @@ for _command in (
     *(backup, restore, run, dns, import_),
 ):
     main.add_command(_command)
-for _command in (pause, resume):
+for _command in (move, pause, resume):
     pod.add_command(_command)
 debug.add_command(debug_pod)
 main.add_command(version)

@@ -4,9 +4,12 @@ from typing import Any
 
 import click
 
-from holdfast_cli import clock, output
+from holdfast.inputs.arguments import Amount
+from holdfast.inputs.units import SECONDS
+from holdfast_cli import clock, evacuate, output, watched
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Failure, NotFound
+from holdfast_cli.move_options import limit_option, max_pause_option, settings
 
 _hosts = click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
 
@@ -27,10 +30,15 @@ def show(api: Connection) -> output.Shown:
 def _show(body: dict[str, Any]) -> None:
     if not any(body.values()):
         click.echo("No host is in maintenance.")
+    evacuations = body.get("evacuations", ())  # schedulers before 0.10.0 have none
     tables: list[tuple[tuple[str, ...], list[tuple[str, ...]]]] = [
         (
             ("host", "state", "pods"),
             [(h["host"], _state(h), ", ".join(h["pods"]) or "-") for h in body["hosts"]],
+        ),
+        (
+            ("host that is emptied", "state", "pods still there"),
+            [(e["host"], _emptied(e), ", ".join(e["pods"]) or "-") for e in evacuations],
         ),
         (
             ("host that Mesos drained", "pods that start when it is reactivated"),
@@ -51,6 +59,20 @@ def _show(body: dict[str, Any]) -> None:
         click.echo("\nNot stopped yet:")
         for why in waiting:
             click.echo(f"  {why}")
+    for each in (each for each in evacuations if each["waits_for"]):
+        click.echo(f"\nDo not switch {each['host']} off yet:")
+        for why in (*each["failed"], *each["waits_for"]):
+            click.echo(f"  {why}")
+        click.echo(
+            f"`holdfast maintenance start {each['host']} --move` waits for it, and repeats moves"
+            " that have failed."
+        )
+
+
+def _emptied(evacuation: dict[str, Any]) -> str:
+    if evacuation["failed"]:
+        return "stuck"
+    return "moving" if evacuation["waits_for"] else "empty"
 
 
 def _why(window: dict[str, Any]) -> str:
@@ -76,8 +98,8 @@ def check(api: Connection, hosts: tuple[str, ...], no_downtime: bool, as_json: b
     """Check whether all these hosts can be taken down together now.
 
     Says when the service would be down, also if no data is lost. Exits with 1 if more instances
-    would be down than max-unavailable allows or a disruption check is refusing, and with 4 if
-    one of them is unknown, or nothing of this service is on any of them.
+    would be down than max-unavailable allows or a disruption check is refusing, or a move needs one
+    of them. Exits with 4 if one of them is unknown, or nothing of this service is on any of them.
     """
     reply = api.get("maintenance", "check", query={"hosts": ",".join(hosts)})
     if no_downtime and "service_down" not in reply.data:
@@ -115,6 +137,8 @@ def _show_check(body: dict[str, Any]) -> None:
         click.echo(f"{lead}: {outage['text']}.")
     hosts = ", ".join(host for host in body["hosts"] if host not in body["unknown"])
     kept = "The pods keep their data there and start again when the agent is back."
+    if not body["pods"] and not body["down"]:
+        kept = "No pod is there."
     if body["safe"] and body.get("service_down"):
         if body.get("unready"):
             click.echo(f"No longer ready: {', '.join(body['unready'])}.")
@@ -181,11 +205,41 @@ def _show_plan(body: dict[str, Any]) -> None:
 @maintenance.command("start")
 @click.argument("host")
 @click.option("--force", is_flag=True, help="Also accept a HOST that Mesos does not know yet.")
+@click.option("--move", is_flag=True, help="Move the pods away with their data, and wait for that.")
+@limit_option
+@max_pause_option
+@click.option(
+    "--timeout",
+    type=Amount(SECONDS),
+    metavar="SECONDS",
+    help="With --move: stop waiting after this time.",
+)
+@output.json_option
 @click.pass_obj
-@output.orders
-def start(api: Connection, host: str, force: bool) -> Reply:
-    """Stop the pods on HOST, within max-unavailable, and start nothing there."""
-    return api.post("maintenance", host, "start", query={"force": "true"} if force else None)
+def start(
+    api: Connection,
+    host: str,
+    force: bool,
+    move: bool,
+    limit: int | None,
+    max_pause: float | None,
+    timeout: float | None,
+    as_json: bool,
+) -> None:
+    """Stop the pods on HOST, within max-unavailable, and start nothing there.
+
+    With --move they go to other agents with their data instead. The command then exits with 0 when
+    HOST may be switched off, with 6 if a move has failed, and with 10 after --timeout. Repeat it to
+    try again.
+    """
+    query = {"force": "true"} if force else {}
+    if move:
+        evacuate.empty(api, host, query | settings(limit, max_pause), timeout, as_json)
+    elif (limit, max_pause, timeout) != (None, None, None):
+        raise click.UsageError("--limit, --max-pause and --timeout are for --move")
+    else:
+        reply = api.post("maintenance", host, "start", query=query or None)
+        watched.show_answer(reply, as_json, watch=False)
 
 
 @maintenance.command("end")
@@ -193,5 +247,8 @@ def start(api: Connection, host: str, force: bool) -> Reply:
 @click.pass_obj
 @output.orders
 def end(api: Connection, host: str) -> Reply:
-    """End the maintenance of HOST: its stopped pods start there again, on their volumes."""
+    """End the maintenance of HOST: its stopped pods start there again, on their volumes.
+
+    After --move, it cancels the moves that have not switched. Pods that have moved stay away.
+    """
     return api.post("maintenance", host, "end")

@@ -34,6 +34,7 @@ _COLOURS = {
     "cyan": (
         *("IN_PROGRESS", "PREPARED", "STARTING", "STARTED", "STAGING", "DEPLOYING", "RECOVERING"),
         *("start", "KILLING", "STOPPING", "stopped", "PAUSING", "PAUSED", "RESUMING"),
+        *("move-target", "moving"),
     ),
     "yellow": (
         *("WAITING", "DELAYED", "UNREACHABLE", "UNPLACED"),

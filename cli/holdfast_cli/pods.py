@@ -75,7 +75,7 @@ def _show_all(body: dict[str, Any]) -> None:
                 ", ".join(_task(instance, task) for task in instance["tasks"]),
                 instance["agent"] or "-",
                 instance["zone"] or "-",
-                causes.in_one_line(instance),
+                "; ".join(filter(None, (causes.in_one_line(instance), instance.get("move")))),
             )
             for instance in instances
         ),
@@ -152,6 +152,8 @@ def _show_one(instance: dict[str, Any]) -> None:
         ],
     )
     causes.show(instance)
+    if "move" in instance:
+        click.echo(f"\n{instance['move']}")
     click.echo()
     output.show_table(
         ("task", "status", "id", "message"),
@@ -276,6 +278,7 @@ def replace_pod(
     """Start POD with EMPTY volumes on any agent where it fits. Its present volumes are kept.
 
     Use it when the agent of POD will not come back. `holdfast volumes restore` undoes it.
+    While its agent runs, `holdfast pod move` takes the data along.
     """
     _check_name("--yes-empty", yes_empty, pod)
     _check_name("--yes-stopped", yes_stopped, pod)
@@ -357,6 +360,8 @@ def _explain_one(explanation: dict[str, Any]) -> None:
     well = "it is well, and failed lately" if cause and cause["over"] else "it waits for nothing"
     click.echo(f"{explanation['name']}: {explanation['reason'] or well}")
     causes.show(explanation)
+    for advice in explanation.get("advice", ()):  # schedulers before 0.10.0 give none
+        click.echo(f"  {advice}")
     if explanation["agents"]:
         output.show_table(("agent", "first failing rule"), sorted(explanation["agents"].items()))
         click.echo()

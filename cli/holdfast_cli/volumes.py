@@ -114,7 +114,13 @@ def destroy_volume(api: Connection, id: str, yes_destroy: str | None, owner: str
     if volume["state"] == "in-use":
         raise Refused(
             f"{volume['pod']} uses volume {id}. Nothing was changed. To release it first, type"
-            f" `holdfast pod replace {volume['pod']}`."
+            f" `holdfast pod move {volume['pod']}`, or `holdfast pod replace {volume['pod']}` to"
+            " start it EMPTY."
+        )
+    if volume["state"] == "move-target":
+        raise Refused(
+            f"Volume {id} is the target of a move of {volume['pod']}. Nothing was changed. To remove"
+            f" it, type `holdfast pod move {volume['pod']} --cancel`."
         )
     refuse_others(id, volume.get("owner"), owner)
     if yes_destroy is None:
@@ -141,11 +147,20 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
     The instance's present volume is retired instead. You can restore it in the same way. Instances
     that left their data together, because a backup was restored to all, return together.
     """
-    if not yes:
-        volume = api.get("volumes", id).data
-        if volume["state"] == "retired" and not volume.get("half_restored"):  # that is refused
-            output.confirm(_what_restoring_means(api, volume), "Give it back?", "--yes")
+    volume = api.get("volumes", id).data
+    is_partial = volume.get("half_restored") or volume.get("half_copy")  # that is refused
+    if not yes and volume["state"] == "retired" and not is_partial:
+        output.confirm(_what_restoring_means(api, volume), "Give it back?", "--yes")
+    elif "gives_up" in volume:
+        output.warn(_lost_writes(volume))
     return api.post("volumes", id, "restore", query={"force": "true"} if force else None)
+
+
+def _lost_writes(volume: dict[str, Any]) -> str:
+    return (
+        f"{volume['gives_up']}. To go back without losing any, type `holdfast pod move"
+        f" {volume['pod']} --to {volume['agent']}` instead."
+    )
 
 
 def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
@@ -166,7 +181,7 @@ def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
             f"\nNewer data is on {kept}. It is kept as a retired volume, which you can restore in"
             " the same way."
         )
-    return text
+    return f"{text}\n{_lost_writes(volume)}" if "gives_up" in volume else text
 
 
 @volumes.command("grow")

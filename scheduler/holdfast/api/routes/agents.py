@@ -16,6 +16,7 @@ from holdfast.api.routes.maintenance import OutageBody, maintenance_body, outage
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.core.disruption.outage import Serving
 from holdfast.core.view import View
+from holdfast.core.work.evacuations import copies_on
 from holdfast.mesos.machines import AgentState, Machine
 
 router = new_router("maintenance")
@@ -53,8 +54,8 @@ class WithoutBody(TypedDict):
 class AgentBody(TypedDict):
     """`state` is `active`, `draining`, `drained`, `deactivated`, `disconnected`, `recovering`,
     `unreachable` or `unknown`. `maintenance` is null, `stopping` or `stopped` (maintenance mode),
-    or `scheduled` or `refused` (the answer to the schedule of Mesos). `room` is null unless the
-    agent is active.
+    `emptying` or `emptied` (by moves), or `scheduled` or `refused` (the answer to the schedule of
+    Mesos). `room` is null unless the agent is active.
     """
 
     host: Annotated[str, Example("10.0.0.7")]
@@ -119,6 +120,9 @@ def agent_bodies(views: Mapping[str, View], machines: Sequence[Machine] | None) 
     for agent in agents.values():
         agent["maintenance"] = maintenance.get(agent["host"])
         agent["without_it"] = _without(serving, on_host[agent["host"]])
+        for service, view in views.items():
+            for _, text in copies_on(view, agent["host"]):
+                agent["without_it"]["text"] += f"; but {told_of(service, text)}"
     return sorted(agents.values(), key=lambda each: (each["zone"] or "", each["host"], each["id"]))
 
 
@@ -184,7 +188,9 @@ def _maintenance(views: Mapping[str, View]) -> dict[str, str]:
     body = maintenance_body(views)
     found = {window["host"]: "scheduled" for window in body["windows"]}
     found |= {window["host"]: "refused" for window in body["windows"] if not window["accepted"]}
-    return found | {h["host"]: "stopping" if h["running"] else "stopped" for h in body["hosts"]}
+    found |= {h["host"]: "stopping" if h["running"] else "stopped" for h in body["hosts"]}
+    emptied = body["evacuations"]
+    return found | {h["host"]: "emptying" if h["waits_for"] else "emptied" for h in emptied}
 
 
 def _without(serving: Mapping[str, Serving], there: Mapping[str, list[str]]) -> WithoutBody:

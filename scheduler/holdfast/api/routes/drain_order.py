@@ -8,6 +8,7 @@ from holdfast.core.disruption.disruption_check import DisruptionAction
 from holdfast.core.disruption.outage import Outage, Serving
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
+from holdfast.core.work.evacuations import needs_of_moves
 from holdfast.service.instance_names import type_of
 
 _KEEP_THE_DATA = (DisruptionAction.MAINTENANCE, DisruptionAction.RESTART)
@@ -67,11 +68,13 @@ def check(view: View, hosts: Sequence[str]) -> Check:
         for name in names
         if name in refused and refused[name].action in _KEEP_THE_DATA
     ]
+    moving = {host: needs_of_moves(view, host) for host in hosts}
+    problems += [text for texts in moving.values() for text in texts]
     return Check(
         pods=tuple(name for name in names if view.upkeep.down.get(name, True)),
         down=tuple(sorted(name for name, serves in view.upkeep.down.items() if not serves)),
         problems=tuple(problems),
-        unknown=tuple(host for host, of_host in there.items() if not of_host),
+        unknown=tuple(h for h in hosts if not (there[h] or moving[h] or h in view.evacuations)),
         outages=tuple(serving_in(view).without(names)),
         unready=tuple(sorted(set(view.upkeep.unready) - set(names))),
     )

@@ -66,14 +66,30 @@ async def misspelt(context: Context, hosts: Sequence[str]) -> dict[str, str]:
 
 
 def reservations(view: View) -> Iterator[Reservation]:
-    """Yield those of the instances, and those that they have left."""
+    """Yield those of the instances, those that they have left, and the targets of moves."""
     yield from (pod.reservation for pod in view.pods.values() if pod.reservation is not None)
     yield from (left.reservation for left in view.retired.values())
+    yield from (move.target for move in view.moves.values() if move.target is not None)
 
 
 def _recorded_hosts(context: Context) -> set[str]:
     known = {held.hostname for view in context.views.values() for held in reservations(view)}
-    return known.union(*(view.upkeep.cordons for view in context.views.values()))
+    return known.union(*({*v.upkeep.cordons, *v.evacuations} for v in context.views.values()))
+
+
+async def need_target(context: Context, host: str) -> None:
+    """Raise HTTPException if the master tells that no active agent has that name."""
+    if not host:
+        raise HTTPException(400, "The target is empty. Is a variable not set? Nothing was changed.")
+    machines, _ = await ask_for_machines(context)
+    if machines is None:
+        return  # the move fails if no such agent makes an offer
+    states = [each.state for each in machines if each.free.hostname == host]
+    if not states:
+        unknown = Unknown("agent", host, {each.free.hostname for each in machines}).detail
+        raise HTTPException(404, f"{unknown} Nothing was changed. `holdfast agents` lists them.")
+    if AgentState.ACTIVE not in states:
+        raise HTTPException(409, f"Agent {host} is {states[0]} in Mesos. Nothing was changed.")
 
 
 async def need_host(context: Context, host: str) -> str:

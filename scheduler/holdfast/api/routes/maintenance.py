@@ -19,6 +19,7 @@ from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.disruption.outage import Outage
 from holdfast.core.view import View
+from holdfast.core.work.evacuations import copies_on, emptying
 from holdfast.service.instance_names import type_of
 
 router = new_router("maintenance")
@@ -26,7 +27,7 @@ router = new_router("maintenance")
 
 class CordonBody(TypedDict):
     """A host in maintenance since `since`; `running` are the pod instances that are not stopped
-    yet. `waiting` says why the stop of some has not begun.
+    yet, or are being copied from or to it. `waiting` says why.
     """
 
     host: Annotated[str, Example("10.0.0.7")]
@@ -54,8 +55,21 @@ class DrainedBody(TypedDict):
     pods: Annotated[list[str], Example(["hello-1"])]
 
 
+class EvacuationBody(TypedDict):
+    """A host that is emptied by moves since `since`. `pods` are still there, and `failed` says why
+    some of them do not move. It is empty when it `waits_for` nothing.
+    """
+
+    host: Annotated[str, Example("10.0.0.6")]
+    since: Annotated[float, Example(1700000000.0)]
+    pods: Annotated[list[str], Example(["hello-2"])]
+    failed: Annotated[list[str], Example([])]
+    waits_for: Annotated[list[str], Example(["hello-2 has not left 10.0.0.6 yet"])]
+
+
 class MaintenanceBody(TypedDict):
     hosts: list[CordonBody]
+    evacuations: list[EvacuationBody]
     windows: list[WindowBody]
     drained: list[DrainedBody]
 
@@ -153,7 +167,7 @@ async def check_maintenance(context: Current, hosts: Hosts = None) -> Response:
     """Check whether these hosts can be taken down together now. Changes nothing."""
     names = host_names(hosts)
     body = check_body(await checked_views(context), names)
-    if why := _why_blind(context):
+    if why := why_blind(context):
         body["safe"] = False
         body["problems"].append(f"it is not known which instances serve ({why}): `holdfast status`")
     if wrong := await misspelt(context, names):
@@ -178,7 +192,7 @@ _COMMAND = commanded(
 )
 
 
-async def _run_in_all(context: Context, command: ev.Command, warning: str = "") -> Response:
+async def run_in_all(context: Context, command: ev.Command, warning: str = "") -> Response:
     """Send the command to every service. It succeeds if one of them carries it out."""
     futures = {name: context.send(command, name) for name in context.views}
     answers = {
@@ -198,13 +212,16 @@ async def _run_in_all(context: Context, command: ev.Command, warning: str = "") 
 async def start_maintenance(context: Current, host: HostName, force: AnyHost = False) -> Response:
     """Stop all pod instances on the host, as `max-unavailable` allows, and start none there."""
     warning = "" if force else await need_host(context, host)
-    return await _run_in_all(context, ev.StartMaintenance(host), warning)
+    return await run_in_all(context, ev.StartMaintenance(host), warning)
 
 
 @router.post("/maintenance/{host}/end", responses=_COMMAND)
 async def end_maintenance(context: Current, host: HostName) -> Response:
-    """Use the host again: its stopped pod instances start there, with their volumes."""
-    return await _run_in_all(context, ev.EndMaintenance(host))
+    """Use the host again: its stopped pod instances start there, with their volumes.
+
+    If it is being emptied, the moves that have not switched are cancelled.
+    """
+    return await run_in_all(context, ev.EndMaintenance(host))
 
 
 def host_names(hosts: str | None) -> list[str]:
@@ -237,6 +254,9 @@ def maintenance_body(views: Mapping[str, View]) -> MaintenanceBody:
             known["since"] = min(known["since"], cordon.at)
             known["pods"] += there
             known["running"] += [pod for pod in there if pod in running]
+            for copied, text in copies_on(view, host):
+                known["running"] = [*dict.fromkeys((*known["running"], told_of(name, copied)))]
+                known["waiting"].append(told_of(name, text))
         for waits, (host, why) in sorted(waiting_for_maintenance(view).items()):
             hosts[host]["waiting"].append(told_of(name, f"{waits}: {why}"))
     windows: list[WindowBody] = [
@@ -253,12 +273,34 @@ def maintenance_body(views: Mapping[str, View]) -> MaintenanceBody:
     ]
     return {
         "hosts": [hosts[host] for host in sorted(hosts)],
+        "evacuations": _evacuations(views),
         "windows": sorted(windows, key=lambda window: window["start"]),
         "drained": [{"host": host, "pods": sorted(drained[host])} for host in sorted(drained)],
     }
 
 
-def _why_blind(context: Context) -> str:
+def _evacuations(views: Mapping[str, View]) -> list[EvacuationBody]:
+    bodies: list[EvacuationBody] = []
+    for host in sorted({host for view in views.values() for host in view.evacuations}):
+        found = [(name, emptying(view, host)) for name, view in views.items()]
+        orders = (view.evacuations[host] for view in views.values() if host in view.evacuations)
+        bodies.append(
+            {
+                "host": host,
+                "since": min(each.at for each in orders),
+                "pods": [told_of(name, pod) for name, its in found for pod in its.there],
+                "failed": [
+                    told_of(name, f"{pod} stays: {why}")
+                    for name, its in found
+                    for pod, why in its.failed.items()
+                ],
+                "waits_for": [told_of(name, text) for name, its in found for text in its.waits],
+            }
+        )
+    return bodies
+
+
+def why_blind(context: Context) -> str:
     """Return the code of a condition under which the records may be out of date; otherwise ""."""
     views = list(context.views.values())
     own = of_scheduler(views, all(view.connected for view in views), context.vitals())

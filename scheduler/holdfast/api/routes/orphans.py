@@ -22,16 +22,19 @@ from holdfast.api.answers import (
     said,
 )
 from holdfast.api.context import Context, Current
+from holdfast.api.routes.hosts import reservations
 from holdfast.api.routes.volumes import HALF, made_for_restore, owned
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
 from holdfast.core import events as ev
 from holdfast.core.offers.unexpected_resources import reservation_name
 from holdfast.core.placement.owner import POD, RESOURCE_ID, foreign_owner, roles
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.pods import Reservation
 from holdfast.core.view import View
 from holdfast.mesos.inventory import Inventory, NoInventory, Running
 from holdfast.mesos.messages import Held
+from holdfast.service.instance_names import executor_id
 
 router = new_router("volumes")
 
@@ -171,7 +174,24 @@ def _named_in(given: Any) -> tuple[list[str], str | None]:
     return list(dict.fromkeys(names)), owner
 
 
-_Users = dict[tuple[str, str], str]
+class Users:
+    """Finds the pod instance of a task or an executor in the records; later services override."""
+
+    def __init__(self, views: Mapping[str, View]) -> None:
+        self._by_id: dict[tuple[str, str], str] = {}
+        self._copying: dict[str, str] = {}
+        """By the first part of their ids the executors that only copy: no record has the rest."""
+        for name, view in views.items():
+            of = f" of {name}" if name else ""
+            self._by_id |= _users(view, of)
+            for pod in view.moves:
+                self._copying[executor_id(view.service.name, f"move.{pod}", "")] = f"{pod}{of}"
+
+    def of(self, item: Running) -> str | None:
+        """Return the name of the instance that it runs for; None if no record explains it."""
+        starts = self._copying.items() if item.kind == "executor" else ()
+        copying = (pod for start, pod in starts if item.id.startswith(start))
+        return self._by_id.get((item.kind, item.id)) or next(copying, None)
 
 
 class OrphanClass(StrEnum):
@@ -193,11 +213,7 @@ def silent_agents(view: View, inventory: Inventory) -> list[str]:
     """Return agents whose resources the master does not know: not registered again yet, or
     unknown.
     """
-    held = [pod.reservation for pod in view.pods.values()]
-    held += [left.reservation for left in view.retired.values()]
-    away = {
-        one.hostname for one in held if one is not None and one.agent_id not in inventory.agents
-    }
+    away = {one.hostname for one in reservations(view) if one.agent_id not in inventory.agents}
     return sorted(away | set(inventory.silent))
 
 
@@ -215,7 +231,7 @@ def orphans_body(
     epoch.
     """
     by_role = {role: view for view in views.values() for role in roles_of(view)}
-    owners, users = _known({**others, **views})
+    owners, users = _known({**others, **views}), Users({**others, **views})
     found = [
         _held_body(by_role[item.resource.role], owners, item, now)
         for item in inventory.held
@@ -228,17 +244,13 @@ def orphans_body(
     ]
 
 
-def _known(views: Mapping[str, View]) -> tuple[dict[str, tuple[str, str]], _Users]:
-    """Return what these services explain: owners and users of resources; later services
-    override.
-    """
+def _known(views: Mapping[str, View]) -> dict[str, tuple[str, str]]:
+    """Return the owners of the resources that these services explain; later services override."""
     owners: dict[str, tuple[str, str]] = {}
-    users: _Users = {}
     for name, view in views.items():
         of = f" of {name}" if name else ""
         owners |= _owners(view, of)
-        users |= _users(view, of)
-    return owners, users
+    return owners
 
 
 def _owners(view: View, of: str) -> dict[str, tuple[str, str]]:
@@ -251,8 +263,13 @@ def _owners(view: View, of: str) -> dict[str, tuple[str, str]]:
     for left in view.retired.values():
         name = f"{left.pod}{of}"
         what = f"{HALF}, left by" if is_half_restored(left.former) else "kept for"
+        if left.reason.code is CauseCode.HALF_COPY:
+            what = "the half copy of a move of"
         hint = f"{what} {name}; see `holdfast volumes destroy` and `forget`"
         owners.update((id_, (name, hint)) for id_ in _ids(left.reservation))
+    for move in view.moves.values():
+        name = f"{move.pod}{of}"
+        owners.update((id_, (name, f"the target of a move of {name}")) for id_ in _ids(move.target))
     return owners
 
 
@@ -260,7 +277,7 @@ def _ids(held: Reservation | None) -> Iterator[str]:
     return iter(held.resource_ids if held is not None else ())
 
 
-def _users(view: View, of: str) -> _Users:
+def _users(view: View, of: str) -> dict[tuple[str, str], str]:
     """Return the pod instance of each task and executor in the records, by kind and id."""
     users = {}
     for pod in view.pods.values():
@@ -269,6 +286,8 @@ def _users(view: View, of: str) -> _Users:
             users["executor", pod.executor_id] = f"{pod.name}{of}"
     for left in view.retired.values():
         users.update({("task", task.id): f"{left.pod}{of}" for task in left.tasks})
+    for move in view.moves.values():
+        users.update({("task", task.id): f"{move.pod}{of}" for task in move.tasks})
     return users
 
 
@@ -324,8 +343,8 @@ def _held_body(
     }
 
 
-def _running_body(framework_id: str | None, users: _Users, item: Running, now: float) -> OrphanBody:
-    pod = users.get((item.kind, item.id))
+def _running_body(framework_id: str | None, users: Users, item: Running, now: float) -> OrphanBody:
+    pod = users.of(item)
     ours = item.framework_id == framework_id
     if ours and pod is not None:
         kind, hint = OrphanClass.EXPLAINED, f"runs for {pod}"

@@ -14,6 +14,7 @@ from holdfast.core.instances.data_loss import loss_of
 from holdfast.core.instances.homes import addresses, home_of
 from holdfast.core.last_launch import shown_message, task_info, task_status
 from holdfast.core.launch.secrets import certificate_expiry
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import any_plan_tasks, serves, vital_tasks
 from holdfast.core.records.writers import unreachable_writers
@@ -21,6 +22,7 @@ from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.view import View
+from holdfast.core.work.moves import state_of, title
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
@@ -161,6 +163,7 @@ class InstanceBody(TypedDict):
     restore that is under way. `failing_restore` is present while a restore fails, and `restoring`
     while one is under way: the id of the backup, and the point in time if there is one. Until a
     replaced or restored instance is launched, `former_tasks` names the tasks of the former one.
+    `move` is present while it moves, and after a move has failed: `/v1/moves` has the numbers.
     """
 
     name: Annotated[str, Example("hello-0")]
@@ -180,6 +183,7 @@ class InstanceBody(TypedDict):
     failing_restore: NotRequired[FailingRestoreBody]
     restoring: NotRequired[Annotated[list[str], Example(["00853ee9"])]]
     former_tasks: NotRequired[Annotated[list[str], Example(["hello-0-server"])]]
+    move: NotRequired[Annotated[str, Example("move of hello-0 from 10.0.0.7: 1.2 GB of 4.0 GB")]]
 
 
 class PodBody(TypedDict):
@@ -253,6 +257,9 @@ def pod_state(view: View, name: str) -> PodState:
 def state_in_words(view: View, name: str, state: PodState) -> str:
     """Return the state for people: a paused instance is not starting."""
     is_paused = view.paused.get(name) and name in view.pods and view.pods[name].has_live_tasks
+    move = view.moves.get(name)
+    if move is not None and move.phase is MovePhase.STOPPED and state is PodState.DOWN:
+        return "moving"
     return "paused" if is_paused else state.value
 
 
@@ -378,9 +385,29 @@ def instance_body(view: View, name: str) -> InstanceBody:
         }
     if (former := former_instance(view, name)) is not None:
         body["former_tasks"] = [f"{name}-{task.name}" for task in former.tasks]
+    if moving := move_in_words(view, name):
+        body["move"] = moving
     if name in view.verdicts:
         body["decision"] = verdict_body(view.verdicts[name])
     return body
+
+
+def move_in_words(view: View, name: str) -> str | None:
+    """Return how far the move of an instance is; None unless one is under way or has failed."""
+    move = view.moves.get(name)
+    if move is None or move.phase in (MovePhase.DONE, MovePhase.CANCELLED):
+        return None
+    return f"{title(move)}: {state_of(view, move)}"
+
+
+def why_not_serving(view: View, name: str) -> str:
+    """Return what an instance waits for that does not serve, and how it has failed."""
+    reason, cause = explained(view, name) or "", cause_body(view.pods.get(name))
+    move = view.moves.get(name)
+    is_recent = cause and not cause["over"] and cause["at"] >= (move.since if move else 0.0)
+    if cause and is_recent and cause["text"] not in reason:
+        return "; ".join(filter(None, (reason, f"{cause['task']}: {cause['text']}")))
+    return reason or "it is starting"
 
 
 def _steady_at(view: View, pod: Pod) -> float | None:

@@ -12,6 +12,7 @@ from holdfast.api.routes.pod_bodies import (
     instance_names,
     launched,
     launched_names,
+    move_in_words,
     status_body,
 )
 from holdfast.core.records.pods import Pod
@@ -63,6 +64,9 @@ class PodStatuses:
         reasons = {name: known.reason for name, known in view.explanations.items()}
         reasons |= {name: f"{reasons.get(name)}, unready" for name in view.upkeep.unready}
         reasons |= {name: f"{reasons.get(name)}, overdue" for name in view.upkeep.overdue}
+        reasons |= {
+            name: f"{reasons.get(name)}, {move_in_words(view, name)}" for name in view.moves
+        }
         instances: dict[str, tuple[_Basis, orjson.Fragment]] = {}
         for name in self._names(view):
             pod, last = pods.get(name), launched(view, name)

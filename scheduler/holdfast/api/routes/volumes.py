@@ -25,12 +25,15 @@ from holdfast.api.answers import (
 from holdfast.api.context import Context, Current
 from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import events as ev
+from holdfast.core.commands.restore import gives_up
 from holdfast.core.evidence.volumes import Short
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import View
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
+from holdfast.service.instance_names import type_and_index
 from holdfast_executor.contract.volume_use import VANISHED
 
 router = new_router("volumes")
@@ -80,7 +83,9 @@ class VolumeBody(TypedDict):
     since the epoch) and `age` (seconds) belong to its state. `owner` is present if another service
     owns it, according to its labels. `together` has the instances that left their data with this
     one, and return only together. `half_restored` is present if it has only a part of a backup.
-    `used_as_of` is present if `used` is outdated: when it was measured.
+    `used_as_of` is present if `used` is outdated: when it was measured. `half_copy` is present if a
+    move has not finished copying to it. `gives_up` says which writes are lost if its instance
+    returns to a volume that it has moved from.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
@@ -99,6 +104,8 @@ class VolumeBody(TypedDict):
     owner: NotRequired[str]
     together: NotRequired[list[str]]
     half_restored: NotRequired[bool]
+    half_copy: NotRequired[bool]
+    gives_up: NotRequired[str]
 
 
 class QuarantinedBody(TypedDict):
@@ -170,7 +177,8 @@ def _volume(context: Context, id: str) -> VolumeBody:
 
 @router.get("/volumes", responses={200: ok(list[VolumeBody])})
 async def list_volumes(context: Current) -> Response:
-    """List all volumes: in use, kept after their pod instance left them, or quarantined."""
+    """List all volumes: in use, being copied to, kept after their pod instance left them, or
+    quarantined."""
     return as_json(volumes_body(context.view, time.time()))
 
 
@@ -327,6 +335,9 @@ async def refuse_held(context: Context, volume_id: str) -> None:
     pods = context.view.pods.values()
     if any(v.id == volume_id for pod in pods if pod.reservation for v in pod.reservation.volumes):
         return  # the core refuses, and names the instance
+    targets = (move.target for move in context.view.moves.values() if move.target is not None)
+    if any(volume.id == volume_id for target in targets for volume in target.volumes):
+        return  # the core refuses, and names the move
     try:
         inventory = await asyncio.to_thread(context.ask_master, ())
     except NoInventory as problem:
@@ -351,9 +362,11 @@ class VolumeState(StrEnum):
     """The state of a volume; the last is set only by an operator's command.
 
     QUARANTINED: created by this service, but not in the records. FOREIGN: created by others.
+    MOVE_TARGET: an instance is being copied to it.
     """
 
     IN_USE = "in-use"
+    MOVE_TARGET = "move-target"
     RETIRED = "retired"
     QUARANTINED = "quarantined"
     FOREIGN = "foreign"
@@ -368,6 +381,11 @@ def volumes_body(view: View, now: float) -> list[VolumeBody]:
 def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
     for pod in view.pods.values():
         yield from _held(view, pod, VolumeState.IN_USE, None, None, now)
+    for name, move in view.moves.items():
+        why = f"{name} is being copied to it" if move.copies else "a half copy, being given up"
+        target = Pod(*type_and_index(name), move.target)
+        for held in _held(view, target, VolumeState.MOVE_TARGET, why, move.since, now):
+            yield {**held, "half_copy": True}
     groups = defaultdict(list)
     for left in view.retired.values():
         groups[left.group].append(left.pod)
@@ -376,6 +394,11 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
         for held in _held(view, left.former, VolumeState.RETIRED, left.reason.text, left.at, now):
             if len(together) > 1:
                 held["together"] = together
+            if left.reason.code is CauseCode.HALF_COPY:
+                held["half_copy"] = True
+            present = view.pods[left.pod].reservation if left.pod in view.pods else None
+            if left.reason.code is CauseCode.MOVED and present is not None:
+                held["gives_up"] = gives_up(left, present)
             yield held
     for item in view.quarantined.values():
         if item.kind == "volume":

@@ -16,10 +16,11 @@ router = new_router("plans")
 
 class WorkBody(TypedDict):
     """`kind` is `backup`, `test-restore`, `restore`, `repository-check`, `deployment`, `recovery`,
-    `decommission`, `uninstall` or `plan`. `name` is that of the backup or plan. `instance` is null
-    for a whole plan. `unit` is `bytes` or `steps`, and `rate` is units per second. The `total` of a
-    backup is `estimated`: it is the length of the last one. `stalled_seconds` is set when no byte
-    has moved for a minute. What is not known is null. `text` says all this in one line.
+    `decommission`, `uninstall`, `plan` or `move`. `name` is that of the backup, the plan, or the
+    instance that moves; a move has the `plan` "". `instance` is null for a whole plan. `unit` is
+    `bytes` or `steps`, and `rate` is units per second. The `total` of a backup is `estimated`: it
+    is the length of the last one. `stalled_seconds` is set when no byte has moved for a minute.
+    What is not known is null. `text` says all this in one line.
     """
 
     kind: Annotated[str, Example("backup")]
@@ -43,7 +44,7 @@ class WorkListBody(TypedDict):
 
 @router.get("/work", responses=documented(ok(WorkListBody), 400))
 async def list_work(context: Current, own: OwnAnswer) -> Response:
-    """List the backups, restores and plans that are under way, with rate and time left."""
+    """List the backups, restores, plans and moves that are under way, with rate and time left."""
     return own or as_json({"work": work_in_progress(context.view)})
 
 

@@ -6,6 +6,7 @@ from statistics import median
 
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.plan import AT_WORK, ONE_BY_ONE, Plan, Status, Step
 from holdfast.core.records.pods import Task
 from holdfast.core.view import View
@@ -29,9 +30,13 @@ def plans_under_way(view: View) -> Iterator[WorkItem]:
 
 
 def _rests(view: View, name: str) -> bool:
-    """Return whether an instance is meant not to serve: it is paused, or in maintenance."""
+    """Return whether an instance is meant not to serve: it is paused, in maintenance, or
+    stopped for a move."""
     pod = view.pods.get(name)
     held = pod.reservation if pod is not None else None
+    move = view.moves.get(name)
+    if move is not None and move.phase is MovePhase.STOPPED:
+        return True
     return name in view.paused or (held is not None and held.hostname in view.upkeep.cordons)
 
 

@@ -2,12 +2,13 @@
 
 from holdfast.core.view import View
 from holdfast.core.work.item import WorkItem
+from holdfast.core.work.moves import moves_under_way
 from holdfast.core.work.plans import plans_under_way
 from holdfast.core.work.transfers import transfers
 
 
 def all_work(view: View) -> list[WorkItem]:
-    """Return the plans under way, each followed by its tasks that move data.
+    """Return the plans under way, each followed by its tasks that move data; then the moves.
 
     A plan of one step is left out while such a task says more.
     """
@@ -15,4 +16,4 @@ def all_work(view: View) -> list[WorkItem]:
     for plan in plans_under_way(view):
         own = [each for each in tasks if each.plan == plan.plan]
         found += own if own and plan.total == 1 else [plan, *own]
-    return found + [each for each in tasks if each not in found]
+    return found + [each for each in tasks if each not in found] + list(moves_under_way(view))

@@ -1,0 +1,112 @@
+"""`holdfast pod move`: moves an instance to another agent with its data."""
+
+from time import monotonic
+
+import click
+
+from holdfast_cli import move_watch, move_words, output, watched
+from holdfast_cli.completion import completes_instance
+from holdfast_cli.connection import Connection, reply_of
+from holdfast_cli.errors import Trouble
+from holdfast_cli.move_options import limit_option, max_pause_option, settings
+from holdfast_cli.move_words import Move
+from holdfast_cli.polling import goes_on, polled
+
+TARGET_SECONDS = 45.0
+"""By then the scheduler has found a target, or has given the move up."""
+
+ESTIMATE_SECONDS = 10.0
+"""So long the command waits for the expected pause once the copy runs."""
+
+
+@click.command("move")
+@click.argument("pod", shell_complete=completes_instance)
+@click.option("--to", metavar="HOST", help="The target. Default: any other agent that fits.")
+@limit_option
+@max_pause_option
+@click.option("--cancel", is_flag=True, help="Cancel the move, or end the warning of a failed one.")
+@watched.watch_option
+@watched.timeout_option
+@output.json_option
+@click.pass_obj
+def move(
+    api: Connection,
+    pod: str,
+    to: str | None,
+    limit: int | None,
+    max_pause: float | None,
+    cancel: bool,
+    watch: bool,
+    timeout: float | None,
+    as_json: bool,
+) -> None:
+    """Move POD to another agent with its data. It serves while it is copied, then pauses.
+
+    Says first how much is copied, where to, and how long the pause will be. With --watch it exits
+    with 0 only when POD serves on the target. Repeat the command to change --limit or --max-pause
+    of a running move.
+    """
+    watched.check(watch, timeout)
+    query = settings(limit, max_pause) | ({} if to is None else {"to": to})
+    if cancel and (query or watch):
+        raise click.UsageError("--cancel takes no other option than --json; nothing was changed")
+    if cancel:
+        watched.show_answer(api.post("pod", pod, "move", "cancel"), as_json, watch=False)
+        return
+    began, reply = monotonic(), api.post("pod", pod, "move", query=query)
+    if watch or not as_json:
+        watched.show_answer(reply, as_json, watch)
+    if reply.data["move"] is None:
+        raise Trouble(f"{pod} was removed meanwhile, and does not move. Type `holdfast status`.")
+    followed = move_watch.Followed(reply.data["move"], "holdfast")
+    with goes_on(f"The move goes on. To cancel it, type `holdfast pod move {pod} --cancel`."):
+        _introduce(api, followed, min(TARGET_SECONDS, timeout or TARGET_SECONDS), not as_json)
+        if watch:
+            left = None if timeout is None else timeout - (monotonic() - began)
+            move_watch.follow(api, [followed], left, as_json)
+            return
+    if as_json:
+        output.show_json(reply_of({**reply.data, "move": followed.last}))
+    followed.check()
+    if not as_json:
+        _conclude(followed.last)
+
+
+def _introduce(api: Connection, followed: move_watch.Followed, seconds: float, says: bool) -> None:
+    """Wait for the target and the first estimate, and print each as soon as it is known."""
+    told: dict[str, str] = {}
+
+    def say(key: str, text: str) -> None:
+        if says and told.get(key) != text:
+            click.echo(text)
+        told[key] = text
+
+    say("amount", move_words.amount(followed.last))
+    copies_since = None
+    for found in polled(lambda: move_watch.read(api), seconds):
+        now = followed.update(found)
+        if now["phase"] not in ("waiting", "copying"):
+            break
+        if now["target"]:
+            say("target", f"Target: {now['target']}")
+        if now["stage"] and copies_since is None:
+            copies_since = monotonic()
+        has_waited = copies_since is not None and monotonic() - copies_since >= ESTIMATE_SECONDS
+        if now["expected_pause"] is not None or now["queued"] or now["blocked"] or has_waited:
+            break
+    last = followed.last
+    if last["phase"] in ("waiting", "copying", "stopped"):
+        say("target", f"Target: {last['target'] or last['to'] or 'not chosen yet'}")
+        if last["total"] is not None and not last["estimated"] and last["phase"] == "copying":
+            say("amount", move_words.amount(last))
+        say("pause", move_words.pause(last))
+
+
+def _conclude(last: Move) -> None:
+    if last["phase"] == "done":
+        click.echo("\n".join(move_words.result(last, "holdfast")))
+        return
+    click.echo(f"Now: {last['text']}")
+    for host, why in last["refusals"].items():
+        click.echo(f"  {host}: {why}")
+    click.echo("The move is not done yet. `holdfast status` shows its progress.")

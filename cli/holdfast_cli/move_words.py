@@ -1,0 +1,89 @@
+"""Puts a move of `/v1/moves` into words."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from holdfast_cli import output
+
+Move = Mapping[str, Any]
+
+
+def size(count: float) -> str:
+    """Return `512 bytes` or `3.2 MB`, in powers of 1,000 like the scheduler's progress."""
+    for unit, each in (("TB", 1e12), ("GB", 1e9), ("MB", 1e6), ("kB", 1e3)):
+        if count >= each:
+            return f"{count / each:.1f} {unit}"
+    return f"{count:.0f} bytes"
+
+
+def amount(move: Move) -> str:
+    """Return how much is copied."""
+    if move["total"] is None:
+        return "To copy: not measured yet"
+    return f"To copy: {'about ' if move['estimated'] else ''}{size(move['total'])}"
+
+
+def pause(move: Move) -> str:
+    """Return how long the instance will be stopped."""
+    most = f"{move['max_pause']:g} s"
+    if move["expected_pause"] is None:
+        return f"Pause: not known yet. If it would be over {most}, the move is given up"
+    return (
+        f"Pause: about {output.age(max(move['expected_pause'], 1))}, plus the server's own stop"
+        f" and start (--max-pause is {most})"
+    )
+
+
+def failure(move: Move, refusals: Mapping[str, str], holdfast: str) -> str:
+    """Return why the move has ended early. `refusals` are the last that were seen."""
+    name = move["instance"]
+    if move["phase"] == "cancelled":
+        why = f": {move['message']}" if move["message"] else ""
+        return (
+            f"The move of {name} was cancelled{why}. `{holdfast} pod status {name}` shows where"
+            " it is."
+        )
+    untold = {} if move["target"] else refusals
+    agents = [f"  {host}: {why}" for host, why in untold.items() if why not in move["message"]]
+    return "\n".join(
+        (
+            f"The move of {name} has failed: {move['message']}.",
+            *agents,
+            f"{name} stays on {move['source']} with all its data. Repeat the command to try again,"
+            f" or type `{holdfast} pod move {name} --cancel` to end the warning.",
+        )
+    )
+
+
+def not_started(move: Move, holdfast: str) -> str:
+    """Return what to do about an instance that does not come up on its target."""
+    name = move["instance"]
+    text = (
+        f"{name} has moved to {move['target']} with all its data, but does not serve there:"
+        f" {move['not_serving']}. The scheduler keeps trying. Type `{holdfast} logs {name}`."
+    )
+    if not move["retired"]:
+        return text
+    return (
+        f"{text} To return to {move['source']} and to the data from before the move, type"
+        f" `{holdfast} volumes restore {move['retired'][0]}`."
+    )
+
+
+def result(move: Move, holdfast: str) -> Iterator[str]:
+    """Yield the lines for a move that is done."""
+    name, copied = move["instance"], move["total"]
+    proven = "" if copied is None else f": {size(copied)}, proven equal"
+    yield f"{name} has moved from {move['source']} to {move['target']}{proven}."
+    if move["measured_pause"] is None:
+        yield "It did not run before the move, so there was no pause to measure."
+    else:
+        yield f"The pause was {move['measured_pause']:.1f} s, from its stop until it was ready."
+    if move["not_serving"]:
+        yield f"It does not serve at the moment: {move['not_serving']}."
+    yield f"New address: {', '.join(move['addresses']) or move['target']}"
+    for volume in move["retired"]:
+        yield (
+            f"Volume {volume} on {move['source']} is retired, with the data up to the move. To free"
+            f" it, type `{holdfast} volumes destroy {volume}`."
+        )

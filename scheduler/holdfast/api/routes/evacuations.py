@@ -1,0 +1,169 @@
+"""Routes that empty a host by moves, and tell when it may be switched off."""
+
+import asyncio
+from collections.abc import Mapping
+from typing import Annotated
+
+from fastapi import HTTPException, Response
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
+from holdfast.api.context import Context, Current
+from holdfast.api.routes.drain_order import told_of
+from holdfast.api.routes.hosts import need_host
+from holdfast.api.routes.maintenance import AnyHost, HostName, run_in_all, why_blind
+from holdfast.api.routes.move_bodies import MoveBody, move_bodies
+from holdfast.api.routes.move_parameters import Settings
+from holdfast.api.routes.orphans import Users
+from holdfast.api.routes.volumes import VolumeState, volumes_body
+from holdfast.core import events as ev
+from holdfast.core.view import View
+from holdfast.core.work.evacuations import emptying
+from holdfast.mesos.inventory import NoInventory
+
+router = new_router("maintenance")
+
+
+class LeftVolumeBody(TypedDict):
+    """A volume that no instance uses. `state` is that of `/v1/volumes`."""
+
+    service: Annotated[str, Example("hello-world")]
+    id: Annotated[str, Example("e19fd42d8f5b49b0")]
+    instance: Annotated[str | None, Example("hello-0")]
+    state: Annotated[str, Example("retired")]
+    size_mb: Annotated[float, Example(512.0)]
+    reason: Annotated[str | None, Example("moved to 10.0.0.9")]
+
+
+class EmptiedBody(TypedDict):
+    """`safe` is true once the host may be switched off; until then `waits_for` says why not.
+    `failed` has what stays until the order is repeated, and why. `volumes` go with the machine.
+    `of_framework`: this is about all services of a framework, and names have theirs in front.
+    At the address of one of many services, `other_services` are those that still use the host.
+    `master_error` is set if the master did not list what runs there: then only the records tell.
+    """
+
+    host: Annotated[str, Example("10.0.0.7")]
+    of_framework: Annotated[bool, Example(False)]
+    safe: Annotated[bool, Example(False)]
+    instances: Annotated[list[str], Example(["hello-0"])]
+    waits_for: Annotated[list[str], Example(["hello-0 has not left 10.0.0.7 yet"])]
+    failed: Annotated[list[str], Example([])]
+    moves: list[MoveBody]
+    volumes: list[LeftVolumeBody]
+    other_services: Annotated[list[str], Example([])]
+    master_error: Annotated[str | None, Example("no answer in time")]
+
+
+@router.post(
+    "/maintenance/{host}/move",
+    responses=commanded(
+        "Stored; it will be done", "10.0.0.7 is being emptied: hello-0 will move", 400, 404
+    ),
+)
+async def empty_host(
+    context: Current, host: HostName, settings: Settings, force: AnyHost = False
+) -> Response:
+    """Move all pod instances off the host with their data, and start none there.
+
+    Given again, it repeats the moves that have failed. `POST /v1/maintenance/{host}/end` ends it.
+    """
+    # A misspelt host would be empty at once, and the real one be switched off.
+    if not force and (unchecked := await need_host(context, host)):
+        raise HTTPException(503, f"{unchecked}. Nothing was changed. Repeat the command.")
+    command = ev.EmptyHost(host, limit=settings.limit, max_pause=settings.max_pause)
+    return await run_in_all(context, command)
+
+
+@router.get("/maintenance/{host}/move", responses=documented(ok(EmptiedBody), 404))
+async def show_emptying(context: Current, host: HostName) -> Response:
+    """Show how far the host is emptied, and whether it may be switched off."""
+    body = _by_records(context, host)
+    if not body["safe"]:
+        return as_json(body)
+    running, error = await _running_there(context, host)
+    body = _by_records(context, host)  # the master's answer took a while
+    body["waits_for"] += running
+    body["safe"], body["master_error"] = body["safe"] and not running, error
+    return as_json(body)
+
+
+def _by_records(context: Context, host: str) -> EmptiedBody:
+    views = context.views
+    staying = {name: view for name, view in views.items() if view.uninstalling is None}
+    if not any(host in view.evacuations for view in views.values()):
+        raise HTTPException(
+            404,
+            f"{host} is not being emptied. To begin, type `holdfast maintenance start {host}"
+            " --move`.",
+        )
+    found = {name: emptying(view, host) for name, view in views.items()}
+    failed = [
+        told_of(name, f"{pod} stays: {why}")
+        for name, its in found.items()
+        for pod, why in its.failed.items()
+    ]
+    failed += (
+        told_of(name, f"it may still start instances on {host}")
+        for name, view in staying.items()
+        if host not in view.evacuations
+    )
+    waits = [told_of(name, text) for name, its in found.items() for text in its.waits]
+    if why := why_blind(context):
+        waits.append(f"it is not known which instances serve ({why}): `holdfast status`")
+    return {
+        "host": host,
+        "of_framework": context.service is None,
+        "safe": not waits and not failed,
+        "instances": [told_of(name, pod) for name, its in found.items() for pod in its.there],
+        "waits_for": waits,
+        "failed": failed,
+        "moves": [each for each in move_bodies(views) if each["source"] == host],
+        "volumes": [each for view in views.values() for each in _volumes_left(view, host)],
+        "other_services": sorted(n for n, view in _others(context).items() if _uses(view, host)),
+        "master_error": None,
+    }
+
+
+def _others(context: Context) -> Mapping[str, View]:
+    """Return the services of the framework that the request is not about."""
+    services = context.source.view.services if context.many and context.service else {}
+    return {name: view for name, view in services.items() if name != context.service}
+
+
+def _uses(view: View, host: str) -> bool:
+    return bool(emptying(view, host).waits)
+
+
+def _volumes_left(view: View, host: str) -> list[LeftVolumeBody]:
+    unused = (VolumeState.RETIRED, VolumeState.QUARANTINED, VolumeState.TO_BE_DESTROYED)
+    return [
+        {
+            "service": view.service.name,
+            "id": each["id"],
+            "instance": each["pod"],
+            "state": each["state"],
+            "size_mb": each["size"],
+            "reason": each["reason"],
+        }
+        for each in volumes_body(view, view.at)
+        if each["agent"] == host and each["state"] in unused
+    ]
+
+
+async def _running_there(context: Context, host: str) -> tuple[list[str], str | None]:
+    """Return what the master says still runs on the host, or else why it has not told."""
+    try:
+        inventory = await asyncio.to_thread(context.ask_master, ())
+    except NoInventory as problem:
+        unrecorded = any(view.link.unrecorded for view in context.views.values())
+        doubt = f"tasks without a record may run on {host}: `holdfast orphans`"
+        return [doubt] if unrecorded else [], str(problem)
+    of_others = Users(_others(context))
+    return [
+        f"Mesos says that the {item.kind} {item.id} still runs on {host}"
+        for item in inventory.running
+        if item.hostname == host
+        and item.framework_id == context.subject.framework_id
+        and of_others.of(item) is None
+    ], None
