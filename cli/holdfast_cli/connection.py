@@ -185,7 +185,7 @@ class Connection:
         self,
         *path: str,
         query: Query | None = None,
-        body: Mapping[str, Any] | Sequence[str] | None = None,
+        body: Mapping[str, Any] | Sequence[object] | None = None,
         good: Collection[int] = (200,),
     ) -> Reply:
         """Send a POST, with `body` as JSON."""
@@ -257,7 +257,7 @@ class Connection:
         path: tuple[str, ...],
         good: Collection[int],
         query: Query | None = None,
-        body: Mapping[str, Any] | Sequence[str] | None = None,
+        body: Mapping[str, Any] | Sequence[object] | None = None,
     ) -> Reply:
         with self._exchange(method, path, query, body) as response:
             try:
@@ -281,7 +281,7 @@ class Connection:
         method: str,
         path: tuple[str, ...],
         query: Query | None,
-        body: Mapping[str, Any] | Sequence[str] | None = None,
+        body: Mapping[str, Any] | Sequence[object] | None = None,
         headers: Mapping[str, str] | None = None,
         stream: bool = False,
     ) -> Iterator["Response"]:

@@ -28,6 +28,7 @@ from holdfast_cli.orphans import orphans
 from holdfast_cli.pausing import debug_pod, pause, resume
 from holdfast_cli.plans import plan
 from holdfast_cli.pods import explain, pod
+from holdfast_cli.rebalance import rebalance
 from holdfast_cli.recover import recover
 from holdfast_cli.restore import restore
 from holdfast_cli.run import playground_module, run
@@ -135,7 +136,7 @@ for _command in (
     *(plan, pod, endpoints, explain, logs, exec_, top, health, events, decisions, describe, update),
     *(volumes, orphans, recover, maintenance, validate, uninstall, debug, former(config, "config")),
     *(former(state, "state"), completion, access, service, certificates, notify),
-    *(backup, restore, run, dns, import_),
+    *(backup, restore, run, dns, import_, rebalance),
 ):
     main.add_command(_command)
 for _command in (move, pause, resume):

@@ -12,7 +12,7 @@ from holdfast_cli.polling import Progress, polled
 
 
 def command_for(api: Connection) -> str:
-    """Return `holdfast`, with the URL if the running command has gone on to one of many services."""
+    """Return `holdfast`, with the URL if the command has gone on to one of many services."""
     given: Connection = click.get_current_context().find_root().obj
     return "holdfast" if api.url == given.url else f"holdfast --url {api.url}"
 

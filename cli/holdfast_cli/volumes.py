@@ -119,8 +119,8 @@ def destroy_volume(api: Connection, id: str, yes_destroy: str | None, owner: str
         )
     if volume["state"] == "move-target":
         raise Refused(
-            f"Volume {id} is the target of a move of {volume['pod']}. Nothing was changed. To remove"
-            f" it, type `holdfast pod move {volume['pod']} --cancel`."
+            f"Volume {id} is the target of a move of {volume['pod']}. Nothing was changed. To"
+            f" remove it, type `holdfast pod move {volume['pod']} --cancel`."
         )
     refuse_others(id, volume.get("owner"), owner)
     if yes_destroy is None:

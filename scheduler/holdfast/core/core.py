@@ -248,6 +248,7 @@ class Core:
             moves=dict(ledger.moves),
             move_waits=self._moves.waits,
             evacuations=dict(ledger.evacuations),
+            home_region=self._home_region,
         )
         if self._uninstall.begun:
             plan, blocked = self._uninstall.plan(now), self._uninstall.blocked(now)

@@ -106,7 +106,7 @@ class View:
     looked at their repositories: 0 if not yet, None if it has none.
     `shortage` is what cannot be delivered to tasks, since `short_since`. `begun` is when this
     scheduler began to work with the definition. `moves` and `move_waits` are by instance,
-    `evacuations` by host.
+    `evacuations` by host. `home_region` is that of the master.
     """
 
     service: ServiceSpec
@@ -164,6 +164,7 @@ class View:
     moves: Mapping[str, Move] = field(default_factory=dict)
     move_waits: Mapping[str, MoveWait] = field(default_factory=dict)
     evacuations: Mapping[str, Evacuation] = field(default_factory=dict)
+    home_region: str | None = None
 
     @property
     def backup_faults(self) -> dict[BackupOf, str]:

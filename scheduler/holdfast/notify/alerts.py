@@ -45,6 +45,7 @@ _TOGETHER = {
         Code.INSTANCE_RESTARTING,
         Code.INSTANCE_STOPPED,
         Code.INSTANCE_UNSTABLE,
+        Code.MOVE_NOT_STARTED,
     ),
     SubjectKind.BACKUP: (
         Code.BACKUP_FAILED,

@@ -132,6 +132,7 @@ def _left_behind(incident: Incident, view: FrameworkView) -> Iterator[str]:
                 subject in incident.subjects
                 and old.at >= incident.since
                 and old.reservation.volumes
+                and old.reason.code is not CauseCode.HALF_COPY
             ):
                 yield f"{_name(subject)} {_left(old)}"
 
@@ -164,6 +165,11 @@ def _left(old: Retired) -> str:
     kept = f"Its former data is kept on {old.reservation.hostname}"
     if old.reason.code is CauseCode.DECOMMISSIONED:
         return f"was removed from svc.yml. {kept}: `holdfast volumes list` shows it."
+    if old.reason.code is CauseCode.MOVED:
+        return (
+            f"has left {old.reservation.hostname} by a move, or by the return from one. Its volume"
+            " there is retired: `holdfast volumes list` shows it."
+        )
     how = _OTHER_DATA.get(old.reason.code, "was replaced and began with an EMPTY volume")
     return (
         f"{how}. {kept}: `holdfast volumes restore {old.reservation.volumes[0].id}` returns to it."

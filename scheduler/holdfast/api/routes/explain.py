@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Sequence
-from typing import Annotated
+from typing import Annotated, NotRequired
 
 from fastapi import Response
 from typing_extensions import TypedDict
@@ -24,12 +24,14 @@ from holdfast.api.routes.pod_bodies import (
     explained,
     failures_body,
     instance_names,
+    move_in_words,
     need_instance,
 )
 from holdfast.api.server.parameters import PodName
 from holdfast.core.backups.way_back import failing_restore
-from holdfast.core.conditions.codes import ERROR, WARNING
+from holdfast.core.conditions.codes import ERROR, WARNING, Code
 from holdfast.core.conditions.condition import About, Condition
+from holdfast.core.conditions.move_advice import move_advice
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.records.failures import FORGOTTEN_SECONDS
@@ -37,6 +39,9 @@ from holdfast.core.view import View
 from holdfast.mesos.machines import AgentState
 
 router = new_router("pods")
+
+_OF_MOVES = (Code.MOVE_FAILED, Code.MOVE_BLOCKED, Code.MOVE_NOT_STARTED)
+"""An explanation has the move itself."""
 
 _OVER = Example({**example_of(CauseBody), "over": True})
 
@@ -50,7 +55,7 @@ class RecoveredBody(TypedDict):
 
 class ExplanationBody(TypedDict):
     """`agents` has the first rule that each agent failed, by host name, or that it makes no offers.
-    `cause` is the last failure, null without any.
+    `cause` is the last failure, null without any. `advice` is present if a move would help.
     """
 
     name: Annotated[str, Example("hello-2")]
@@ -60,6 +65,7 @@ class ExplanationBody(TypedDict):
         dict[str, str],
         Example({"10.0.0.7": "hostname: UNIQUE, taken by hello-0", "10.0.0.9": "cpus: needs 0.5"}),
     ]
+    advice: NotRequired[list[str]]
 
 
 class ExplainedBody(ExplanationBody, ListedBody):
@@ -135,6 +141,7 @@ def _wrong(found: Sequence[Condition]) -> dict[str, Condition]:
         each.subject.name: each
         for each in reversed(found)
         if each.subject.about is About.INSTANCE and each.severity >= WARNING
+        if each.code not in _OF_MOVES
     }
 
 
@@ -142,12 +149,20 @@ def explanation_body(view: View, name: str, wrong: Condition | None = None) -> E
     """`wrong` is the condition of the instance, which holds also while it waits for nothing."""
     explanation = view.explanations.get(name)
     holds = wrong.text.removeprefix(f"{name}: ") if wrong else None
-    return {
+    moving, wait = move_in_words(view, name), view.move_waits.get(name)
+    reasons = (explained(view, name) or holds, moving)
+    body: ExplanationBody = {
         "name": name,
-        "reason": explained(view, name) or holds,
+        "reason": "; ".join(filter(None, reasons)) or None,
         "cause": cause_body(view.pods.get(name)),
-        "agents": dict(explanation.agents) if explanation else {},
+        "agents": {
+            **(wait.refusals if wait else {}),
+            **(explanation.agents if explanation else {}),
+        },
     }
+    if advice := move_advice(view, name):
+        body["advice"] = advice
+    return body
 
 
 def explanations_body(view: View, now: float, vitals: Vitals = UNKNOWN) -> ExplanationsBody:
@@ -156,6 +171,7 @@ def explanations_body(view: View, now: float, vitals: Vitals = UNKNOWN) -> Expla
     wrong = _wrong(found)
     affected = {*wrong, *view.explanations, *view.paused, *(growth.pod for growth in view.growth)}
     affected |= {name for name in view.pods if failing_restore(view, name)}
+    affected |= {name for name in view.pods if move_in_words(view, name) or move_advice(view, name)}
     affected |= {each["name"] for each in recovered(view, now, found)}
     names = [name for name in instance_names(view) if name in affected]
     return {

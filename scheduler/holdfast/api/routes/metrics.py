@@ -24,9 +24,11 @@ from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.records.failures import FailureKind
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
+from holdfast.core.work.moves import copied
 from holdfast.mesos.usage import MEGABYTE
 
 router = new_router("monitoring")
@@ -183,6 +185,7 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     volumes = Counter(volume["state"] for volume in volumes_body(view, now))
     by_state("volumes", "Volumes by state", list(VolumeState), volumes)
     _add_volumes(gauge, view)
+    _add_moves(families, view)
     verdicts = Counter(each.choice.value for each in view.verdicts.values())
     by_state("failed", "Failed pod instances by the decision about them", list(Choice), verdicts)
     text = "1 while automatic replacement is stopped because too much was lost at once"
@@ -211,6 +214,23 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     gauge("commands_waiting", text, len(view.waiting_commands()))
     text = "Resources reserved for the service that no record explains"
     gauge("quarantined", text, len(view.quarantined))
+
+
+def _add_moves(families: _Families, view: View) -> None:
+    phases = Counter(move.phase.value for move in view.moves.values())
+    families.by_state("moves", "The last moves of instances by phase", list(MovePhase), phases)
+    families.gauge(
+        "evacuations", "Hosts that are closed and emptied by moves", len(view.evacuations)
+    )
+    for name, move in view.moves.items():
+        numbers = copied(view, move)
+        for metric, text, value in (
+            ("move_done_bytes", "What the present pass of a move has copied", numbers.done),
+            ("move_total_bytes", "What the present pass of a move has to copy", numbers.total),
+            ("move_pause_seconds", "The measured pause of a move that is done", move.paused),
+        ):
+            if value is not None:
+                families.gauge(metric, text, value, pod_instance=name)
 
 
 def _add_volumes(gauge: Callable[..., None], view: View) -> None:

@@ -98,11 +98,11 @@ def _misplaced(view: View) -> Iterator[Condition]:
             if names:
                 text = (
                     f"the placement rule {rule} of {spec.type} does not hold for {_some(names)}:"
-                    f" {why}. An instance stays with its volumes until you replace it"
+                    f" {why}. An instance stays with its volumes until you move it"
                 )
                 subject = Subject(About.POD, spec.type)
                 yield condition(
-                    Code.PLACEMENT_VIOLATED, subject, view.begun, text, "holdfast agents"
+                    Code.PLACEMENT_VIOLATED, subject, view.begun, text, "holdfast rebalance"
                 )
 
 

@@ -30,6 +30,7 @@ _UNTOUCHED = "The data is not affected."
 _UNREPAIRED = "The data is kept, but no failed task restarts."
 _OLDER = "If the data is lost now, only an older backup brings it back, if there is one."
 _UNKNOWN = "Nobody knows whether the backups can be restored."
+_AT_THE_SOURCE = "The data is where it was, and only there. That machine must stay."
 _NO_WRITES = "Writes fail once there is no room, and some servers then damage their files."
 
 
@@ -222,6 +223,17 @@ class Code(StrEnum):
         WARNING,
         "cannot be serviced as scheduled",
         "The volumes are kept, but the service may be down if the machine is switched off.",
+    )
+
+    # Moves.
+    MOVING = "moving", INFO, "is moving", "Its volumes are kept until you destroy them."
+    MOVE_FAILED = "move-failed", WARNING, "has not moved", _AT_THE_SOURCE
+    MOVE_BLOCKED = "move-blocked", WARNING, "waits for a move that is blocked", _AT_THE_SOURCE
+    MOVE_NOT_STARTED = (
+        "move-not-started",
+        ERROR,
+        "is down",
+        "The new agent has all its data. The former volume is kept until you destroy it.",
     )
 
     # Endpoints.

@@ -22,6 +22,7 @@ from holdfast.core.disruption.holds import Hold, holds
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
 from holdfast.core.records.half_restored import is_half_restored
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import is_stopped_for_backup, keeps_failing, planned_tasks
 from holdfast.core.recovery.decision import Choice, needs_operator
@@ -190,7 +191,8 @@ class _Instance:
         held = pod.reservation if pod else None
         is_away = self._is_down or name in view.starting
         serviced = name in view.upkeep.going and name not in view.link.silent
-        why = holds(pod, bool(view.paused.get(name)), view.upkeep.cordons, serviced)
+        move = view.moves.get(name)
+        why = holds(pod, bool(view.paused.get(name)), view.upkeep.cordons, serviced, move)
         if not why and decision is None:
             return None
         since = self._since()
@@ -202,6 +204,9 @@ class _Instance:
             text, command = f"{name}: {decision.reason}", "holdfast maintenance show"
         elif pod is not None and any(task.uncertain for task in pod.tasks):
             return None  # nobody has confirmed a stop
+        elif is_away and Hold.MOVE in why and move is not None:
+            text = f"{name} is stopped for the last pass of its move to {move.target_host}"
+            command, since = "", move.since
         elif is_away and Hold.CORDONED in why and pod and held:
             how = "is being stopped" if pod.has_live_tasks else "is stopped"
             text = f"{name} {how} for the maintenance of {held.hostname}"
@@ -267,13 +272,18 @@ class _Instance:
 
     def _does_not_start(self) -> Condition | None:
         view, name = self._view, self._name
-        lasts = view.at - view.starting.get(name, view.at)
+        lasts = view.at - max(view.starting.get(name, view.at), self._released())
         if lasts < STALLED_SECONDS:
             is_placed = self._pod is not None and self._pod.reservation is not None
             if is_placed or lasts < REFUSED_SECONDS or not view.explanations[name].agents:
                 return None
         text = f"{name} has not started for {duration(lasts)}{self._waits()}"
         return self._made(Code.INSTANCE_STALLED, text, self._explain)
+
+    def _released(self) -> float:
+        """Return when a move that had stopped it let it start again; 0 without one."""
+        move = self._view.moves.get(self._name)
+        return move.since if move and move.stopped_at and move.phase is not MovePhase.DONE else 0.0
 
     def _waits(self) -> str:
         explanation = self._view.explanations.get(self._name)
@@ -355,6 +365,8 @@ class _Instance:
 def _doing(pod: Pod) -> str:
     if pod.source is not None or pod.home is not None:
         return "restored"
+    if pod.moved is not None:
+        return "started on its new agent"
     return "replaced" if pod.replaced is not None else "restarted"
 
 

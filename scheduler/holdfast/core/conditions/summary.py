@@ -16,6 +16,7 @@ from holdfast.core.conditions.condition import SERVICE, Condition
 from holdfast.core.conditions.endpoints import of_endpoints
 from holdfast.core.conditions.guard import applied
 from holdfast.core.conditions.instances import of_instances, too_many_down
+from holdfast.core.conditions.moves import of_moves
 from holdfast.core.conditions.plans import of_definition, of_plans, of_uninstall
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.secret_values import with_changed_secrets
@@ -79,6 +80,7 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     found += _applied(of_checks, view)
     found += _applied(partial(too_many_down, found=found), view)
     found += blocked
+    found += _applied(partial(of_moves, others=found), view)
     found += _applied(partial(of_endpoints, vitals=vitals, planned=planned), view)
     for rules in (of_definition, of_cluster, of_certificates, of_volumes, of_backups):
         found += _applied(rules, view)

@@ -88,7 +88,8 @@ class DownInstances:
         else:
             names.discard(name)
         paused, cordons = name in self._ledger.paused, self._ledger.cordons
-        is_held = down and bool(holds(pod, paused, cordons, serviced))
+        move = self._ledger.moves.get(name)
+        is_held = down and bool(holds(pod, paused, cordons, serviced, move))
         released = name in self._held and not is_held
         (self._held.add if is_held else self._held.discard)(name)
         if down:

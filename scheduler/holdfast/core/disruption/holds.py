@@ -3,6 +3,7 @@
 from collections.abc import Container
 from enum import Enum, auto
 
+from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 
@@ -15,9 +16,12 @@ class Hold(Enum):
     CORDONED = auto()  # its host is in maintenance mode
     SERVICED = auto()  # its agent is in a window of maintenance
     BACKUP = auto()
+    MOVE = auto()  # it served, and was stopped for the last pass
 
 
-def holds(pod: Pod | None, paused: bool, cordons: Container[str], serviced: bool) -> set[Hold]:
+def holds(
+    pod: Pod | None, paused: bool, cordons: Container[str], serviced: bool, move: Move | None
+) -> set[Hold]:
     """Return all that applies to an instance. `cordons` are the hosts in maintenance mode."""
     place = pod.reservation if pod else None
     applies = {
@@ -26,5 +30,6 @@ def holds(pod: Pod | None, paused: bool, cordons: Container[str], serviced: bool
         Hold.CORDONED: place is not None and place.hostname in cordons,
         Hold.SERVICED: serviced,
         Hold.BACKUP: is_stopped_for_backup(pod),
+        Hold.MOVE: move is not None and move.phase is MovePhase.STOPPED and not move.offline,
     }
     return {hold for hold in Hold if applies[hold]}

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from holdfast.core.launch.task_info import NANOSECONDS, LaunchSettings, bare_executor_info
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Json, Placement
+from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.placement.pool import AgentPool, Free
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import (
@@ -62,23 +63,7 @@ class TransferLaunches:
         self, pool: AgentPool, held: Reservation, port: bool, beside: bool = False
     ) -> Extra | Refusal:
         """Take from the pool what an end lacks, which runs on `held` or `beside` its tasks."""
-        share = self._settings.executor
-        own = {"cpus": held.cpus - share.cpus, "mem": held.memory_mb - share.memory_mb}
-        if beside:
-            own = dict.fromkeys(own, 0.0)
-        refusal = None
-        for role in dict.fromkeys((held.pre_reserved_role, ANY_ROLE)):
-            free = pool.free(role)
-            found = _borrow(free, own, port)
-            if isinstance(found, Extra):
-                pool.leave(free)
-                return found
-            refusal = refusal or found
-        assert refusal is not None
-        if not beside:
-            return refusal
-        remedy = f"`holdfast maintenance start {held.hostname}` stops it, and it is copied then"
-        return Refusal(refusal.rule, f"{refusal.detail} beside the instance. {remedy}")
+        return borrowed(pool, held, self._settings.executor, port, beside)
 
     def receiver(self, move: Move, pod: Pod, found: Placement, extra: Extra) -> Json:
         """Return the receiver, in an executor that holds the target volumes."""
@@ -161,6 +146,28 @@ class TransferLaunches:
             "labels": operations.as_labels(labels),
             "data": launch.encode(),
         }
+
+
+def borrowed(
+    pool: AgentPool, held: Reservation, share: ExecutorShare, port: bool, beside: bool = False
+) -> Extra | Refusal:
+    """Do as `TransferLaunches.extra`, for executors that take that `share`."""
+    own = {"cpus": held.cpus - share.cpus, "mem": held.memory_mb - share.memory_mb}
+    if beside:
+        own = dict.fromkeys(own, 0.0)
+    refusal = None
+    for role in dict.fromkeys((held.pre_reserved_role, ANY_ROLE)):
+        free = pool.free(role)
+        found = _borrow(free, own, port)
+        if isinstance(found, Extra):
+            pool.leave(free)
+            return found
+        refusal = refusal or found
+    assert refusal is not None
+    if not beside:
+        return refusal
+    remedy = f"`holdfast maintenance start {held.hostname}` stops it, and it is copied then"
+    return Refusal(refusal.rule, f"{refusal.detail} beside the instance. {remedy}")
 
 
 def _borrow(free: Free, own: dict[str, float], port: bool) -> Extra | Refusal:

@@ -80,7 +80,7 @@ class MoveRunner:
     def step(self, subscribed: float | None, now: float) -> None:
         """Take every move as far as it gets. `subscribed` is None without a master."""
         ledger = self._ledger
-        self.waits = {}
+        waited, self.waits = self.waits, {}
         self._offers.begin_step(subscribed)
         if not ledger.moves:
             return
@@ -91,7 +91,10 @@ class MoveRunner:
                 self._end(move, MovePhase.CANCELLED, why, now)
             elif move.phase in BEFORE_SWITCH and subscribed is not None:
                 wait = self._advance(move, turns, subscribed, now)
-                self.waits.update({name: wait} if wait else {})
+                if wait is not None:
+                    last = waited.get(name)
+                    since = last.since if last and last.blocked == wait.blocked else now
+                    self.waits[name] = replace(wait, since=since)
             self._wind_down(name, now)
             self._finish(ledger.moves[name], now)
 

@@ -1,8 +1,9 @@
 """Says what a move reserves on its target, and when a target is of no use any more."""
 
 import math
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from dataclasses import replace
+from typing import Protocol
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.placement.constraints import first_refusal
@@ -10,13 +11,25 @@ from holdfast.core.placement.evaluate import amounts
 from holdfast.core.placement.owner import USUAL_SHARE
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Volume
-from holdfast.service.model import Operator, PodSpec, VolumeKind, VolumeSpec
+from holdfast.service.model import Operator, PodSpec, ServiceSpec, VolumeKind, VolumeSpec
+from holdfast_executor.contract.volume_use import VolumeUse
 
 SPARE = 1.1
 """A volume that leaves a whole disk gets at least so many times the size of its files."""
 
 
-def target_spec(ledger: Ledger, pod: Pod, same_host: bool = False) -> PodSpec:
+class Sizes(Protocol):
+    """The part of the ledger that decides what a target needs."""
+
+    @property
+    def service(self) -> ServiceSpec: ...
+    @property
+    def used(self) -> Mapping[str, VolumeUse]: ...
+    def spec_of(self, pod: Pod) -> PodSpec: ...
+    def sized(self, spec: PodSpec, name: str) -> PodSpec: ...
+
+
+def target_spec(ledger: Sizes, pod: Pod, same_host: bool = False) -> PodSpec:
     """Return the pod as its target is reserved: with room for every volume that it has.
 
     On its own host the instance has its ports already, and reserves them after the switch.
@@ -41,7 +54,7 @@ def target_spec(ledger: Ledger, pod: Pod, same_host: bool = False) -> PodSpec:
     )
 
 
-def _room(ledger: Ledger, volume: Volume, asked: VolumeSpec | None) -> VolumeSpec:
+def _room(ledger: Sizes, volume: Volume, asked: VolumeSpec | None) -> VolumeSpec:
     """Return the volume that svc.yml asks for, but large enough for the data of this one."""
     least = volume.size_mb
     if volume.kind is VolumeKind.MOUNT and (use := ledger.used.get(volume.id)) is not None:

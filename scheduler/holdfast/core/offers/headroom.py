@@ -85,6 +85,7 @@ class Headroom:
         if heard and heard.lacks:
             lacks = f"agent {host} lacks room ({heard.lacks})"
             text = f"it cannot grow yet and keeps running unchanged: {lacks}"
+            text += f". To move it to an agent with room, type `holdfast pod move {pod.name}`"
         return Reason(f"{text}{self._way_back(pod)}", needs_room=True)
 
     def _way_back(self, pod: Pod) -> str:

@@ -49,7 +49,7 @@ def place(
     does not leave its region unless the service says so. It gets its `former` ports where
     they are free.
     """
-    refusal = first_refusal(pod.placement, pool, peers) or _other_region(pod, pool, home_region)
+    refusal = first_refusal(pod.placement, pool, peers) or other_region(pod, pool, home_region)
     if refusal:
         return refusal
     free = pool.free(pod.pre_reserved_role)
@@ -300,7 +300,8 @@ def _new_volumes(specs: Iterable[VolumeSpec], new_id: Callable[[], str]) -> tupl
     return tuple(Volume(new_id(), new_id(), spec.path, spec.size_mb) for spec in specs)
 
 
-def _other_region(pod: PodSpec, pool: AgentPool, home: str | None) -> Refusal | None:
+def other_region(pod: PodSpec, pool: AgentPool, home: str | None) -> Refusal | None:
+    """Return the refusal of an agent outside the region in which the pod stays."""
     if home is None or any(c.field == "@region" for c in pod.placement):
         return None
     if pool.region in (None, home):  # an agent without a domain counts as the master's own

@@ -161,12 +161,13 @@ class Move:
 class MoveWait:
     """What a move waits for, and by host why agents do not fit. It is not stored.
 
-    `blocked`: it may last until somebody acts.
+    `blocked`: it may last until somebody acts. It has waited, blocked or not, `since` then.
     """
 
     text: str
     refusals: Mapping[str, str] = field(default_factory=dict)
     blocked: bool = False
+    since: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ import { command, commandLine } from "./copy.js";
 import { el } from "./dom.js";
 import { card, heading, picker, row, table } from "./layout.js";
 import { buttons, pause, replace, restart, resume } from "./orders.js";
-import { remarks, role } from "./overview.js";
+import { remarks, role, workInProgress } from "./overview.js";
 import { cpus, measure, memory, plot, usageOf, volumeBar } from "./usage.js";
 import { quiet, state } from "./words.js";
 
@@ -61,6 +61,7 @@ export function show({ instance, agents, output }, page) {
       buttons(orders(instance), page),
     ),
     conditionList(conditions, page),
+    workInProgress(page.status.work.filter((one) => one.kind === "move" && one.instance === name)),
     told.length > 0 && card("Details", told.map((content) => el("p", content))),
     agents.length > 0 && card("Placement", table(["Agent", "Why it does not fit"], agents.map(([host, rule]) => row(host, host, rule)))),
     resources(name, listed?.volumes ?? [], conditions),

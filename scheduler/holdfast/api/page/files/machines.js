@@ -75,7 +75,7 @@ function machine(agent, { worst, instances, conditions }) {
     { key: id ?? host, "data-severity": severity },
     el("div.line", el("h4", host), el(agent.state === "active" ? "span.quiet" : "b", agent.state), maintenance && el("span.tag", `maintenance: ${maintenance}`)),
     el("ul", agent.instances.map(instance), others.map((one) => el("li", { key: one.id }, volume(one)))),
-    agent.instances.length > 0 && el(without_it.service_down ? "p" : "p.quiet", "Without it: ", prose(sentence(without_it.text))),
+    (agent.instances.length > 0 || agent.volumes.some((one) => one.state === "move-target")) && el(without_it.service_down ? "p" : "p.quiet", "Without it: ", prose(sentence(without_it.text))),
     room && el("p.quiet", `Free: ${+room.cpus.toFixed(2)} CPUs, ${megabytes(room.mem_mb)} memory, ${megabytes(room.disk_mb)} disk`),
   );
 }

@@ -61,7 +61,9 @@ export const forcePlan = forPlan("Force", "forceComplete", "force", "It counts a
 export const restore = (volume) => ({
   ...{ verb: "Restore", target: volume.id, command: ["volumes", "restore", volume.id], canForce: true },
   path: `volumes/${part(volume.id)}/restore`,
-  text: `${volume.pod} stops, if it runs, and starts on this volume. Its present volume is kept.`,
+  text:
+    `${volume.pod} stops, if it runs, and starts on this volume. Its present volume is kept.` +
+    (volume.gives_up ? ` ${volume.gives_up}. To go back without losing any, type: ${commandLine("pod", "move", volume.pod, "--to", volume.agent)}` : ""),
 });
 
 export const destroy = (volume) => ({

@@ -58,12 +58,13 @@ export function show({ explained, replaceable }, page) {
 }
 
 // What the conditions do not say already.
-export function remarks({ reason, cause, decision }, conditions) {
+export function remarks({ reason, cause, decision, advice = [] }, conditions) {
   const isNew = (text) => !conditions.some((one) => one.text.includes(text));
   return [
     reason && isNew(reason) && prose(reason),
     cause && isNew(cause.text) && !reason?.includes(cause.text) && failure(cause),
     decision?.deadline && ["It is replaced at ", moment(decision.deadline), ", if it is not back by then."],
+    ...advice.map(prose),
   ].filter(Boolean);
 }
 

@@ -34,4 +34,4 @@ export function show({ volumes }, page) {
   ];
 }
 
-const orders = (one) => ({ retired: [restore(one), destroy(one)], quarantined: [destroy(one)], foreign: [destroy(one)] })[one.state] ?? [];
+const orders = (one) => ({ retired: [...(one.half_copy ? [] : [restore(one)]), destroy(one)], quarantined: [destroy(one)], foreign: [destroy(one)] })[one.state] ?? [];

@@ -1,0 +1,87 @@
+"""`holdfast rebalance`: proposes and makes the moves that mend the placement rules."""
+
+from typing import Any
+
+import click
+
+from holdfast_cli import move_watch, move_words, output, watched
+from holdfast_cli.connection import Connection
+from holdfast_cli.errors import EXIT_ATTENTION, Trouble
+from holdfast_cli.move_options import limit_option, max_pause_option, settings
+from holdfast_cli.polling import goes_on
+
+
+@click.command()
+@click.option("--yes", is_flag=True, help="Do not ask.")
+@limit_option
+@max_pause_option
+@watched.watch_option
+@watched.timeout_option
+@output.json_option
+@click.pass_obj
+@output.of_each_service
+def rebalance(
+    api: Connection,
+    yes: bool,
+    limit: int | None,
+    max_pause: float | None,
+    watch: bool,
+    timeout: float | None,
+    as_json: bool,
+) -> None:
+    """Propose the fewest moves that make the placement rules true again. Make them if you agree.
+
+    Use it after a new zone, new machines or a changed rule. Exits with 11 if a rule stays broken.
+    --json without --yes only prints the proposal.
+    """
+    watched.check(watch, timeout)
+    output.may_ask(not as_json)
+    seen = api.get_built_in("rebalance")
+    moves = seen.data["moves"]
+    if not as_json:
+        _show(seen.data)
+    if moves and (yes or not as_json):
+        if not yes:
+            output.confirm(_WHAT_HAPPENS, "Make these moves?", "--yes")
+        reply = api.post("rebalance", query=settings(limit, max_pause), body=moves)
+        watched.show_answer(reply, as_json, watch)
+        holdfast = move_watch.command_for(api)
+        if watch and len(reply.data["moves"]) < len(moves):
+            raise Trouble(f"An instance was removed meanwhile. Type `{holdfast} rebalance` again.")
+        if watch:
+            followed = [move_watch.Followed(each, holdfast) for each in reply.data["moves"]]
+            with goes_on(f"The moves go on. `{holdfast} pod move POD --cancel` cancels one."):
+                move_watch.follow(api, followed, timeout, as_json)
+        elif not as_json:
+            click.echo(f"The moves are not done yet. `{holdfast} status` shows their progress.")
+    elif as_json:
+        output.show_json(seen)
+    if seen.data["unmended"]:
+        raise click.exceptions.Exit(EXIT_ATTENTION)
+
+
+_WHAT_HAPPENS = (
+    "Instances of one type move one after the other. Each serves while it is copied, then pauses"
+    " within max-unavailable, and gets a new address."
+)
+
+
+def _show(body: dict[str, Any]) -> None:
+    if body["moves"]:
+        output.show_table(
+            ("instance", "from", "to", "size", "mends"),
+            (
+                (
+                    each["instance"],
+                    each["source"],
+                    each["target"],
+                    "-" if each["size"] is None else move_words.size(each["size"]),
+                    ", ".join(each["mends"]) or "makes way for a later move",
+                )
+                for each in body["moves"]
+            ),
+        )
+    elif not body["unmended"]:
+        click.echo("All placement rules hold. Nothing needs to move.")
+    for each in body["unmended"]:
+        click.echo(f"Cannot mend the rule {each['rule']} of {each['pod']}. {each['why']}.")
