@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import errno
 import hashlib
+import io
 import os
 import stat
 import struct
-from itertools import accumulate, chain
-from typing import Callable, Dict, Final, NamedTuple, Sequence, Tuple
+from itertools import chain
+from typing import Callable, Dict, Final, Iterable, Iterator, NamedTuple, Tuple
 
 from holdfast_executor.transfer import holes
 
@@ -29,6 +30,7 @@ Listing = Dict[bytes, Entry]
 ITSELF = b"."
 
 _FIXED = struct.Struct("!IIIqIQ")
+_LENGTH, _LENGTHS = struct.Struct("!I"), struct.Struct("!5I")
 _CHUNK = 1 << 18
 _ZEROS = bytes(_CHUNK)
 _OF_THE_MACHINE = (
@@ -63,24 +65,38 @@ def hard_link(first_name: bytes) -> Entry:
     return b"", bytes(_FIXED.size), b"", b"", first_name
 
 
-def pack(fields: Sequence[bytes]) -> bytes:
-    return struct.pack(f"!I{len(fields)}I", len(fields), *map(len, fields)) + b"".join(fields)
+def pack(fields: Iterable[bytes]) -> bytes:
+    packed = io.BytesIO()
+    for field in fields:
+        packed.write(_LENGTH.pack(len(field)))
+        packed.write(field)
+    return packed.getvalue()
 
 
-def unpack(data: bytes) -> list[bytes]:
-    (count,) = struct.unpack_from("!I", data)
-    ends = list(accumulate(struct.unpack_from(f"!{count}I", data, 4), initial=4 + 4 * count))
-    return [data[start:end] for start, end in zip(ends, ends[1:])]
+def unpack(data: bytes) -> Iterator[bytes]:
+    end = 0
+    while end < len(data):
+        start = end + _LENGTH.size
+        end = start + _LENGTH.unpack_from(data, end)[0]
+        yield data[start:end]
 
 
-def pack_listing(listing: Listing) -> bytes:
+def pack_listing(listing: Listing, with_holes: bool = True) -> bytes:
     """Return a listing without its stamps."""
-    return pack([field for name, entry in listing.items() for field in (name, *entry[1:])])
+    packed = io.BytesIO()
+    for name, (_, attributes, content, gaps, first) in listing.items():
+        gaps = gaps if with_holes else b""
+        lengths = _LENGTHS.pack(len(name), len(attributes), len(content), len(gaps), len(first))
+        packed.write(b"".join((lengths, name, attributes, content, gaps, first)))
+    return packed.getvalue()
 
 
-def unpack_listing(data: bytes) -> Listing:
-    fields = [iter(unpack(data))] * 5
-    return {name: (b"", a, b, c, d) for name, a, b, c, d in zip(*fields)}
+def unpack_listing(data: bytes) -> Iterator[tuple[bytes, Entry]]:
+    """Yield the names and entries one by one: a folder may have very many."""
+    read = io.BytesIO(data).read
+    while lengths := read(_LENGTHS.size):
+        name, attributes, content, gaps, first = map(read, _LENGTHS.unpack(lengths))
+        yield name, (b"", attributes, content, gaps, first)
 
 
 def read_attributes(path: bytes, found: os.stat_result) -> bytes:

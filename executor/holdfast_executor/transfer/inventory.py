@@ -19,8 +19,6 @@ from holdfast_executor.contract.transfer import HALF_COPY_MARK, Proof
 from holdfast_executor.transfer import entries
 from holdfast_executor.transfer.entries import (
     CHECKSUM,
-    FIRST_NAME,
-    HOLES,
     ITSELF,
     STAMP,
     SUBFOLDER,
@@ -33,6 +31,8 @@ from holdfast_executor.transfer.reader import Reader, stamp_of
 RECENT_SECONDS = 20
 NOT_DATA = (OF_THE_DISK.encode(), HALF_COPY_MARK.encode())
 """Names in the top folder that are neither copied nor compared."""
+_MARSHAL = 2
+"""The version that keeps no table of all objects."""
 _CHANGED_MEANWHILE = (
     errno.ENOENT,
     errno.ENOTDIR,
@@ -61,7 +61,7 @@ class _Folder:
     __slots__ = ("digest", "stored", "unread")
 
     def __init__(self, listing: Listing) -> None:
-        self.stored = marshal.dumps(listing)
+        self.stored = marshal.dumps(listing, _MARSHAL)
         self.digest = b""
         lacking = (
             entries.type_and_size(entry) for entry in listing.values() if not entry[CHECKSUM]
@@ -101,13 +101,13 @@ class Inventory:
             pending = [root]
             while pending:
                 folder = pending.pop()
-                before = self.listing(folder)
                 try:
-                    listing = self._list(folder, before, first_names)
+                    listing = self._list(folder, first_names)
                 except OSError as error:
                     self._tolerate(folder, error, folder != root)
                     continue
-                if listing != before:
+                known = self._folders.get(folder)
+                if known is None or known.stored != marshal.dumps(listing, _MARSHAL):
                     self._folders[folder] = _Folder(listing)
                 folders[folder] = self._folders[folder]
                 names = [name for name, entry in listing.items() if entry is SUBFOLDER]
@@ -142,18 +142,14 @@ class Inventory:
             except OSError as error:
                 raise cannot_read(path, error) from None
         for folder, listing in listings.items():
-            self._learned.setdefault(folder, []).append(marshal.dumps(listing))
+            self._learned.setdefault(folder, []).append(marshal.dumps(listing, _MARSHAL))
 
     def digests(self) -> dict[bytes, bytes]:
         """Return the digest of each folder's listing; parents come before their folders."""
         for path, folder in self._folders.items():
             if not folder.digest:
-                listing = self.listing(path)
-                if not self.with_holes:
-                    listing = {
-                        name: (*e[:HOLES], b"", e[FIRST_NAME]) for name, e in listing.items()
-                    }
-                folder.digest = hashlib.sha256(entries.pack_listing(listing)).digest()
+                packed = entries.pack_listing(self.listing(path), self.with_holes)
+                folder.digest = hashlib.sha256(packed).digest()
         return {path: folder.digest for path, folder in self._folders.items()}
 
     def proof(self) -> Proof:
@@ -164,14 +160,10 @@ class Inventory:
             digest.update(entries.pack(pair))
         return Proof(digest.hexdigest(), self.totals.files, self.totals.size)
 
-    def _list(
-        self, folder: bytes, before: Listing, first_names: dict[tuple[int, int], bytes]
-    ) -> Listing:
-        known = before
-        if folder in self._learned:
-            known = dict(before)
-            for stored in self._learned.pop(folder):
-                known.update(marshal.loads(stored))
+    def _list(self, folder: bytes, first_names: dict[tuple[int, int], bytes]) -> Listing:
+        known = self.listing(folder)
+        for stored in self._learned.pop(folder, ()):
+            known.update(marshal.loads(stored))
         now = time.time_ns()
         opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
         try:
@@ -190,7 +182,7 @@ class Inventory:
                         listing[name] = entries.hard_link(first_names[found.st_dev, found.st_ino])
                         self.totals.files += 1
                         continue
-                    entry = known.get(name)
+                    entry = known.pop(name, None)
                     if entry is None or entry[STAMP] != stamp_of(found):
                         self.reader.check()
                         entry = self.reader.glance(folder + b"/" + name, found, now)

@@ -16,6 +16,7 @@ EVERY_SECONDS = 0.5
 FIRST_SECONDS = 1.5
 """If the first scan takes longer, the first reports tell what it has found so far."""
 WIDTH = 100
+_FLAGS = os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK
 
 
 class Meter:
@@ -48,13 +49,13 @@ class Meter:
     def run(self) -> None:
         """Write the line twice a second, and at once when the stage changes."""
         path = progress_file(os.environ.get(ENV_LAUNCH, ""))
-        file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         self._news.wait(FIRST_SECONDS)
         complained = False
         while True:
             self._news.clear()
             try:
-                os.pwrite(file, self._line().ljust(WIDTH).encode(), 0)
+                with open(os.open(path, _FLAGS, 0o600), "wb") as file:
+                    file.write(self._line().ljust(WIDTH).encode())
             except OSError as error:  # a full disk is a reason to move, and may have room later
                 if not complained:
                     os.write(2, f"progress is not shown: {error.strerror}\n".encode())

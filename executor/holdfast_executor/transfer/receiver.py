@@ -60,7 +60,7 @@ class Receiver:
         repair = Repair(inventory)
         for _ in range(folders):
             folder, listing = entries.unpack(control.hear("folder").blob)
-            repair.compare(folder, entries.unpack_listing(listing))
+            repair.compare(folder, listing)
         self._copy(repair, last)
         repair.finish()
         control.tell("copied")
@@ -94,7 +94,7 @@ class Receiver:
     def _fetch(self, batch: Batch, left: int, last: bool) -> bool:
         """Have rsync copy a batch. Return False if the sender gives up this pass."""
         control = self.links.control
-        paths = entries.unpack(batch.packed)[::5]
+        paths = (path for path, _ in entries.unpack_listing(batch.packed))
         names = b"".join(path[len(batch.root) - 1 :] + b"\0" for path in paths)
         control.tell("want", entries.pack([batch.root, names]), size=batch.size, left=left)
         options = control.hear("rsync").values["options"]
@@ -115,11 +115,11 @@ class Receiver:
 
     def _tell_digests(self) -> None:
         pairs = self._inventory.digests().items()
-        self.links.control.tell("digests", entries.pack(list(chain.from_iterable(pairs))))
+        self.links.control.tell("digests", entries.pack(chain.from_iterable(pairs)))
 
     def _difference(self, message: Message) -> Failed:
         folder, listing = entries.unpack(message.blob)
-        ours, theirs = self._inventory.listing(folder), entries.unpack_listing(listing)
+        ours, theirs = self._inventory.listing(folder), dict(entries.unpack_listing(listing))
         return Failed(
             DIFFERENT,
             f"{first_difference(folder, ours, theirs, self._inventory.with_holes)}. Stop what else"

@@ -25,7 +25,7 @@ from holdfast_executor.transfer.faults import cannot_store, connection_lost, sho
 from holdfast_executor.transfer.inventory import Inventory
 from holdfast_executor.transfer.reader import QUIET_MARGIN
 
-BATCH_FILES = 20_000
+BATCH_FILES = 10_000
 BATCH_BYTES = 256 << 20
 """The receiver reads one batch while rsync copies the next."""
 
@@ -49,24 +49,27 @@ class Repair:
         self._links: list[tuple[bytes, bytes]] = []
         self._folders: list[tuple[bytes, bytes]] = []
 
-    def compare(self, folder: bytes, theirs: Listing) -> None:
-        """Change all in a folder that needs no content, and note the rest."""
+    def compare(self, folder: bytes, packed: bytes) -> None:
+        """Given the source's listing, change all that needs no content, and note the rest."""
         root = self._root_of(folder)
         if root != self._root:
             self._close_batch()
             self._root = root
         ours, path = self._inventory.listing(folder), folder
-        self._folders.append((folder, theirs[ITSELF][ATTRIBUTES]))
+        gone = set(ours)
+        gone.difference_update(name for name, _ in entries.unpack_listing(packed))
         try:
             target_files.open_up(folder)
-            for name in ours.keys() - theirs.keys():
+            for name in gone:
                 path = folder + b"/" + name
                 target_files.remove(path)
-            for name, entry in theirs.items():
-                own, path = ours.get(name), folder + b"/" + name
+            for name, entry in entries.unpack_listing(packed):
+                own, path = ours.pop(name, None), folder + b"/" + name
                 if b"/" in name or name in (b"", b".."):
                     raise connection_lost(f"it sent the invalid name {shown(name)}")
-                if name != ITSELF and (own is None or own[1:] != entry[1:]):
+                if name == ITSELF:
+                    self._folders.append((folder, entry[ATTRIBUTES]))
+                elif own is None or own[1:] != entry[1:]:
                     self._change(path, own, entry)
         except OSError as error:
             raise cannot_store(path, error) from None
@@ -79,11 +82,11 @@ class Repair:
     def accept(self, batch: Batch) -> None:
         """Finish the files that rsync has written, and compute their checksums."""
         arrived = []
-        for path, entry in entries.unpack_listing(batch.packed).items():
+        for path, entry in entries.unpack_listing(batch.packed):
             try:
                 found = os.lstat(path)
                 if stat.S_ISREG(found.st_mode):
-                    if found.st_size > holes.BLOCK or entry[HOLES]:
+                    if found.st_size >= holes.BLOCK:
                         target_files.shape(path, found, entry[HOLES])
                     target_files.settle(path, entry[ATTRIBUTES])
                     arrived.append(path)

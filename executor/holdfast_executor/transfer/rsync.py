@@ -44,6 +44,8 @@ _VANISHED, _PARTIAL = 24, 23
 _ERROR_NUMBER = re.compile(r"\((\d+)\)$", re.MULTILINE)
 _OF_CHANGED_FILES = {"2", "20", "21", "40", "61"}
 """ENOENT, ENOTDIR, EISDIR, ELOOP, and ENODATA for a file that has shrunk."""
+_OF_ENDED_PEER = {"32", "104"}
+"""EPIPE and ECONNRESET."""
 _FULL = ("No space left on device", "quota exceeded")
 _MOST_OUTPUT = 8192
 
@@ -122,10 +124,11 @@ def check(sent: Result, received: Result, in_use: bool) -> None:
     only_changes = set(_ERROR_NUMBER.findall(output)) <= _OF_CHANGED_FILES
     if in_use and only_changes and {sent.code, received.code} <= {0, _PARTIAL, _VANISHED}:
         return
-    if min(sent.code, received.code) < 0 or not lines:
-        raise connection_lost(f"rsync ended with {sent.code} and {received.code}")
-    cause = next((line for line in lines if _ERROR_NUMBER.search(line)), lines[0])
-    raise Failed(CANNOT_COPY, f"Check the file's permissions and the disks of both agents: {cause}")
+    for line in lines:
+        number = _ERROR_NUMBER.search(line)
+        if "vanished" in line or (number and number[1] not in _OF_ENDED_PEER):
+            raise Failed(CANNOT_COPY, f"check this file and the disks of both agents: {line}")
+    raise connection_lost(f"rsync ended with {sent.code} and {received.code} {' '.join(lines[:1])}")
 
 
 class Pace:

@@ -30,7 +30,8 @@ class TransferRunner(ProcessRunner):
         self._sealed = True
         if not self._input:
             return
-        strays = [pid for pid, owner in self._owners()[1].items() if owner is None]
+        living = set(self._groups.values())
+        strays = [pid for pid, owner in self._owners()[1].items() if owner not in living]
         if strays:
             kill(strays)
             self._reactor.call_later(_LOOK_AGAIN, self.seal)

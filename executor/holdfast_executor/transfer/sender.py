@@ -35,8 +35,8 @@ from holdfast_executor.transfer.meeting import Keys, Links, connect
 from holdfast_executor.transfer.meter import Meter
 from holdfast_executor.transfer.reader import QUIET_MARGIN
 
-NICE = 10
-"""Also lowers the priority of I/O, where the disk's scheduler has priorities."""
+NICE = 5
+"""A third of the server's weight, and a lower priority of I/O where the disk has priorities."""
 MOST_LAST_PASSES = 4
 
 
@@ -194,4 +194,4 @@ class Sender:
 
     def _hear_digests(self) -> None:
         fields = entries.unpack(self.links.control.hear("digests").blob)
-        self._theirs = dict(zip(fields[::2], fields[1::2]))
+        self._theirs = dict(zip(fields, fields))

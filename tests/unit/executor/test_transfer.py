@@ -23,6 +23,7 @@ from holdfast_executor.transfer.faults import Failed
 from holdfast_executor.transfer.inventory import Inventory
 from tests.unit.executor.fake_agent import eventually
 from tests.unit.executor.movers import NOBODY, Move, facts, identity
+from tests.unit.executor.test_executor_archive import working_pythons
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 MB = 1 << 20
@@ -301,6 +302,28 @@ def test_files_may_come_and_go_during_the_passes(move):
     move.finish(sender, receiver)
 
 
+def test_zeros_that_fill_a_hole_take_space_on_the_target(move):
+    put(move.source / "block", b"")
+    os.truncate(move.source / "block", 4096)
+    receiver, sender = move.receiver(), move.sender()
+    sender.wait_until_ready()
+    assert (move.target / "block").stat().st_blocks == 0
+    put(move.source / "block", bytes(4096))
+    move.finish(sender, receiver)
+    assert (move.target / "block").stat().st_blocks > 0
+
+
+@pytest.mark.parametrize("python", working_pythons()[:1], ids=lambda path: Path(path).name)
+def test_the_ends_run_on_the_oldest_python(move, python):
+    put_awkward_files(move.source)
+    receiver = move.receiver()
+    move.python = subprocess.check_output(
+        [python, "-c", "import sys; print(sys.executable)"]
+    ).strip()
+    move.finish(move.sender(), receiver)
+    move.finish(move.sender(), move.receiver())
+
+
 def test_damage_on_the_target_is_repaired(move):
     put(move.source / "file", b"good", SECOND)
     receiver, sender = move.receiver(), move.sender(NO_MARGIN)
@@ -392,6 +415,13 @@ def test_vanished_files_are_an_error_only_in_the_last_pass():
     rsync.check(*results, in_use=True)
     with pytest.raises(Failed, match="vanished"):
         rsync.check(*results, in_use=False)
+
+
+def test_an_rsync_that_was_killed_is_worth_another_try():
+    broken = rsync.Result(10, "rsync: [sender] write error: Broken pipe (32)")
+    with pytest.raises(Failed) as raised:
+        rsync.check(broken, rsync.Result(20, ""), in_use=True)
+    assert raised.value.fault.code == contract.CONNECTION
 
 
 @pytest.mark.parametrize(
