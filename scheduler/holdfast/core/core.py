@@ -7,6 +7,7 @@ stores all records of a step before it sends any of its calls.
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 
 from holdfast.core import events as ev
 from holdfast.core.backups.checks import BackupChecks
@@ -490,7 +491,8 @@ class Core:
     def _keep_up(self, now: float) -> None:
         self._decide(now)
         if self.ledger.unrecorded.settled(now) or not self._coordinator.starts_instances:
-            closing = {*self._restores.agents(), *self._move_offers.agents()}
+            # Those of moves are read after the offers were used: a target may be new by then.
+            closing = chain(self._restores.agents(), self._move_offers.agents())
             self._match(self._coordinator.wanted.values(), closing, now)
         self._follow_up((), now)
 
@@ -540,7 +542,7 @@ class Core:
 
     # -- match: offers with what waits for one ---------------------------------------------------
 
-    def _match(self, wanted: Collection[Requirement], closing: Collection[str], now: float) -> None:
+    def _match(self, wanted: Collection[Requirement], closing: Iterable[str], now: float) -> None:
         """Use the offers for what is wanted. Those of `closing` agents are soon wanted again."""
         if not self._offers:
             return

@@ -85,7 +85,10 @@ class MoveOffers:
         """Yield the agents whose offers are wanted again soon."""
         for name, move in self._ledger.moves.items():
             pod = self._ledger.pods.get(name)
-            if move.copies and move.target and pod is not None and pod.reservation is not None:
+            steady = move.session and move.session.sender and not move.session.over
+            if not move.copies or (steady and move.phase is MovePhase.COPYING):
+                continue
+            if move.target is not None and pod is not None and pod.reservation is not None:
                 yield from (move.target.agent_id, pod.reservation.agent_id)
 
     def use(
@@ -160,7 +163,6 @@ class MoveOffers:
             return None
         host = found.reservation.hostname
         self._out.log(f"copying {pod.name} from {held.hostname} to {host}")
-        ledger.doubted.pop(pod.name, None)
         copying = replace(move.entering(MovePhase.COPYING, now), target_host=host)
         return self._receive(copying, pod, found, extras[-1], now)
 
@@ -185,8 +187,6 @@ class MoveOffers:
             pool.leave(before)
             want.refusals[move.target_host] = str(extra)
             return None
-        if len(found.create) == len(target.volumes):
-            self._ledger.doubted.pop(pod.name, None)  # no volume was there
         return self._receive(move, pod, found, extra, now)
 
     def _receive(

@@ -50,9 +50,9 @@ def failure_of(move: Move, subscribed: float, now: float) -> Failure | None:
 
 
 def _failure(move: Move, task: TransferTask, receives: bool) -> Failure:
-    host = move.target_host if receives else move.source_host
     why = task.message or f"its task is {task.state}"
     of_target = task.fault in (transfer.TARGET_FULL, transfer.NOT_EMPTY) or (
         receives and task.fault == transfer.NO_RSYNC
     )
+    host = move.target_host if receives or of_target else move.source_host
     return Failure(f"on {host}: {why}", task.fault, of_target, task.fault in FINAL)
