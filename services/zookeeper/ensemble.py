@@ -101,8 +101,17 @@ class Members(NamedTuple):
         by_id = {int(id_): member for id_, member in found}
         return cls(by_id, int(version[1], 16)) if version else cls(by_id)
 
+    def host(self, id_: int) -> str:
+        """Return the address of that server, "" if it is no member."""
+        return self.by_id.get(id_, "").partition(":")[0]
+
     def __str__(self) -> str:
         return "".join(f"server.{id_}={member}\n" for id_, member in self.by_id.items())
+
+
+def members_file(version: int) -> Path:
+    """Return the file of that list. ZooKeeper reads the version from its name."""
+    return SETTINGS.with_name(f"{SETTINGS.name}.dynamic.{version:x}")
 
 
 def latest_members() -> Path:

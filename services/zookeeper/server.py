@@ -5,7 +5,7 @@ Usage: python3 server.py create|replace|run|ready|alive|watch|backup|restore
 create   hook of a first instance: only the first of all may begin an ensemble, the others join it
 replace  hook of an instance that takes over from a lost one: removes the lost server from the
          ensemble, and joins; never begins one
-run      starts the server
+run      starts the server; after a move it first gives the ensemble its new address
 ready    readiness check: the server answers, and votes
 alive    succeeds while the server answers, which it does with a leader alone
 watch    answers the disruption check, has metrics, and looks for faults
@@ -32,7 +32,18 @@ from pathlib import Path
 import alerts
 import catch_up
 import instance
-from ensemble import DATA, ID, MEMBERS, SETTINGS, Members, Session, heap_mb, latest_members, monitor
+from ensemble import (
+    DATA,
+    ID,
+    MEMBERS,
+    SETTINGS,
+    Members,
+    Session,
+    heap_mb,
+    latest_members,
+    members_file,
+    monitor,
+)
 from zookeeper_alerts import Faults
 
 SERVED = Path("data/served")  # this volume has served clients
@@ -80,13 +91,50 @@ def join() -> str:
     return f"No member with a leader answers: {why}."
 
 
-def write_members(members: Members) -> None:
+def write_members(members: Members, file: Path = MEMBERS) -> None:
     new = MEMBERS.with_suffix(".new")
     new.write_text(str(members))
-    new.replace(MEMBERS)
+    new.replace(file)
 
 
 # run, ready ----------------------------------------------------------------------------------
+
+
+def follow_move() -> None:
+    """Put this agent's address into the list of members: ZooKeeper listens at the one there."""
+    known = Members.read(latest_members().read_text())
+    if ID not in known.by_id:
+        return  # it was removed, and must not come back by itself
+    if known.host(ID) == instance.HOST:
+        # After a return to the former volume only the others have the wrong address.
+        if "MOVED_FROM_IP" in os.environ and (why := tell_address()):
+            instance.say(f"starts with the list of members that it has. {why}")
+    elif known.by_id.keys() == {ID}:
+        write_members(Members({ID: own("participant")}), latest_members())
+    else:
+        instance.wait_until_allowed(tell_address)
+
+
+def tell_address() -> str:
+    """Change this server's address in the ensemble, and note its list. Return why that fails."""
+    why = "no other instance is known"
+    for name, host in instance.peers().items():
+        try:
+            with Session(host) as session:
+                session.last_commit()  # a follower may have an older list
+                found = session.members()
+                if found.host(ID) != instance.HOST:
+                    role = found.by_id.get(ID, "observer").rpartition(":")[2]
+                    found.by_id[ID] = own(role)
+                    session.change(found)
+                    instance.say(f"is at {instance.HOST} in the ensemble from now on")
+                    found = session.members()
+        except OSError as error:
+            why = f"{name}: {error}"
+            continue
+        write_members(found, members_file(found.version))
+        return ""
+    return f"It has moved, and only an ensemble with a leader can note its new address: {why}."
 
 
 def run() -> None:
@@ -102,6 +150,7 @@ def run() -> None:
     if home is None:
         instance.fail("there is no ZooKeeper in the sandbox. ZOOKEEPER_URI must be its archive.")
     java = next((str(path) for path in sorted(Path().glob("*/bin/java"))), "java")
+    follow_move()
     Path("data/myid").write_text(str(ID))
     digest = hashlib.sha1(f"super:{os.environ['SUPER_PASSWORD']}".encode()).digest()
     settings = {

@@ -1,5 +1,5 @@
 """Shared by tests of ready-made services: a service on a real cluster, and writes that go on while
-its machines are lost, and its instances are restarted and replaced.
+its machines are lost, and its instances are restarted, replaced and moved.
 """
 
 import bisect
@@ -13,7 +13,7 @@ import sys
 import tarfile
 import threading
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Any
@@ -92,14 +92,16 @@ class Service(Scheduler):
         super().__init__(cluster, self.svc_yml, folder, environment=settings, options=options)
 
     def wait_for(self, what: str, true: Callable[[], object]) -> None:
-        """Wait as long as servers may need on a busy machine; then fail with the conditions."""
-        try:
-            wait_until(what, true, 2 * DEPLOY_SECONDS, every=0.5)
-        except AssertionError as error:
-            told = [each["text"] for each in self.get("conditions")["conditions"]]
-            raise AssertionError(
-                f"{error}, at a load of {os.getloadavg()[1]:.0f}: {told}"
-            ) from None
+        wait_for(self, what, true)
+
+
+def wait_for(service: Scheduler, what: str, true: Callable[[], object]) -> None:
+    """Wait as long as servers may need on a busy machine; then fail with the conditions."""
+    try:
+        wait_until(what, true, 2 * DEPLOY_SECONDS, every=0.5)
+    except AssertionError as error:
+        told = [each["text"] for each in service.get("conditions")["conditions"]]
+        raise AssertionError(f"{error}, at a load of {os.getloadavg()[1]:.0f}: {told}") from None
 
 
 def write_secrets(folder: Path, service: str, secrets: Mapping[str, str]) -> None:
@@ -240,7 +242,10 @@ class Writes:
 
     `connect` returns a context with a function that returns once a number is acknowledged. After
     one of `errors` the number may be written or not, and the next one gets a new connection.
+    No number is used twice, so that those of an earlier test cannot hide a loss.
     """
+
+    _numbers = itertools.count()
 
     def __init__(
         self,
@@ -289,17 +294,16 @@ class Writes:
         many = len(self.acknowledged)
         print(f"{service}: {many} acknowledged; longest gap in seconds: {self.gaps}")
         assert self.acknowledged - set(kept) == set(), "acknowledged writes are lost"
-        if os.environ.get("HOLDFAST_RECORD") == "1":
+        if os.environ.get("HOLDFAST_RECORD") == "1" and not self.gaps.keys().isdisjoint(EVENTS):
             gaps = (f"{self.gaps[each]} s" if each in self.gaps else "" for each in EVENTS)
             _record(f"`{service}`", f"{many:,}", *gaps)
 
     def _run(self) -> None:
-        numbers = itertools.count()
         while not self._ended.wait(0.05):
             try:
                 with self._connect() as write:
                     while not self._ended.wait(0.01):
-                        number = next(numbers)
+                        number = next(self._numbers)
                         write(number)
                         self.acknowledged.add(number)
                         self._times.append(time.monotonic())
@@ -417,3 +421,88 @@ def survive(service: Service, writes: Writes, leader: Callable[[], str]) -> None
             cluster.agent_kill(agent)
         for agent in agents:
             cluster.agent_start(agent)
+
+
+View = Callable[[str, str], Mapping[str, str]]
+"""Asks the instance with that name and address. Returns the address of each member that it knows,
+by the member's identity."""
+
+
+def hosts_of(service: Scheduler, pod: str) -> dict[str, str]:
+    """Return the addresses of the instances of a pod type, by name."""
+    instances = service.instances().items()
+    return {name: told["agent"] for name, told in instances if name.rpartition("-")[0] == pod}
+
+
+def named(service: Scheduler, pod: str, role: str, addresses: Iterable[str]) -> dict[str, str]:
+    """Return a view of members whose only identity is their address, with or without a port."""
+    names = {host: name for name, host in hosts_of(service, pod).items()}
+    hosts = (each.partition(":")[0] for each in addresses)
+    return {f"{role} of {names.get(host, host)}": host for host in hosts}
+
+
+def move_all(
+    service: Scheduler, pod: str, writes: Writes, view: View, leader: Callable[[], str] = str
+) -> None:
+    """Move each instance of a pod type once: first a follower, then the leader, then the others.
+
+    With one free agent, each gets the address that the one before it has left. After each move
+    the instance must have its files and identity, and all must know its new address and no other.
+    The caller judges the `writes`, which note the longest time without one for each move.
+    """
+    left = sorted(hosts_of(service, pod))
+    members = _agreed(service, pod, view)
+    for turn in range(len(left)):
+        leading = leader()
+        name = min(left, key=lambda each: (each == leading) == (turn == 0))
+        left.remove(name)
+        former = hosts_of(service, pod)[name]
+        _move(service, name)
+        host = hosts_of(service, pod)[name]
+        assert host != former
+        members = {who: host if at == former else at for who, at in members.items()}
+        assert _agreed(service, pod, view) == members
+        writes.note(f"move of {name}{', the leader' if name == leading else ''}")
+    wait_for(service, "`holdfast health` is clean", lambda: _is_healthy(service))
+
+
+def _move(service: Scheduler, name: str) -> None:
+    """Move the instance, and return when it serves with its files and nothing is left to do."""
+
+    def has_moved() -> bool:
+        (move,) = (each for each in service.get("moves")["moves"] if each["instance"] == name)
+        assert move["phase"] not in ("failed", "cancelled"), move
+        return move["phase"] == "done" and service.is_well()
+
+    inside = ("exec", name, "--", "sh", "-c")
+    holdfast(service.url, *inside, f"echo {name} >data/mark")
+    holdfast(service.url, "pod", "move", name)
+    wait_for(service, f"{name} has moved", has_moved)
+    assert holdfast(service.url, *inside, "cat data/mark && rm data/mark") == f"{name}\n"
+
+
+def _agreed(service: Scheduler, pod: str, view: View) -> Mapping[str, str]:
+    """Return the members once all instances know the same ones, at the addresses of instances."""
+    views: dict[str, Any] = {}
+    hosts = hosts_of(service, pod)
+
+    def agree() -> bool:
+        for name, host in hosts.items():
+            try:
+                views[name] = view(name, host)
+            except (OSError, AssertionError) as error:
+                views[name] = repr(error)
+                return False
+        first, *others = views.values()
+        return {*first.values()} == {*hosts.values()} and all(each == first for each in others)
+
+    try:
+        wait_until("all know the same members", agree, DEPLOY_SECONDS / 2, every=1)
+    except AssertionError as error:
+        raise AssertionError(f"{error}: they are at {hosts}, and know {views}") from None
+    return dict(views[min(hosts)])
+
+
+def _is_healthy(service: Scheduler) -> bool:
+    command = (sys.executable, "-m", "holdfast_cli.main", "--url", service.url, "health")
+    return subprocess.run(command, capture_output=True, timeout=120).returncode == 0

@@ -3,14 +3,15 @@
 import json
 import shutil
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import psutil
 import pytest
 from redis import Redis
-from redis.exceptions import AuthenticationError
+from redis.exceptions import AuthenticationError, RedisError
 
-from holdfast_playground.cluster import Cluster, ClusterSpec, running
+from holdfast_playground.cluster import ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.collecting import files
 from tests.services import harness
@@ -29,7 +30,7 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Scheduler]:
     folder = tmp_path_factory.mktemp("redis")
     (folder / "secrets").mkdir()
     (folder / "secrets" / "password").write_text(PASSWORD)
-    spec = ClusterSpec(agents=1, zones=("a",))
+    spec = ClusterSpec(agents=2, zones=("a",))
     (folder / "archive.env").write_text("RESTIC_PASSWORD=another\n")
     repositories = folder / "repositories.yml"
     repositories.write_text(
@@ -53,7 +54,10 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Scheduler]:
 
 
 def client(service: Scheduler, password: str | None = PASSWORD) -> Redis:
-    host, port = service.get("endpoints/redis")["address"][0].split(":")
+    addresses = service.get("endpoints/redis")["address"]
+    if not addresses:
+        raise ConnectionError("there is no server")
+    host, port = addresses[0].split(":")
     return Redis(host, int(port), password=password, socket_timeout=5, decode_responses=True)
 
 
@@ -68,8 +72,9 @@ def kill_server(service: Scheduler) -> None:
     process.kill()
 
 
-def volume(cluster: Cluster, id_: str) -> Path:
-    return cluster.agents[0].work_dir / "volumes" / "roles" / f"{NAME}-role" / id_
+def work_dir(service: Scheduler) -> Path:
+    """Return the folder of the agent that has the server."""
+    return service.cluster.agents[harness.agent_of(service, "redis-0") - 1].work_dir
 
 
 def volume_id(service: Scheduler) -> str:
@@ -108,9 +113,7 @@ def test_a_restart_ends_it_cleanly_and_keeps_everything(service: Scheduler) -> N
     assert client(service).get("restart") == "kept"
     said = "".join(
         path.read_text(errors="replace")
-        for path in files(
-            "slaves/*/frameworks/*/executors/*/runs/*/*stdout", service.cluster.agents[0].work_dir
-        )
+        for path in files("slaves/*/frameworks/*/executors/*/runs/*/*stdout", work_dir(service))
     )
     assert "Redis is now ready to exit, bye bye..." in said
 
@@ -118,18 +121,19 @@ def test_a_restart_ends_it_cleanly_and_keeps_everything(service: Scheduler) -> N
 def test_it_comes_back_with_its_machine(service: Scheduler) -> None:
     client(service).set("machine", "kept")
     before = service.task_ids()
-    service.cluster.agent_kill(1)
-    service.cluster.agent_start(1)
+    agent = harness.agent_of(service, "redis-0")
+    service.cluster.agent_kill(agent)
+    service.cluster.agent_start(agent)
     wait_for_another(service, before)
     assert client(service).get("machine") == "kept"
 
 
 def test_lost_files_are_told_and_not_taken_for_none(service: Scheduler) -> None:
-    folder = volume(service.cluster, volume_id(service))
+    folder = work_dir(service) / "volumes" / "roles" / f"{NAME}-role" / volume_id(service)
     wait_until("it has served", (folder / "served").exists)
     (folder / "appendonlydir").rename(folder / "lost")
     kill_server(service)
-    box = service.cluster.agents[0].work_dir
+    box = work_dir(service)
     told = "the append-only files of Redis are gone from the volume"
     wait_until(
         "it says so",
@@ -161,3 +165,17 @@ def test_deleted_keys_come_back_from_a_backup(service: Scheduler) -> None:
     assert client(service).get("colour") == "blue"
     states = {volume["id"]: volume["state"] for volume in service.get("volumes")}
     assert states == {before: "retired", volume_id(service): "in-use"}
+
+
+def test_it_moves_under_load(service: Scheduler) -> None:
+    @contextmanager
+    def adding() -> Iterator[harness.Write]:
+        with client(service) as server:
+            yield lambda number: server.sadd("numbers", number)
+
+    def listens_at(_name: str, _host: str) -> dict[str, str]:
+        return dict(client(service).config_get("bind"))
+
+    with harness.Writes(adding, (RedisError, OSError)) as writes:
+        harness.move_all(service, "redis", writes, listens_at)
+    writes.judge("redis", set(map(int, client(service).smembers("numbers"))))

@@ -1,8 +1,10 @@
 """services/zookeeper on a real cluster: no acknowledged write is lost."""
 
+import re
 import tarfile
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -15,6 +17,8 @@ from holdfast_playground import zookeeper
 from tests.cluster.running_service import holdfast, wait_until
 from tests.services import harness, looks
 from tests.services.harness import Service, Write, Writes
+
+ERRORS = (KazooException, KazooTimeoutError, OSError)
 
 pytestmark = harness.needs("java", "restic")
 
@@ -112,13 +116,31 @@ def test_a_server_that_serves_warns_of_its_faults(service: Service) -> None:
     wait_until("it is over", lambda: not any(faults(name) for name in service.instances()), 60, 1)
 
 
+def known_members(service: Service, name: str, _host: str) -> dict[str, str]:
+    """Return the voters in the list that the server would start with."""
+    script = "import ensemble; print(ensemble.latest_members().read_text())"
+    text = holdfast(service.url, "exec", name, "server", "--", "python3", "-c", script)
+    return dict(re.findall(r"^server\.(\d+)=([\d.]+):.*:participant", text, re.MULTILINE))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_servers_move_under_load(service: Service) -> None:
+    with connected(service) as client:
+        client.ensure_path("/numbers")
+    view = partial(known_members, service)
+    with Writes(lambda: writing(service), ERRORS) as writes:
+        harness.move_all(service, "zookeeper", writes, view, lambda: leader(service))
+    with connected(service) as client:
+        writes.judge("zookeeper", set(map(int, client.get_children("/numbers"))))
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_no_acknowledged_write_is_lost(service: Service) -> None:
     with connected(service) as client:
-        client.create("/numbers")
-    errors = (KazooException, KazooTimeoutError, OSError)
-    with Writes(lambda: writing(service), errors) as writes:
+        client.ensure_path("/numbers")
+    with Writes(lambda: writing(service), ERRORS) as writes:
         harness.survive(service, writes, lambda: leader(service))
     with connected(service) as client:
         writes.judge("zookeeper", set(map(int, client.get_children("/numbers"))))

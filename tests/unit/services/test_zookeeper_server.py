@@ -148,3 +148,50 @@ def test_a_server_that_serves_has_faults(server, program, monkeypatch, changed, 
     assert found.key == key
     assert words in found.text
     assert len(found.text) <= 300
+
+
+def ensemble_with(server, monkeypatch, text):
+    """Let all peers answer with that list. Return the session, which raises the version."""
+    session = MagicMock()
+    session.__enter__.return_value = session
+    session.members.return_value = server.Members.read(text)
+
+    def change(members):
+        session.members.return_value = members._replace(version=members.version + 1)
+
+    session.change.side_effect = change
+    monkeypatch.setattr(server, "Session", lambda _host: session)
+    return session
+
+
+def test_a_moved_server_changes_its_address_once_and_keeps_its_vote(server, monkeypatch):
+    Path("data/zoo.cfg.dynamic.10000000a").write_text(LIST)
+    session = ensemble_with(server, monkeypatch, LIST)
+    for _ in range(2):
+        server.follow_move()
+    assert session.change.call_count == 1
+    assert server.latest_members().name == "zoo.cfg.dynamic.10000000b"
+    assert "server.2=127.0.0.1:2888:2889:participant" in server.latest_members().read_text()
+
+
+def test_a_server_that_returns_to_its_former_volume_tells_the_others(server, monkeypatch):
+    Path("data/zoo.cfg.dynamic.100000005").write_text(LIST.replace("10.0.0.6", "127.0.0.1"))
+    session = ensemble_with(server, monkeypatch, LIST)
+    monkeypatch.setenv("MOVED_FROM_IP", "10.0.0.6")
+    server.follow_move()
+    assert session.members().host(2) == "127.0.0.1"
+
+
+def test_the_only_server_moves_without_asking_anybody(server):
+    file = Path("data/zoo.cfg.dynamic.100000000")
+    file.write_text("server.2=10.0.0.6:2888:2889:participant\n")
+    server.follow_move()
+    assert file.read_text() == "server.2=127.0.0.1:2888:2889:participant\n"
+
+
+def test_a_removed_server_does_not_come_back_by_a_move(server, monkeypatch):
+    without = LIST.replace("server.2=10.0.0.6:2888:2889:participant\n", "")
+    Path("data/zoo.cfg.dynamic.10000000a").write_text(without)
+    session = ensemble_with(server, monkeypatch, without)
+    server.follow_move()
+    session.change.assert_not_called()
