@@ -21,6 +21,7 @@ from holdfast_executor.transfer.receiver import Receiver
 from holdfast_executor.transfer.sender import Sender
 
 _PR_SET_DUMPABLE = 4
+_M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD = -1, -3
 _FAREWELL_SECONDS = 1.0
 
 
@@ -41,6 +42,7 @@ def main(arguments: Sequence[str]) -> NoReturn:
     if transfer.sends:
         _die_first()
     ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 0, 0, 0, 0)  # the user's tasks cannot read the keys
+    _return_freed_memory()
     in_thread(run)
     outcome = outcomes.get()
     if isinstance(outcome, str):
@@ -65,6 +67,14 @@ def _die_first() -> None:
             score.write("1000")
     except OSError as error:
         print(f"oom_score_adj is unchanged: {error.strerror}", file=sys.stderr)
+
+
+def _return_freed_memory() -> None:
+    """Keep glibc from holding on to the large listings of each thread (mallopt(3))."""
+    mallopt = getattr(ctypes.CDLL(None), "mallopt", None)
+    if mallopt is not None:
+        mallopt(_M_MMAP_THRESHOLD, 4 * link.BUFFER)
+        mallopt(_M_TRIM_THRESHOLD, 16 * link.BUFFER)
 
 
 def _unexpected(error: BaseException) -> Failed:
