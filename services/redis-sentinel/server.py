@@ -1,12 +1,13 @@
 """One Redis server of several with the same data, on the volume ./data, and its Sentinel.
 
-Usage: python3 server.py create|replace|sentinel|run|ready|watch|replica|backup|restore
+Usage: python3 server.py create|replace|sentinel|run|ready|settled|watch|replica|backup|restore
 
 create    hook of a first instance: only the first of all may lead without asking others
 replace   hook of an instance that takes over from a lost one: lets the Sentinels forget that
 sentinel  runs the Sentinel, which chooses the leader together with the others
 run       runs the server, as the leader or as a replica of it
 ready     readiness check: the server leads, or has all that the leader has; else says why not
+settled   the same, and after a move the Sentinels have forgotten the former address
 watch     answers the disruption check, has metrics, looks for faults, and tells whether the server
           leads and how recent its data is
 replica   succeeds on a replica that has caught up: backups are made there
@@ -29,6 +30,7 @@ from typing import Callable, Iterator, Mapping, NoReturn, Sequence
 import alerts
 import catch_up
 import instance
+import redis_move
 from redis_client import (
     GROUP,
     PasswordRefused,
@@ -186,6 +188,12 @@ def leader_to_start_with() -> str:
     if why := answers.obstacle():
         raise ConnectionError(why)
     leader = chosen_leader(answers.found)
+    # As a replica of that address it would be unknown to the Sentinels, and miss their choice.
+    if redis_move.is_former_address(leader):
+        raise ConnectionError(
+            "it led before its move, and waits until the Sentinels choose another leader. If they"
+            ' cannot, follow "Moving a server" in the README of redis-sentinel'
+        )
     # After a SENTINEL MONITOR by hand a Sentinel has forgotten the others, and seems to be all.
     if leader == instance.HOST and len(answers.found) == 1 and not FIRST.exists():
         raise ConnectionError(
@@ -233,6 +241,12 @@ def ready() -> None:
         )
     instance.WAS_READY.touch()
     SERVED.touch()
+
+
+def settled() -> None:
+    ready()
+    if why := redis_move.forget_former_address():
+        instance.fail(why)
 
 
 def require_ready() -> None:
@@ -403,7 +417,7 @@ if __name__ == "__main__":
         "server.py",
         {
             **{"create": create, "replace": replace, "sentinel": run_sentinel, "run": run},
-            **{"ready": ready, "watch": watch},
+            **{"ready": ready, "settled": settled, "watch": watch},
             **{"replica": replica, "backup": backup, "restore": restore},
         },
     )

@@ -71,6 +71,7 @@ pods:
           server: {template: server.py, dest: server.py, render: false}
           client: {template: redis_client.py, dest: redis_client.py, render: false}
           leader: {template: redis_leader.py, dest: redis_leader.py, render: false}
+          move: {template: redis_move.py, dest: redis_move.py, render: false}
           faults: {template: sentinel_alerts.py, dest: sentinel_alerts.py, render: false}
           warnings: {template: ../redis/warnings.awk, dest: warnings.awk, render: false}
           alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
@@ -78,8 +79,8 @@ pods:
           catch-up: {template: ../shared/catch_up.py, dest: catch_up.py, render: false}
           redis: {template: ../redis/redis.conf, dest: redis.conf}
         # There is no health check: Sentinel looks after the servers, and one that reads its data must not be killed.
-        readiness-check: &ready
-          cmd: exec python3 server.py ready
+        readiness-check:
+          cmd: exec python3 server.py settled
           interval: 2
           delay: 0
           timeout: 10
@@ -97,7 +98,11 @@ pods:
             port: {{#SENTINEL_PORT}}{{SENTINEL_PORT}}{{/SENTINEL_PORT}}{{^SENTINEL_PORT}}26379{{/SENTINEL_PORT}}
             advertise: true
         configs: *files
-        readiness-check: *ready
+        readiness-check:
+          cmd: exec python3 server.py ready
+          interval: 2
+          delay: 0
+          timeout: 10
       watch:
         goal: RUNNING
         essential: false

@@ -29,14 +29,18 @@ def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
         yield service
 
 
-def leading(service: Service) -> Redis:
-    """Return a client of the server that the Sentinels name."""
-    access: dict[str, Any] = {
+def access_to(service: Service) -> dict[str, Any]:
+    return {
         "password": PASSWORD,
         "socket_timeout": 2,
         "ssl": True,
         "ssl_ca_certs": str(harness.authority(service, "redis-0", "server.ca")),
     }
+
+
+def leading(service: Service) -> Redis:
+    """Return a client of the server that the Sentinels name."""
+    access = access_to(service)
     addresses = (each.split(":") for each in service.get("endpoints/sentinel")["address"])
     sentinel = Sentinel([(host, int(port)) for host, port in addresses], sentinel_kwargs=access)  # type: ignore[no-untyped-call]
     host, port = sentinel.discover_master("redis")  # type: ignore[no-untyped-call]
@@ -104,6 +108,26 @@ def test_a_replica_that_loses_its_link_is_a_condition_also_for_a_new_scheduler(s
             client.config_set("masterauth", PASSWORD)
     wait_until("the condition is over", lambda: not lost(), 90, 1)
     assert service.task_ids() == tasks
+
+
+def known_members(service: Service, _name: str, host: str) -> dict[str, str]:
+    """Return the Sentinels and the servers that the Sentinel there knows."""
+    with Redis(host, 26379, decode_responses=True, **access_to(service)) as sentinel:
+        own = sentinel.execute_command("sentinel", "myid")
+        others = sentinel.sentinel_sentinels("redis")
+        servers = [sentinel.sentinel_master("redis"), *sentinel.sentinel_slaves("redis")]
+    found = {own: host, **{each["runid"]: each["ip"] for each in others}}
+    return found | harness.named(service, "redis", "server", (each["ip"] for each in servers))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_servers_move_under_load(service: Service) -> None:
+    view = partial(known_members, service)
+    with Writes(lambda: writing(service), (RedisError, OSError)) as writes:
+        harness.move_all(service, "redis", writes, view, lambda: leader(service))
+    with leading(service) as client:
+        writes.judge("redis-sentinel", set(map(int, client.smembers(NUMBERS))))
 
 
 @pytest.mark.slow
