@@ -254,6 +254,7 @@ def _transfer(value: object) -> Transfer:
         volumes=tuple(_plain_name({"volumes": path}, "volumes", "transfer") for path in paths),
         limit=_limit(item, "limit", "transfer") or 0,
         fresh=item.get("fresh") is True,
+        memory_mb=_limit(item, "memory_mb", "transfer") or 0,
     )
 
 

@@ -43,7 +43,8 @@ class Transfer(NamedTuple):
 
     Both ends have the same `session`, for which the scheduler makes keys just before the launch is
     sent. The receiver listens at `host` and `port`. `limit` is in bytes per second, 0 for none.
-    `fresh` says that nothing was sent to the target volumes yet.
+    With `fresh` the receiver refuses a volume that has files, but no HALF_COPY_MARK. An end gives
+    up before it takes more than `memory_mb`, unless that is 0.
     """
 
     session: str
@@ -53,6 +54,7 @@ class Transfer(NamedTuple):
     volumes: tuple[str, ...]
     limit: int = 0
     fresh: bool = False
+    memory_mb: int = 0
 
 
 class Proof(NamedTuple):

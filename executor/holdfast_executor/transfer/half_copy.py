@@ -14,12 +14,13 @@ _MARK = b"/" + HALF_COPY_MARK.encode()
 
 
 def require_empty(roots: Sequence[bytes]) -> None:
+    """Raise Failed if a volume has files, and is no half copy."""
     for root in roots:
         try:
             names = [name for name in os.listdir(root) if name not in NOT_DATA]
         except OSError as error:
             raise cannot_read(root, error) from None
-        if names:
+        if names and not os.path.lexists(root + _MARK):
             raise Failed(
                 NOT_EMPTY,
                 f"the new volume already has files, such as {shown(root + b'/' + min(names))}."

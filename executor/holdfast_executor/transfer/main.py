@@ -14,7 +14,7 @@ import traceback
 from typing import NoReturn, Sequence
 
 from holdfast_executor.contract.transfer import CANNOT_COPY, CONNECTION, ENV_KEYS, Transfer
-from holdfast_executor.transfer import link, rsync
+from holdfast_executor.transfer import link, memory, rsync
 from holdfast_executor.transfer.faults import Failed, in_thread, outcomes
 from holdfast_executor.transfer.meeting import Links, load_keys
 from holdfast_executor.transfer.receiver import Receiver
@@ -43,6 +43,8 @@ def main(arguments: Sequence[str]) -> NoReturn:
         _die_first()
     ctypes.CDLL(None).prctl(_PR_SET_DUMPABLE, 0, 0, 0, 0)  # the user's tasks cannot read the keys
     _return_freed_memory()
+    if transfer.memory_mb:
+        in_thread(lambda: memory.watch(transfer.memory_mb))
     in_thread(run)
     outcome = outcomes.get()
     if isinstance(outcome, str):

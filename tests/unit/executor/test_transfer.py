@@ -247,6 +247,20 @@ def test_a_new_volume_with_files_is_left_untouched(move):
     assert facts(move.target) == before
 
 
+def test_a_half_copy_is_no_foreign_data(move):
+    put(move.source / "rows", b"new")
+    put(move.target / "rows", b"ol")
+    put(move.target / contract.HALF_COPY_MARK, b"")
+    assert move.finish(move.sender(), move.receiver(fresh=True)).files == 1
+
+
+def test_an_end_gives_up_before_it_takes_too_much_memory(move):
+    put(move.source / "rows", b"x")
+    code, text = move.sender(memory_mb=30).fault()
+    assert (code, "30 MB" in text) == (contract.CANNOT_COPY, True)
+    assert move.finish(move.sender(memory_mb=96), move.receiver(memory_mb=96)).files == 1
+
+
 def test_rsync_is_required_first_but_only_for_volumes(move):
     put(move.target / "theirs", b"x")
     for end in (move.receiver(path="/nowhere", fresh=True), move.sender(path="/nowhere")):

@@ -33,7 +33,7 @@ OUTPUT = "move"
 """The ends write to `move.stdout` and `move.stderr` in their sandboxes."""
 
 MIN_MEMORY_MB = 96.0
-WANTED = {"cpus": 1.0, "mem": 512.0}
+WANTED = {"cpus": 1.0, "mem": 2048.0}
 """An end needs that much memory. It borrows up to this, but at most half of what is free."""
 
 KILL_GRACE_SECONDS = 2
@@ -125,6 +125,7 @@ class TransferLaunches:
         assert move.target is not None
         sends = task is move.session.sender
         paths = tuple(volume.path for volume in move.target.volumes)
+        resources = [*reserved, *extra.resources]
         transfer = Transfer(
             session=move.session.id,
             sends=sends,
@@ -133,6 +134,7 @@ class TransferLaunches:
             volumes=paths,
             limit=move.limit,
             fresh=not sends and (not move.sent or move.pod in self._ledger.doubted),
+            memory_mb=int(sum(r["scalar"]["value"] for r in resources if r["name"] == "mem")),
         )
         labels = {"service": self._ledger.service.name, MOVE_LABEL: pod.name}
         launch = TaskLaunch("", {}, output=OUTPUT, reports=True, transfer=transfer)
@@ -140,7 +142,7 @@ class TransferLaunches:
             "name": f"{TRANSFER_PREFIX}{pod.name}-{SENDER if sends else RECEIVER}",
             "task_id": {"value": task.id},
             "agent_id": {"value": task.agent_id},
-            "resources": [*reserved, *extra.resources],
+            "resources": resources,
             "executor": executor,
             "kill_policy": {"grace_period": {"nanoseconds": KILL_GRACE_SECONDS * NANOSECONDS}},
             "labels": operations.as_labels(labels),
