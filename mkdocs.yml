@@ -64,6 +64,8 @@ nav:
       - Updates and scaling: updates.md
       - Running plans: running-plans.md
       - Planned maintenance: maintenance.md
+      - Moving instances: moving.md
+      - Retiring a machine: retiring.md
       - Volumes: volumes.md
       - Backups: backups.md
       - Restoring: restoring.md

@@ -24,7 +24,8 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
 MOST_TRIES = 5000
-"""So many moves are tried in search of a better order than the obvious one."""
+"""So many moves are tried in search of a better order than the obvious one. A try takes longer with
+more instances, and counts once more for each ten."""
 
 NAMED = 5
 
@@ -208,7 +209,7 @@ class _Search:
 
     def _successors(self, layout: _Layout) -> Iterator[_Layout]:
         for name, pools in self._choices(layout, self._movable(layout)):
-            self._tries += 1
+            self._tries += 1 + len(layout.places) // 10
             peers = Peers(layout.places).without(name)
             if first_refusal(self._spec.placement, pools[0], peers):
                 continue

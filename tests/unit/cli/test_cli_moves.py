@@ -1,0 +1,177 @@
+"""The options of moves, `rebalance`, and what other commands show of moves."""
+
+import json
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pytest
+from fastapi.testclient import TestClient
+
+from holdfast.core import events as ev
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.moves import Evacuation, Move, MovePhase, Session, TransferTask
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.mesos.inventory import Inventory, Running
+from holdfast.mesos.messages import TaskState
+from holdfast.mesos.room import Room
+from holdfast.service.instance_names import executor_id
+from holdfast.service.model import VolumeKind, VolumeSpec
+from tests.unit.api.agents import ListedAgents
+from tests.unit.api.many import ManySource
+from tests.unit.api.pictures import MEMBER, NOW, SERVICE, Source, all_well, framework, reservation
+from tests.unit.api.serving import multi_app, serving, single_app
+from tests.unit.core.moves.test_rebalance import BY_ZONE, listed, placed
+
+COPYING = Move(
+    *("move-1", "etcd-0", MovePhase.COPYING, NOW, NOW, "resource-volume-0", "host-1"),
+    target_host="host-5",
+    target=reservation(5, "volume-new"),
+    session=Session("s", 3000, TransferTask("receiver-1", "agent-5", TaskState.RUNNING, NOW)),
+)
+
+
+@contextmanager
+def cluster(view, hosts, **more):
+    source = Source(view)
+    agents = ListedAgents(*(listed(host, **more) for host in hosts.split()))
+    with serving(single_app(source, agents=agents)) as url:
+        yield source, url
+
+
+def inventory(*running):
+    found = tuple(
+        Running(
+            kind=kind,
+            id=id_,
+            framework_id="framework-1",
+            agent_id="agent-5",
+            hostname="host-5",
+            roles=frozenset(),
+            since=NOW,
+        )
+        for kind, id_ in running
+    )
+    return lambda _roles: Inventory(
+        held=(), running=found, silent=(), agents=frozenset(), room=Room()
+    )
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        *(["--limit", bad] for bad in ("100", "100Mbit", "-1M", "10b", "")),
+        ["--max-pause", "0"],
+        ["--timeout", "5"],
+        ["--cancel", "--to", "host-5"],
+    ],
+)
+def test_options_that_could_be_misread_order_nothing(run, source, options):
+    assert run("pod", "move", "etcd-0", *options).exit_code == 2
+    assert not source.commands
+
+
+@pytest.mark.parametrize(
+    "query", ["limit=100", "limit=-1", "limit=nan", "max_pause=inf", "max_pause=0", "to="]
+)
+def test_the_api_refuses_bad_parameters(query):
+    source = Source()
+    http = TestClient(single_app(source, names=["testserver"]))
+    answer = http.post(f"/v1/pod/etcd-0/move?{query}")
+    assert (answer.status_code, source.commands) == (400, [])
+    assert answer.json()["message"].endswith("Nothing was changed.")
+
+
+def test_the_options_reach_the_core_in_bytes_and_seconds(run, source):
+    done = replace(COPYING, phase=MovePhase.DONE, target=None, session=None)
+    source.view = replace(all_well(), moves={"etcd-0": done})
+    result = run("pod", "move", "etcd-0", "--limit", "2M/s", "--max-pause", "2m", "--json")
+    assert json.loads(result.stdout)["move"]["id"] == "move-1"
+    assert source.commands == [ev.MovePod("etcd-0", limit=2 * 1024**2, max_pause=120.0)]
+
+
+def test_an_unknown_target_is_refused_with_the_nearest_name(run):
+    with cluster(all_well(), "alpha beta") as (source, url):
+        result = run("pod", "move", "etcd-0", "--to", "alpah", at=url)
+    assert (result.exit_code, source.commands) == (4, [])
+    assert "Did you mean 'alpha'?" in result.stderr
+
+
+def test_rebalance_asks_and_orders_what_was_shown(run):
+    with cluster(placed("a1 a2", BY_ZONE), "a1 a2 b1") as (source, url):
+        declined = run("rebalance", typed="n\n", at=url)
+        assert (declined.exit_code, source.commands) == (1, [])
+        assert declined.stdout.splitlines()[1].split()[:3] == ["etcd-1", "a2", "b1"]
+        assert json.loads(run("rebalance", "--json", at=url).stdout)["moves"][0]["target"] == "b1"
+        assert not source.commands
+        assert run("rebalance", "--limit", "1K", typed="y\n", at=url).exit_code == 0
+    assert source.commands == [ev.MovePod("etcd-1", to="b1", limit=1024)]
+
+
+def test_rebalance_says_what_it_cannot_mend(run):
+    with cluster(placed("a1 a2", BY_ZONE), "a1 a2 b1", disk=100) as (_, url):
+        result = run("rebalance", at=url)
+    assert result.exit_code == 11
+    assert "does not fit b1 (disk: needs 512" in result.stdout
+
+
+def test_a_proposal_that_has_changed_is_not_carried_out():
+    source, agents = Source(placed("a1 a2", BY_ZONE)), ListedAgents(listed("c1"))
+    http = TestClient(single_app(source, names=["testserver"], agents=agents))
+    seen = [{"instance": "etcd-1", "source": "a2", "target": "b1"}]
+    assert http.post("/v1/rebalance", json=seen).status_code == 409
+    assert http.post("/v1/rebalance", json=[{"instance": 1}]).status_code == 400
+    assert not source.commands
+
+
+def test_the_tasks_of_a_move_are_no_orphans():
+    executor = executor_id(SERVICE.name, "move.etcd-0", "1")
+    ask = inventory(("task", "receiver-1"), ("executor", executor))
+    source = Source(replace(all_well(), moves={"etcd-0": COPYING}))
+    http = TestClient(single_app(source, names=["testserver"], ask_master=ask))
+    items = http.get("/v1/orphans").json()["items"]
+    assert [(each["class"], each["applicable"]) for each in items] == [("explained", False)] * 2
+
+
+def test_a_host_is_not_empty_while_a_copy_or_any_task_of_ours_is_there():
+    emptied = replace(all_well(), evacuations={"host-5": Evacuation("host-5", NOW)})
+
+    def state(view, *running):
+        app = single_app(Source(view), names=["testserver"], ask_master=inventory(*running))
+        return TestClient(app).get("/v1/maintenance/host-5/move").json()
+
+    assert state(emptied)["safe"]
+    assert not state(emptied, ("task", "unrecorded"))["safe"]
+    assert not state(replace(emptied, connected=False))["safe"]
+    copying = state(replace(emptied, moves={"etcd-0": COPYING}))
+    assert (copying["safe"], copying["waits_for"]) == (False, ["etcd-0 is being copied to host-5"])
+
+
+def test_a_host_of_a_framework_is_empty_only_when_all_services_have_left():
+    orders = {"host-1": Evacuation("host-1", NOW)}
+    gone = replace(all_well(), service=replace(SERVICE, name="gone"), pods={}, evacuations=orders)
+    source = ManySource(view=framework(gone, replace(all_well(), evacuations=orders)))
+    http = TestClient(multi_app(source, names=["testserver"], ask_master=inventory()))
+    whole = http.get("/v1/maintenance/host-1/move").json()
+    assert (whole["safe"], whole["instances"]) == (False, [f"{SERVICE.name}: etcd-0"])
+    own = http.get("/v1/service/gone/maintenance/host-1/move").json()
+    assert (own["safe"], own["other_services"]) == (True, [SERVICE.name])
+
+
+def test_a_half_copy_is_not_offered_for_a_restore(run, source):
+    reason = Cause(CauseCode.HALF_COPY, "a half copy")
+    left = Retired("r", Pod("etcd", 0, reservation(5, "volume-new")), reason, NOW)
+    source.view = replace(all_well(), retired={"r": left})
+    assert json.loads(run("volumes", "list", "--json").stdout)[-1]["half_copy"]
+    assert "Give it back?" not in run("volumes", "restore", "volume-new").output
+
+
+def test_explain_proposes_a_move_for_another_type_of_disk_without_an_alarm(run, source):
+    member = replace(MEMBER, volumes=(VolumeSpec("data", 512, VolumeKind.MOUNT),))
+    service = replace(SERVICE, pods=(replace(SERVICE.pods[0], tasks=(member,)),))
+    source.view = all_well()
+    before = run("status").exit_code
+    source.view = replace(all_well(), service=service)
+    told = run("explain").stdout
+    assert "has the type ROOT, but svc.yml asks for MOUNT" in told
+    assert "`holdfast pod move etcd-2`" in told
+    assert run("status").exit_code == before
