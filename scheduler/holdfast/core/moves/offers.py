@@ -227,7 +227,7 @@ class MoveOffers:
         id_ = self._launches.task_id(pod, SENDER)
         sender = TransferTask(id_, pool.agent_id, TaskState.STAGING, now)
         session = replace(move.session, sender=sender, executor=pod.executor_id)
-        move = replace(move, session=session, sent=True)
+        move = replace(move, session=session)
         if not beside:
             move = replace(move.entering(MovePhase.STOPPED, now), offline=True, stopped_at=None)
             self._out.log(f"{pod.name} does not run, and stays down while it is copied")

@@ -7,6 +7,7 @@ from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.replace import what_is_kept
 from holdfast.core.moves import switch as switching
+from holdfast.core.moves.doubt import why_held
 from holdfast.core.moves.obstacles import busy, obstacle, source_lost
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.sessions import Failure, failure_of
@@ -20,7 +21,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase, MoveWait
 from holdfast.core.records.pods import Pod
 from holdfast.core.tasks.progress import Reports
-from holdfast.core.tasks.tracker import STAGING_SECONDS, TaskTracker
+from holdfast.core.tasks.tracker import STAGING_SECONDS, TOLERANCE_SECONDS, TaskTracker
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer
 
@@ -75,6 +76,7 @@ class MoveRunner:
         self._too_long: dict[str, float] = {}
         """By session, since when its pause would be too long."""
         self._asked: dict[str, float] = {}
+        self._told: dict[str, str] = {}
         self.waits: dict[str, MoveWait] = {}
 
     def step(self, subscribed: float | None, now: float) -> None:
@@ -86,7 +88,9 @@ class MoveRunner:
             return
         turns = {ledger.instance(m.pod)[0] for m in ledger.moves.values() if m.copies}
         for name in sorted(ledger.moves, key=lambda each: (ledger.moves[each].ordered, each)):
-            move = ledger.moves[name]
+            move = _not_from_the_future(ledger.moves[name], now)
+            if move is not ledger.moves[name]:
+                ledger.put_move(move)
             if move.phase in BEFORE_SWITCH and (why := self._overtaken(move)):
                 self._end(move, MovePhase.CANCELLED, why, now)
             elif move.phase in BEFORE_SWITCH and subscribed is not None:
@@ -96,6 +100,7 @@ class MoveRunner:
                     since = last.since if last and last.blocked == wait.blocked else now
                     self.waits[name] = replace(wait, since=since)
             self._wind_down(name, now)
+            self._keep_doubt(ledger.moves[name])
             self._finish(ledger.moves[name], now)
 
     # -- before the switch ----------------------------------------------------------------------
@@ -143,17 +148,23 @@ class MoveRunner:
 
     def _source_fault(self, pod: Pod) -> str:
         assert pod.reservation is not None
-        if pod.reservation.agent_id in self._unreachable.away:
+        if pod.reservation.agent_id in self._lost():
             return f"agent {pod.reservation.hostname}, which has its data, is unreachable"
         return source_lost(pod)
 
+    def _lost(self) -> set[str]:
+        """Return the unreachable agents, but not those that a new master is still waiting for."""
+        return set(self._unreachable.away) - self._unreachable.silent
+
     def _away(self) -> Container[str]:
-        return {*self._unreachable.away, *self._gate.deactivated, *self._gate.down.serviced}
+        return {*self._lost(), *self._gate.deactivated, *self._gate.down.serviced}
 
     def _wait_for_target(
         self, move: Move, pod: Pod, turns: set[str], now: float
     ) -> MoveWait | None:
         """Instances of one type are copied one after the other: each changes where others fit."""
+        if why := why_held(self._ledger, move.pod):
+            return MoveWait(why, blocked=True)
         if move.target is not None or move.session is not None:
             return MoveWait("the last half copy is being removed")
         if why := obstacle(pod):
@@ -270,8 +281,6 @@ class MoveRunner:
 
     def _fail(self, move: Move, failure: Failure, now: float) -> None:
         """Try again, try another agent, or give up. An instance is paused only once."""
-        if failure.code == transfer.NOT_EMPTY:
-            self._ledger.doubted[move.pod] = frozenset()
         elsewhere = failure.of_target and not move.to and len(move.avoid) + 1 < MAX_TARGETS
         if move.phase is MovePhase.STOPPED and not move.offline:
             self._end(move, MovePhase.FAILED, failure.text, now)
@@ -317,16 +326,44 @@ class MoveRunner:
             self._follow(move, now)
             if not move.session.over or any(task.live for task in move.tasks):
                 return
-            # Should one of them show up after all, it is killed.
-            ledger.give_up(task.id for task in move.tasks if task.state is not TaskState.FINISHED)
+            ledger.give_up(task.id for task in move.tasks)  # killed, should one show up after all
             self._too_long.pop(move.session.id, None)
-            move = replace(move, session=None)
+            has_files = move.session.receiver.fault == transfer.NOT_EMPTY
+            if has_files and name in ledger.doubted:
+                ledger.doubted[name] = frozenset()
+            move = replace(move, session=None, disposable=move.disposable and not has_files)
             ledger.put_move(move)
-        if unwanted and (move.disposable or self._gate.reconciled or ledger.uninstalling):
-            text = switching.give_up_target(ledger, move, self._new_id, now)
-            self._out.log(text, warning=not move.disposable)
-            ledger.doubted.pop(name, None)
-            self._sweep(now)
+        if not unwanted:
+            return
+        if not (why := why_held(ledger, name)):
+            self._give_up_target(move, now)
+        elif self._gate.reconciled and self._told.get(name) != why:
+            self._told[name] = why
+            self._out.log(f"{name} does not start: {why}", warning=True)
+
+    def _give_up_target(self, move: Move, now: float) -> None:
+        text = switching.give_up_target(self._ledger, move, self._new_id, now)
+        self._out.log(text, warning=not move.disposable)
+        self._told.pop(move.pod, None)
+        self._sweep(now)
+
+    def _keep_doubt(self, move: Move) -> None:
+        """Store the doubt about a target: tasks that start from now on say nothing about it.
+
+        Once a sender gets data through, its receiver has found nothing but a half copy.
+        """
+        ledger = self._ledger
+        sender = move.session and move.session.sender
+        report = self._reports.latest.get(sender.id) if sender else None
+        sent = report is not None and (
+            report.progress.done > 0 or report.progress.stage == transfer.READY
+        )
+        if sent or move.target is None:
+            ledger.doubted.pop(move.pod, None)
+        ids = ledger.doubted.get(move.pod)
+        witnesses = None if ids is None else tuple(sorted(ids))
+        if witnesses != move.witnesses or (sent and not move.sent):
+            ledger.put_move(replace(move, witnesses=witnesses, sent=sent or move.sent))
 
     def _follow(self, move: Move, now: float) -> None:
         """Kill what is to end, and ask for tasks of which nothing is heard."""
@@ -358,6 +395,17 @@ class MoveRunner:
             if pod is None or (not reported and now - move.since >= KEPT_SECONDS):
                 self._asked.pop(move.pod, None)
                 ledger.drop_move(move.pod)
+
+
+def _not_from_the_future(move: Move, now: float) -> Move:
+    """Return the move without the times of a clock that was ahead: they put off its limits."""
+    latest = now + TOLERANCE_SECONDS
+    if max(move.since, move.not_before) > latest:
+        move = replace(move, since=min(move.since, now), not_before=min(move.not_before, now))
+    for task in move.tasks:
+        if task.since > latest and move.session is not None:
+            move = replace(move, session=move.session.with_task(replace(task, since=now)))
+    return move
 
 
 def _has_started(ledger: Ledger, pod: Pod) -> bool:

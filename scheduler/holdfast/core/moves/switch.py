@@ -36,6 +36,7 @@ def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) ->
     moved = Cause(CauseCode.MOVED, f"moved to {target.hostname}")
     left = Retired(new_id(), replace(pod, replace_at=None), moved, now)
     switched = move.entering(MovePhase.SWITCHED, now)
+    ledger.give_up(task.id for task in move.tasks)  # an old status of them may still arrive
     ledger.put_move(replace(switched, target=None, session=None, message=""))
     ledger.put_pod(
         replace(

@@ -11,6 +11,7 @@ from holdfast.core.instances.half_restored import restore_labels
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.moves.doubt import why_held
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.homes import Homes
@@ -336,6 +337,9 @@ class OfferEvaluator:
         unrecorded = result.unrecorded.get(wanted.name) or self._runs_unrecorded(wanted.name)
         if unrecorded is not None:
             result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
+            return None, ""
+        if why := why_held(self._ledger, wanted.name):
+            result.refuse(wanted.name, self._ledger.moves[wanted.name].source_host, why)
             return None, ""
         if self._waits_for_writer(wanted, agents, result):
             return None, ""

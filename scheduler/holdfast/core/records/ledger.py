@@ -116,7 +116,7 @@ class Ledger:
         self.evacuations: dict[str, moves.Evacuation] = {}
         self.doubted: dict[str, frozenset[str]] = {}
         """The moves whose target may have more than a half copy: with restored records, the move
-        may have switched long ago. News of one of these tasks ends the doubt. It is not stored."""
+        may have switched long ago. News of one of these tasks ends the doubt."""
         self.deployed: str | None = None
         """The configuration that the whole service was last deployed under."""
         self.updating = False
@@ -163,7 +163,9 @@ class Ledger:
         """Take in the stored moves, after the pod instances."""
         for move in stored:
             self._set_move(move)
-            if move.target is not None and not move.disposable:
+            if move.target is not None and move.witnesses is not None:
+                self.doubted[move.pod] = frozenset(move.witnesses)
+            elif move.target is not None and not move.disposable:
                 pod = self.pods.get(move.pod)
                 own = [task.id for task in pod.tasks if not task.dead] if pod else []
                 self.doubted[move.pod] = frozenset((*own, *(task.id for task in move.tasks)))

@@ -106,8 +106,8 @@ class Move:
 
     `target` is reserved for the copy. In another phase than COPYING and STOPPED it is given up as
     soon as the session has ended; its volumes are destroyed only if it is `disposable`. `sent`:
-    a sender was launched for this target. `failures` counts failed sessions, and the next one
-    begins `not_before` then.
+    a receiver has accepted this target, and data for it. `failures` counts failed sessions, and the
+    next one begins `not_before` then. `witnesses` stores its entry of `Ledger.doubted`.
 
     `offline`: the instance was down already when it was STOPPED. `stopped_at` and `paused` tell
     when its pause began and how long it took, `size` how many bytes were proven equal. `message`
@@ -129,6 +129,7 @@ class Move:
     target_host: str = ""
     target: Reservation | None = None
     disposable: bool = False
+    witnesses: tuple[str, ...] | None = None
     sent: bool = False
     session: Session | None = None
     failures: int = 0

@@ -24,7 +24,8 @@ def move_after(move: Move, status: TaskStatus, now: float) -> Move:
     size = move.size
     if task.digest and (proof := proof_in(task.message)) is not None:
         size = proof.size
-    return replace(move, session=move.session.with_task(task), target=target, size=size)
+    sent = move.sent or task.state is TaskState.FINISHED
+    return replace(move, session=move.session.with_task(task), target=target, size=size, sent=sent)
 
 
 def _task_after(task: TransferTask, status: TaskStatus, now: float) -> TransferTask:
@@ -51,7 +52,8 @@ def note_current(ledger: Ledger, status: TaskStatus) -> None:
     """Drop the doubt about a move if the status shows that its record is not outdated.
 
     A switch needs all its tasks to have ended, and their last updates are acknowledged right after.
+    TASK_UNREACHABLE shows nothing: Mesos says that of any task on an agent that is unreachable.
     """
-    if runs(status) or status.state is TaskState.UNREACHABLE or status.uuid is not None:
+    if runs(status) or status.uuid is not None:
         for name in [name for name, ids in ledger.doubted.items() if status.task_id in ids]:
             del ledger.doubted[name]

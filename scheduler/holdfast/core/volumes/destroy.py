@@ -30,6 +30,10 @@ def destroy_volume(
         )
     for name, move in ledger.moves.items():
         if move.target is not None and any(v.id == volume_id for v in move.target.volumes):
+            if name in ledger.doubted and not move.copies and owner is None:
+                del ledger.doubted[name]
+                ids = ", ".join(volume.id for volume in move.target.volumes)
+                return f"the half copy of {name}, volume {ids}, will be destroyed"
             raise Conflict(
                 f"{name} is being copied to volume {volume_id}. Nothing was changed. To remove the"
                 f" half copy, type `holdfast pod move {name} --cancel`"

@@ -1,0 +1,24 @@
+"""Holds an instance whose move may have switched, although the records do not say so.
+
+With restored records, the target of a move may have the newest data. Until the doubt ends (see
+`Ledger.doubted`), the target is kept and the instance does not start on its source.
+"""
+
+from holdfast.core.records.ledger import Ledger
+
+
+def why_held(ledger: Ledger, name: str) -> str:
+    """Return why the instance must not start on the source of its move; "" if it may."""
+    if name not in ledger.doubted or ledger.uninstalling is not None:
+        return ""
+    move, pod = ledger.moves.get(name), ledger.pods.get(name)
+    if move is None or move.target is None or not move.target.volumes:
+        return ""
+    if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
+        return ""
+    volume = move.target.volumes[0].id
+    return (
+        f"volume {volume} on {move.target.hostname} was made for a move of {name}, and has its"
+        " newest data if the records were restored from a copy. Then restore newer records. If"
+        f" they were not, it is a half copy: type `holdfast volumes destroy {volume}`"
+    )
