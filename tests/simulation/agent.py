@@ -25,7 +25,7 @@ from tests.simulation.machine import (
     Updates,
     Volume,
     Worn,
-    label_of,
+    pod_of,
 )
 from tests.simulation.resources import Bag, Json
 
@@ -109,7 +109,7 @@ class Agent:
         """Its former ids, each with when the agent was last there under it."""
         self.last_contact = -1e9
         self.last_registered = -1e9
-        self.total = _fresh()
+        self.total = self._fresh()
         self.volumes: dict[str, Volume] = {}
         self.executors: dict[str, Executor] = {}
         self.orphans: list[Executor] = []
@@ -278,7 +278,7 @@ class Agent:
         self._become_another()
         self.tasks.clear()
         self.volumes.clear()
-        self.total = _fresh()
+        self.total = self._fresh()
 
     def forget(self) -> None:
         """The agent's own records are deleted while it is down; what runs is not told.
@@ -356,7 +356,7 @@ class Agent:
         """A launch; `launch_executor` is false when the master takes its executor to be running."""
         spec = info["executor"]
         executor_id = spec["executor_id"]["value"]
-        pod = label_of(info, "pod")
+        pod = pod_of(info)
         executor = self.executors.get(executor_id)
         if executor is None and not launch_executor:
             # slave.cpp, __run: "cannot find executor", gone before the master heard of it.
@@ -695,7 +695,6 @@ class Agent:
         assert self.master is not None
         return self.master
 
-
-def _fresh() -> Bag:
-    """What a machine has before anything is reserved."""
-    return resources.unreserved(6.0, 6000.0, 6000.0, range(1000, 1016))
+    def _fresh(self) -> Bag:
+        """What a machine has before anything is reserved."""
+        return resources.unreserved(6.0, 6000.0, 6000.0, range(1000, 1016))

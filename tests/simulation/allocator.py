@@ -103,7 +103,7 @@ class Allocator:
         known.hogged = {
             kind: amount * 9 // 10
             for kind, amount in free.items()
-            if not resources.is_reserved(kind) and isinstance(amount, int)
+            if not resources.is_reserved(kind) and isinstance(amount, int) and not kind[2]
         }
         self._clock.after(seconds, lambda: self._released(known))
 

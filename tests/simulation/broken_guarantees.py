@@ -118,7 +118,9 @@ class Machines:
         held = pod.reservation if pod else None
         home = next((a for a in self._world.agents if held and a.hostname == held.hostname), None)
         if home is not None and not home.reachable:
-            planned = self._is_planned(name, home)
+            # A new master waits for the agent, and has no task there to be silent about.
+            untold = held.agent_id in self._world.master.recovered and not pod.has_live_tasks
+            planned = untold or self._is_planned(name, home)
             yield Broken(
                 f"{name} is on {home.hostname}, out of reach", INFO if planned else WARNING
             )

@@ -30,7 +30,7 @@ look while a guarantee is broken or nothing has failed yet, and else at each ten
 AFTERMATH_SECONDS = 180.0
 """So long after the end of a run, a restarted instance is proven and every volume measured."""
 
-REQUESTS = frozenset({"update", "pod_restart", "backup_now", "wait"})
+REQUESTS = frozenset({"update", "pod_restart", "backup_now", "pod_move", "wait"})
 """The switches that are no faults."""
 
 _OF_A_START = (Code.MESOS_DISCONNECTED, Code.TASKS_UNCONFIRMED)

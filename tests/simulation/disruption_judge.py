@@ -25,6 +25,7 @@ ON_PURPOSE = (
     CauseCode.PAUSED,
     CauseCode.UNPLANNED,
     CauseCode.DECOMMISSIONED,
+    CauseCode.MOVING,
 )
 """The reasons for which what runs is stopped without a failure."""
 

@@ -11,7 +11,7 @@ from tests.simulation.clock import Clock
 from tests.simulation.disruption_judge import Coordinator, DisruptionJudge
 from tests.simulation.executor_judge import ExecutorJudge
 from tests.simulation.loss_judge import LossJudge
-from tests.simulation.machine import Executor, Task, Volume, label_of
+from tests.simulation.machine import Executor, Task, Volume, is_transfer, label_of
 from tests.simulation.one_off_judge import OneOffJudge
 from tests.simulation.placement_judge import PlacementJudge
 from tests.simulation.plan_judge import PlanJudge
@@ -133,9 +133,11 @@ class Judge:
 
     def launched(self, info: Json, agent: Agent) -> None:
         task_id = info["task_id"]["value"]
-        pod = label_of(info, "pod")
         if task_id not in self._records.recorded_tasks:
             self.violate("I9", f"{task_id} is launched before it is stored")
+        if is_transfer(info):
+            return
+        pod = label_of(info, "pod")
         executor_id = info["executor"]["executor_id"]["value"]
         if executor_id not in self._executors:
             self._executors.add(executor_id)
@@ -196,6 +198,8 @@ class Judge:
             for other in agent.executors.values():
                 if other is not executor and volume in other.volumes:
                     self.violate("I2", f"{executor.id} and {other.id} both have volume {volume}")
+        if executor.pod.startswith("move."):
+            return  # it only copies
         for elsewhere in self.agents:
             for other in elsewhere.executors.values():
                 if other is not executor and other.pod == executor.pod:
@@ -228,8 +232,9 @@ class Judge:
     def _second_incarnation(
         self, new: Executor, agent: Agent, old: Executor, elsewhere: Agent
     ) -> None:
-        if not any(task.alive or not task.terminal for task in old.tasks.values()):
-            return  # its container is only being cleaned up
+        own = (task for task in old.tasks.values() if task.pod == old.pod)
+        if not any(task.alive or not task.terminal for task in own):
+            return  # its container is only being cleaned up, or copied from
         where = f"{new.id} starts on {agent.hostname} while {old.id} runs on {elsewhere.hostname}"
         if self.replaced.get(new.pod, -1.0) < self._decided(old):
             self.violate("I2", f"{where}, and no operator replaced it")
@@ -265,6 +270,7 @@ class Judge:
             there = agent.volumes[id_]
             if self._data.setdefault(id_, there) is not there:
                 self.violate("I3", f"volume {id_} of {executor.pod} was made anew, and is empty")
+        volumes = self._origins(volumes)
         before = self._owned.get(executor.pod)
         if before is not None and volumes == before[0]:
             return
@@ -280,6 +286,10 @@ class Judge:
                 f" {sorted(before[0])} and no operator replaced it",
             )
         self._owned[executor.pod] = (volumes, decided)
+
+    def _origins(self, volumes: frozenset[str]) -> frozenset[str]:
+        """Return the volumes on which the data of these began: others, if it was moved."""
+        return volumes
 
     def _decided(self, executor: Executor) -> float:
         """When its launch was decided; sent it was afterwards, and what came then concerned it."""

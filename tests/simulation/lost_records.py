@@ -161,11 +161,17 @@ def _taken_for_data(lost: Ledger, made: Ledger) -> Iterator[str]:
 
 def _misplaced(master: Master, lost: Ledger, made: Ledger) -> Iterator[str]:
     given = made.index.volumes
+    halves = {
+        each.id for move in lost.moves.values() if move.target for each in move.target.volumes
+    }
     for known in master.agents.values():
         for id_, held in known.executors.items():
             pod = known.infos[id_]["name"]
             for volume in resources.volumes(held):
-                if given.get(volume) != pod:
+                if pod.startswith("move."):
+                    if volume in given and volume in halves:
+                        yield f"the half copy {volume} is given to {given[volume]}"
+                elif given.get(volume) != pod:
                     yield f"volume {volume}, which {id_} holds, is not given to {pod}"
     there = {id_ for known in master.agents.values() for id_ in resources.volumes(known.total)}
     for name, pod_now in made.pods.items():

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from holdfast.core.records.moves import MOVE_LABEL
 from holdfast_executor.contract.launch import TaskLaunch
 from tests.simulation.resources import Bag, Json
 
@@ -97,3 +98,13 @@ class Updates:
 def label_of(info: Json, key: str) -> str:
     """One of a TaskInfo's labels."""
     return next(str(pair["value"]) for pair in info["labels"]["labels"] if pair["key"] == key)
+
+
+def is_transfer(info: Json) -> bool:
+    """Return whether the TaskInfo is that of a receiver or a sender."""
+    return any(pair["key"] == MOVE_LABEL for pair in info["labels"]["labels"])
+
+
+def pod_of(info: Json) -> str:
+    """Return the instance of a task. The tasks that copy db-0 belong to `move.db-0`."""
+    return f"move.{label_of(info, MOVE_LABEL)}" if is_transfer(info) else label_of(info, "pod")

@@ -9,12 +9,13 @@ from functools import partial
 from typing import Any, Protocol
 
 from holdfast.mesos.messages import AgentFeatures
+from holdfast_executor.contract.progress import Progress
 from holdfast_executor.contract.report import Report
 from tests.simulation import resources
 from tests.simulation.agent import PING_TIMEOUT, Agent
 from tests.simulation.allocator import Allocator
 from tests.simulation.clock import START, Clock
-from tests.simulation.machine import TERMINAL, label_of
+from tests.simulation.machine import TERMINAL, pod_of
 from tests.simulation.registry import (
     Known,
     MasterTask,
@@ -38,6 +39,7 @@ class Subscriber(Protocol):
 
     def deliver(self, kind: str, body: Any) -> None: ...
     def report(self, report: Report) -> None: ...
+    def progress(self, task_id: str, progress: Progress) -> None: ...
 
 
 class Watch(Protocol):
@@ -315,6 +317,10 @@ class Master:
         if self.up and self.subscriber is not None and self.subscriber.open:
             self.subscriber.report(report)
 
+    def progress(self, task_id: str, progress: Progress) -> None:
+        if self.up and self.subscriber is not None and self.subscriber.open:
+            self.subscriber.progress(task_id, progress)
+
     def executor_exited(self, agent: Agent, executor_id: str) -> None:
         known = self.agents.get(agent.id)
         if known is not None and known.executors.pop(executor_id, None) is not None:
@@ -515,7 +521,7 @@ class Master:
             self.tasks[task_id] = MasterTask(
                 task_id, known.id, executor_id, used, "TASK_STAGING", "TASK_STAGING"
             )
-            self._log(f"LAUNCH {label_of(info, 'pod')} {task_id} on {agent.hostname}")
+            self._log(f"LAUNCH {pod_of(info)} {task_id} on {agent.hostname}")
             self._watch.launched(info, agent)
             known.send(partial(agent.run_task, info, launch_executor=not joins))
         return left

@@ -33,6 +33,7 @@ VOLUNTARY = (
     CauseCode.MAINTENANCE,
     CauseCode.PEER_REPLACED,
     CauseCode.OPERATOR_RESTART,
+    CauseCode.MOVING,
 )
 """The reasons for which what runs well is stopped, unless the operator insisted."""
 

@@ -121,7 +121,9 @@ def without_disk(of: Bag) -> Bag:
     """The reserved disks under persistent volumes."""
     result: Bag = {}
     for kind, amount in of.items():
-        _add(result, (kind[0], kind[1], ""), amount)
+        source = orjson.loads(kind[2] or "{}").get("source")
+        disk = orjson.dumps({"source": source}, option=orjson.OPT_SORT_KEYS) if source else b""
+        _add(result, (kind[0], kind[1], disk.decode()), amount)
     return result
 
 

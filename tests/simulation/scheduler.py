@@ -30,6 +30,7 @@ from holdfast.state.store import (
     Writes,
     decode,
 )
+from holdfast_executor.contract.progress import Progress
 from holdfast_executor.contract.report import Report
 from tests.commands import status_of
 from tests.simulation.agent import REGION
@@ -51,6 +52,7 @@ SILENCE_SECONDS = 75.0
 
 QUIET_SECONDS = 15.0
 IDLE_TICK_SECONDS = 4.0
+LAZY_TICK_SECONDS = 8.0
 
 
 class Crash(BaseException):
@@ -184,6 +186,10 @@ class Stream:
     def report(self, report: Report) -> None:
         if self.heard and self.subscribed and self._owner.alive:
             self._owner.engine.reported(report)
+
+    def progress(self, task_id: str, progress: Progress) -> None:
+        if self.heard and self.subscribed and self._owner.alive:
+            self._owner.post(ev.ProgressReported(task_id, progress))
 
     def slow_down(self, seconds: float) -> None:
         self._slow_until = self._clock.now + seconds
@@ -641,3 +647,21 @@ class Scheduler:
                     self.exit(f"ERROR {body}")
             case _:
                 raise AssertionError(kind)
+
+
+class LazyScheduler(Scheduler):
+    """Takes more events at once, and looks at the clock less often: each step costs the same."""
+
+    def _cycle_soon(self, low: float, high: float) -> None:
+        super()._cycle_soon(low, high * 30)
+
+    def _tick(self) -> None:
+        if self.alive:
+            seconds = self._tick_seconds()
+            if self._clock.now - self._last_cycle >= seconds / 2:
+                self._inbox.append(ev.Tick())
+                self._cycle_soon(0.0, 0.0)
+            self._clock.after(seconds, self._tick)
+
+    def _tick_seconds(self) -> float:
+        return LAZY_TICK_SECONDS

@@ -58,6 +58,7 @@ class World:
 
     scheduler_type: type[Scheduler] = Scheduler
     agent_type: type[Agent] = Agent
+    judge_type: type[Judge] = Judge
     _backup: Mapping[str, bytes] = {}
     gives_back = False
     """Whether the operator wants a volume back in the end, if one is retired."""
@@ -70,7 +71,7 @@ class World:
         self.trace: list[str] = []
         self.records = Records()
         self.coordinator = Coordinator(self.clock)
-        self.judge = Judge(self.clock, self.records, self.log, self.coordinator)
+        self.judge = self.judge_type(self.clock, self.records, self.log, self.coordinator)
         self.master = Master(self.clock, self.judge, self.log, (spec.role,))
         self.agents = [
             self.agent_type(number, self.clock, self.judge, self.log, f"zone-{number % 3}")
@@ -440,6 +441,13 @@ class World:
         if self.uninstalling:
             settle_uninstall(self)
             return
+        self._become_whole()
+        if not self.judge.violations:
+            self.log("-- whole --")
+            self._judge_the_end()
+
+    def _become_whole(self) -> None:
+        """Run until the service is as it was asked for, with the help of the operator."""
         deadline = self.clock.now + CONVERGE_SECONDS
         next_help = self.clock.now + 240.0
         next_word = self.clock.now
@@ -454,9 +462,8 @@ class World:
                 next_word = self.clock.now + 20.0
                 self._let_go()
             self.clock.run_until(self.clock.now + 5.0)
-        if self.judge.violations:
-            return
-        self.log("-- whole --")
+
+    def _judge_the_end(self) -> None:
         self._become_silent()
         if self.judge.violations:
             return

@@ -5,7 +5,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 
-from holdfast.core import events as ev
 from holdfast.core.records.encode import retired_from_json
 from holdfast.core.records.pods import Pod
 from holdfast.core.repository.work import Mode
@@ -22,28 +21,13 @@ from tests.simulation.backups.secret_store import Secret
 from tests.simulation.backups.services import POD, TIMEOUT, Kind, Settings, definition
 from tests.simulation.backups.stop_judge import RECOVERY_SECONDS, StopJudge, volume_of
 from tests.simulation.machine import Executor, Task
-from tests.simulation.scheduler import Scheduler
+from tests.simulation.scheduler import LazyScheduler
 from tests.simulation.world import CONVERGE_SECONDS, World
 
 MACHINES = 3
-TICK_SECONDS = 8.0
 LOOK_SECONDS = 5.0
 KILL_SECONDS = 4.0
 """So long after a restore was typed, the agent has the order to kill a backup."""
-
-
-class LazyScheduler(Scheduler):
-    """Takes more events at once, and looks at the clock less often: each step costs the same."""
-
-    def _cycle_soon(self, low: float, high: float) -> None:
-        super()._cycle_soon(low, high * 30)
-
-    def _tick(self) -> None:
-        if self.alive:
-            if self._clock.now - self._last_cycle >= TICK_SECONDS / 2:
-                self._inbox.append(ev.Tick())
-                self._cycle_soon(0.0, 0.0)
-            self._clock.after(TICK_SECONDS, self._tick)
 
 
 def settings_of(seed: int) -> Settings:

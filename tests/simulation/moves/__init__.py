@@ -1,0 +1,1 @@
+"""Simulates moves: instances write, agents copy, and operators move them meanwhile."""
