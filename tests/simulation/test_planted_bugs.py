@@ -141,7 +141,7 @@ def ignores_zones(patch: pytest.MonkeyPatch) -> None:
 
 
 def goes_abroad(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(evaluate, "_other_region", lambda pod, pool, home: None)
+    patch.setattr(evaluate, "other_region", lambda pod, pool, home: None)
 
 
 def gives_up_places_with_data(patch: pytest.MonkeyPatch) -> None:
