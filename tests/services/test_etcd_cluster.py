@@ -4,11 +4,14 @@ import base64
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
+from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 import pytest
 import requests
 
+from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import holdfast
 from tests.services import harness, looks
 from tests.services.harness import Service, Write, Writes
@@ -82,13 +85,44 @@ def test_ready_members_vote_and_replicate(service: Service) -> None:
     assert not looks.warned(service)
 
 
+def numbers(service: Service) -> set[int]:
+    return {int(each.partition("/")[2]) for each in keys(service, "number/", "number0")}
+
+
+def known_members(_name: str, host: str) -> dict[str, str]:
+    return {
+        f"{kind} of {each['ID']}": str(urlsplit(url).hostname)
+        for each in ask(f"{host}:2379", "cluster/member/list")["members"]
+        for kind in ("peerURLs", "clientURLs")
+        for url in each[kind]
+    }
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_members_move_under_load(service: Service) -> None:
+    with Writes(lambda: writing(service), (requests.RequestException,)) as writes:
+        harness.move_all(service, "etcd", writes, known_members, lambda: leader(service))
+    writes.judge("etcd", numbers(service))
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_the_only_member_moves_under_load(tmp_path: Path) -> None:
+    settings = {"NODE_COUNT": "1", "NODE_MEM": "128", "NODE_DISK": "256"}
+    with harness.deployed("etcd", tmp_path, settings, {}, ClusterSpec(agents=2)) as alone:
+        with Writes(lambda: writing(alone), (requests.RequestException,)) as writes:
+            harness.move_all(alone, "etcd", writes, known_members)
+        writes.judge("etcd alone", numbers(alone))
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_no_acknowledged_write_is_lost(service: Service) -> None:
     with Writes(lambda: writing(service), (requests.RequestException,)) as writes:
         harness.survive(service, writes, lambda: leader(service))
-    found = keys(service, "number/", "number0")
-    writes.judge("etcd", {int(each.partition("/")[2]) for each in found})
+    writes.judge("etcd", numbers(service))
 
 
 @pytest.mark.slow
