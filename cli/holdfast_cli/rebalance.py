@@ -82,6 +82,6 @@ def _show(body: dict[str, Any]) -> None:
             ),
         )
     elif not body["unmended"]:
-        click.echo("All placement rules hold. Nothing needs to move.")
+        click.echo("All placement rules hold, so nothing needs to move.")
     for each in body["unmended"]:
         click.echo(f"Cannot mend the rule {each['rule']} of {each['pod']}. {each['why']}.")

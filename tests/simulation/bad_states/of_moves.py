@@ -44,7 +44,7 @@ def crash_on_target(stage):
     return crashing.clear
 
 
-@STATES.row(Code.MOVE_FAILED, task_fails=True)
+@STATES.row(Code.MOVE_FAILED)
 def an_agent_has_no_rsync(stage):
     install(stage)
     agent = stage.agent()

@@ -136,6 +136,7 @@ def test_a_secret_given_to_a_plan_is_told_by_nobody(
         unasked = path in (
             "/v1/health",
             "/v1/orphans",
+            "/v1/rebalance",
             "/v1/instances/db-0/logs",
         )  # no Mesos is asked
         assert answer.status_code < 500 or unasked, path

@@ -24,7 +24,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.mesos.inventory import Inventory
 from holdfast.mesos.room import Room
-from tests.unit.api.agents import ToldAgents
+from tests.unit.api.agents import ListedAgents, listed
 from tests.unit.api.many import PATH, ManySource
 from tests.unit.api.pictures import Source, answered
 from tests.unit.api.serving import multi_app, single_app
@@ -45,6 +45,8 @@ KNOWN = {
     "configuration": ["config-1"],
     "task": ["member", "etcd-0-member"],
     "pod_type": ["etcd"],
+    "host": ["host-1"],
+    "to": ["host-2"],
     "ip": ["10.0.0.1"],
     "id": ["volume-old", "volume-0", "config-1"],
 }
@@ -85,7 +87,7 @@ ONE = _schema(
         Source(reply=_each_code_in_turn),
         artifacts={"executor.pyz": b"zip"},
         ask_master=_nothing,
-        agents=ToldAgents(),
+        agents=ListedAgents(listed(1), listed(2)),
         names=["testserver"],
     ),
 )
@@ -93,7 +95,7 @@ _many = multi_app(
     ManySource(reply=_each_code_in_turn),
     artifacts={"executor.pyz": b"zip"},
     ask_master=_nothing,
-    agents=ToldAgents(),
+    agents=ListedAgents(listed(1), listed(2)),
     names=["testserver"],
 )
 MANY = _schema("/openapi.json", _many)

@@ -9,6 +9,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.api import app, page
 from holdfast.service.extra_model import EndpointSpec
+from tests.unit.api.agents import ListedAgents
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import SERVICE, Source, framework, well
 from tests.unit.api.serving import multi_app, single_app
@@ -35,8 +36,9 @@ def test_the_new_routes_are_found():
 @pytest.mark.parametrize("many", [False, True])
 def test_an_endpoint_keeps_its_path_and_builtin_gets_the_new_route(name, many):
     def get(view, query=""):
-        api = multi_app(ManySource(view=framework(view)), names=["testserver"]) if many else None
-        http = TestClient(api or single_app(Source(view), names=["testserver"]))
+        given = {"names": ["testserver"], "agents": ListedAgents()}
+        api = multi_app(ManySource(view=framework(view)), **given) if many else None
+        http = TestClient(api or single_app(Source(view), **given))
         below = "service/team__etcd.prod/" if many else ""
         return http.get(f"/v1/{below}{name}{query}").json()
 

@@ -290,6 +290,7 @@ def test_all_that_can_be_seen_of_a_single_service_is_below_its_path(run: Run, ur
             "/v1/health": 503,
             "/v1/orphans": 503,
             "/v1/plan": 202,
+            "/v1/rebalance": 503,
             "/v1/state/frameworkId": 404,
         }
         assert answer.status_code == allowed.get(path, 200), (path, answer.text)
