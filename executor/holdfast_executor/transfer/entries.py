@@ -143,13 +143,14 @@ def open_file(path: bytes, flags: int = os.O_RDONLY) -> int:
     return os.open(path, flags | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY)
 
 
-def checksum(file: int, size: int, on_chunk: Callable[[int], None]) -> bytes:
+def checksum(file: int, size: int, on_chunk: Callable[[int], None], skip_holes: bool) -> bytes:
     """Return the SHA-256 of the chunks that are not all zeros, with their positions."""
     digest = hashlib.sha256()
     offset = 0
     while offset < size:
-        # This also waits for a write(2) that has changed the ctime and is still under way.
-        data = holes.next_data(file, offset, size)
+        # A buffered write(2) may have changed the ctime and still be under way. On ext4 and btrfs
+        # the seek waits for it, and on XFS the read does.
+        data = holes.next_data(file, offset, size) if skip_holes else offset
         if data >= size:
             break
         offset = data - data % _CHUNK

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import os
+import re
 from typing import Iterable
 
 from holdfast_executor.transfer.holes import BLOCK
@@ -32,6 +33,26 @@ def flush(path: bytes) -> None:
         _check(_libc.syncfs(folder), path)
     finally:
         os.close(folder)
+
+
+class Flusher:
+    """Flushes the file system of a folder, and reports each write error since it was made.
+
+    A newly opened folder misses an error that any other process has already got from syncfs(2).
+    """
+
+    def __init__(self, path: bytes) -> None:
+        self.path = path
+        self._folder = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+
+    def flush(self) -> None:
+        """Raises OSError."""
+        _check(_libc.syncfs(self._folder), self.path)
+
+
+def flush_reports_errors() -> bool:
+    """Return whether syncfs(2) fails if data could not be written. It does since Linux 5.8."""
+    return [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]] >= [5, 8]
 
 
 def _type_of(path: bytes) -> int:

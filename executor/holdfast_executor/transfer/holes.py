@@ -41,6 +41,22 @@ def next_data(file: int, offset: int, size: int) -> int:
     return _seek(file, offset, os.SEEK_DATA, size)
 
 
+def confirmed(file: int, found: bytes) -> bytes:
+    """Return the parts of these holes that read as zeros."""
+
+    def not_zeros() -> Iterator[tuple[int, int]]:
+        position = 0
+        for start, end in _RANGE.iter_unpack(found):
+            yield position, start
+            for offset in range(start, end, len(_ZEROS)):
+                length = min(len(_ZEROS), end - offset)
+                if os.pread(file, length, offset) != _ZEROS[:length]:
+                    yield offset, offset + length
+            position = end
+
+    return found and _between(not_zeros(), _RANGE.unpack(found[-_RANGE.size :])[1])
+
+
 def make(file: int, size: int, wanted: bytes) -> None:
     """Give a file exactly these holes, as far as its file system can."""
     for start, end in _RANGE.iter_unpack(wanted):

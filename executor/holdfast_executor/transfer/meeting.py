@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import os
+import errno
 import queue
 import re
 import socket
@@ -14,6 +14,7 @@ from functools import partial
 from typing import NamedTuple
 
 from holdfast_executor.contract.transfer import CONNECTION, ENV_KEYS, Transfer
+from holdfast_executor.transfer import memory_file
 from holdfast_executor.transfer.faults import Failed, in_thread
 from holdfast_executor.transfer.link import Link
 
@@ -53,7 +54,7 @@ def load_keys(pem: str, sends: bool) -> Keys:
     context.verify_flags |= _PARTIAL_CHAIN | _NO_CHECK_TIME
     try:
         key, own, peer = _BLOCK.findall(pem)
-        with open(os.memfd_create("keys"), "w") as memory:
+        with open(memory_file.create("keys"), "w") as memory:
             memory.write(f"{key}\n{own}\n")
             memory.flush()
             context.load_cert_chain(f"/proc/self/fd/{memory.fileno()}")
@@ -104,9 +105,8 @@ class Door:
         self._greeted: queue.Queue[tuple[bytes, Link]] = queue.Queue()
         self._pending: deque[socket.socket] = deque()
         self._open = True
-        family = socket.AF_INET6 if ":" in transfer.host else socket.AF_INET
         try:
-            self._listener = socket.create_server((transfer.host, transfer.port), family=family)
+            self._listener = _listen(transfer.host, transfer.port)
         except OSError as error:
             raise Failed(
                 CONNECTION,
@@ -159,3 +159,14 @@ def _started(control: Link, data: Link) -> Links:
     control.start()
     data.start(_DATA_BACKLOG)
     return Links(control, data)
+
+
+def _listen(host: str, port: int) -> socket.socket:
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    try:
+        return socket.create_server((host, port), family=family)
+    except OSError as error:
+        if error.errno != errno.EADDRNOTAVAIL:
+            raise
+    # Offers name the agent's --advertise_ip, which may belong to a router.
+    return socket.create_server(("", port), family=family)

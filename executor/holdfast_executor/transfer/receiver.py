@@ -25,6 +25,7 @@ class Receiver:
         self._transfer, self._keys = transfer, keys
         self._inventory = Inventory(transfer.volumes, quiet=True)
         self._known = file_systems.are_known(self._inventory.roots)
+        self._flushers = [file_systems.Flusher(root) for root in self._inventory.roots]
         self._in_use = True
         self._flushing: threading.Thread | None = None
 
@@ -107,11 +108,11 @@ class Receiver:
         return not ran["interrupted"]
 
     def _flush(self) -> None:
-        for root in self._inventory.roots:
+        for flusher in self._flushers:
             try:
-                file_systems.flush(root)
+                flusher.flush()
             except OSError as error:
-                raise cannot_store(root, error) from None
+                raise cannot_store(flusher.path, error) from None
 
     def _tell_digests(self) -> None:
         pairs = self._inventory.digests().items()

@@ -11,7 +11,7 @@ import stat
 import time
 from typing import NamedTuple
 
-from holdfast_executor.transfer import entries, holes, target_files
+from holdfast_executor.transfer import entries, file_systems, holes, target_files
 from holdfast_executor.transfer.entries import (
     ATTRIBUTES,
     CHECKSUM,
@@ -94,6 +94,8 @@ class Repair:
                 continue
             except OSError as error:
                 raise cannot_store(path, error) from None
+        if not file_systems.flush_reports_errors():
+            _sync_each(batch.root, arrived)
         time.sleep(QUIET_MARGIN)
         self._inventory.learn(arrived)
 
@@ -161,6 +163,21 @@ class Repair:
             if below and os.path.realpath(folder) == os.path.realpath(root) + folder[len(root) :]:
                 return root
         raise connection_lost(f"it named {shown(folder)}, which is not a folder of a volume")
+
+
+def _sync_each(root: bytes, paths: list[bytes]) -> None:
+    """Ask each file for write errors. Its checksum comes from the cache, and would hide them."""
+    path = root
+    try:
+        file_systems.flush(root)  # much faster than to write the files one by one
+        for path in paths:
+            file = entries.open_file(path)
+            try:
+                os.fdatasync(file)
+            finally:
+                os.close(file)
+    except OSError as error:
+        raise cannot_store(path, error) from None
 
 
 def first_difference(folder: bytes, ours: Listing, theirs: Listing, with_holes: bool) -> str:

@@ -18,6 +18,7 @@ from typing import IO, Any, Callable, NamedTuple, Sequence
 
 from holdfast_executor.contract import ENV_LAUNCH, ENV_SANDBOX
 from holdfast_executor.contract.transfer import CANNOT_COPY, NO_RSYNC
+from holdfast_executor.transfer import memory_file
 from holdfast_executor.transfer.faults import Failed, connection_lost, in_thread, target_full
 from holdfast_executor.transfer.link import BUFFER, DATA, END, Link
 
@@ -30,6 +31,7 @@ _OPTIONS = (
     "--ignore-times",
     "--inplace",
     "--no-whole-file",
+    "--no-protect-args",  # a build may have it on, and would then hide the server's options
 )
 _SHELL = (
     "import _socket, sys; _socket.socket(fileno=int(sys.argv[1])).sendmsg("
@@ -82,7 +84,7 @@ def send(
 ) -> Result:
     """Send the files with these names, which end with NUL. `on_start` gets the server's options."""
     ours, theirs = socket.socketpair()
-    with ours, open(os.memfd_create("names"), "w+b") as listed:
+    with ours, open(memory_file.create("names"), "w+b") as listed:
         listed.write(names)
         listed.seek(0)
         with theirs:

@@ -68,7 +68,7 @@ def mount(move):
         mounted.append(folder)
 
     yield make
-    for folder in mounted:
+    for folder in reversed(mounted):
         subprocess.run(["umount", "--lazy", folder], check=True)
 
 
