@@ -100,6 +100,10 @@ class MoveOffers:
             move, pod = ledger.moves[name], ledger.pods.get(name)
             if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
                 continue
+            if found := ledger.unrecorded.instance(name, ledger.task_prefix):
+                why = f"{found} runs, but no record knows it"  # it may run on the target
+                want.refusals[move.target_host or move.source_host] = why
+                continue
             if move.session is not None:
                 launched = self._send(move, pod, agents, want, now)
             elif move.target is not None:

@@ -251,6 +251,8 @@ class UnexpectedResources:
     def _patience(self, left: Retired) -> float:
         if any(task.unmounting for task in left.tasks):
             return UNMOUNT_SECONDS  # the executor's resources are offered only after that
+        if left.tasks and self._ledger.spec_of(left.former).external_volumes:
+            return UNSEEN_SECONDS  # nobody awaits the unmount of a fenced volume, but it takes time
         seen_to_go = all(volume.id in self._destroyed for volume in left.reservation.volumes)
         return GONE_SECONDS if seen_to_go else UNSEEN_SECONDS
 

@@ -166,7 +166,7 @@ def pod_after(
         elif _is_lost(before, task, status):
             task = replace(task, failed=failure_after(before, status, message.text, now))
     pod = pod.with_task(task)
-    if pod.reservation and _proves_volumes(status):
+    if pod.reservation and proves_volumes(status):
         pod = replace(pod, reservation=pod.reservation.proven())
     if task.dead and not before.dead and launched.external_volumes:
         pod = pod.with_task(replace(task, mount=_mount_after(pod, task, status)))
@@ -210,7 +210,8 @@ def ended_by_agent(task: Task) -> bool:
     return task.dead and json.loads(task.last_status or "{}").get("source") == "SOURCE_AGENT"
 
 
-def _proves_volumes(status: TaskStatus) -> bool:
+def proves_volumes(status: TaskStatus) -> bool:
+    """Return whether the launch has reached its agent, which then has all its volumes."""
     if status.state in LAUNCHED or status.source == FROM_EXECUTOR:
         return True
     return status.state is TaskState.KILLED and status.source == "SOURCE_AGENT"

@@ -6,7 +6,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, TransferTask
 from holdfast.core.records.pods import DEAD
 from holdfast.core.records.unrecorded import runs
-from holdfast.core.tasks.status import LAUNCHED
+from holdfast.core.tasks.status import proves_volumes
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast_executor.contract.transfer import fault_in, proof_in
 
@@ -19,7 +19,7 @@ def move_after(move: Move, status: TaskStatus, now: float) -> Move:
     before = next(task for task in move.tasks if task.id == status.task_id)
     task = _task_after(before, status, now)
     target = move.target
-    if target is not None and before is move.session.receiver and task.state in LAUNCHED:
+    if target is not None and before is move.session.receiver and proves_volumes(status):
         target = target.proven()
     size = move.size
     if task.digest and (proof := proof_in(task.message)) is not None:
