@@ -9,9 +9,11 @@ from collections.abc import Callable
 
 from holdfast.core import events as ev
 from holdfast.core.records.causes import CauseCode
+from holdfast.service.model import backup_task
 from tests.simulation.agent import PING_TIMEOUT
 from tests.simulation.faults import KINDS, Fault, switched_on
 from tests.simulation.machine_faults import MACHINES
+from tests.simulation.moves.services import BACKED_UP, name_of
 from tests.simulation.moves.transfer import Defect, Moment
 from tests.simulation.moves.world import MoveWorld
 from tests.simulation.victims import chosen, seconds_of
@@ -94,6 +96,13 @@ def destroy_source(world: MoveWorld, pick: int) -> None:
         world.order(ev.Verb.VOLUMES_DESTROY, volume)
 
 
+def back_up(world: MoveWorld, pick: int) -> None:
+    plan = backup_task(chosen(world.pod_names(), pick).rpartition("-")[0])
+    if plan in world.own_plans():
+        world.backups_ordered.setdefault(plan, world.clock.now)
+        world.order(ev.Verb.PLAN_START, plan)
+
+
 def no_rsync(world: MoveWorld, pick: int) -> None:
     chosen(world.agents, pick).lacks_rsync = True
 
@@ -148,7 +157,7 @@ OTHER_ORDERS = {
         destroy_source,
     )
 }
-OF_MOVES = MOVE_ORDERS | OF_COPIES | OTHER_ORDERS | {"old_records": old_records}
+OF_MOVES = MOVE_ORDERS | OF_COPIES | OTHER_ORDERS | {"old_records": old_records, "back_up": back_up}
 
 HARMLESS = {*MOVE_ORDERS, *OF_COPIES, "pod_move_cancel", "destroy_source", "old_records"}
 """These are no reason for a longer pause."""
@@ -178,7 +187,7 @@ def _soon(world: MoveWorld, name: str, what: str, pick: int) -> None:
         hosts = [agent.hostname for agent in world.agents]
         host = move.target_host if side and move.target_host else move.source_host
         pick += hosts.index(host) - pick % len(hosts)
-    elif name in names and kind.startswith(("pod_", "empty_host", "stop_and_move")):
+    elif name in names and kind.startswith(("pod_", "back_up", "empty_host", "stop_and_move")):
         pick += names.index(name) - pick % len(names)
 
     def happen() -> None:
@@ -190,6 +199,8 @@ def _soon(world: MoveWorld, name: str, what: str, pick: int) -> None:
 
 
 def _happen(world: MoveWorld, kind: str, pick: int) -> None:
+    if kind == "neighbour" and world.uninstalling:
+        return  # the scheduler may have made its last report
     if kind not in HARMLESS:
         world.pauses.disturbed = world.clock.now
         world.judge.hears_all = False
@@ -217,6 +228,8 @@ def plan(seed: int) -> list[Fault]:
         kinds += chance.choices(list(on), list(on.values()), k=chance.choice((1, 3, 6, 10)))
         kinds += chance.choices(SELDOM, k=chance.choice((0, 0, 1, 2)))
         kinds += chance.choices(("kill", "crash"), k=chance.choice((0, 0, 1)))
+    if name_of(seed) == BACKED_UP:
+        kinds += chance.choices(("back_up", "restore_backup"), (3, 1), k=chance.choice((1, 3)))
     for kind in kinds:
         fault = at_any_time(kind)
         if chance.random() < 0.6:

@@ -8,8 +8,9 @@ from collections.abc import Sequence
 
 from holdfast.service.model import ServiceSpec
 from tests.simulation.faults import Fault
+from tests.simulation.moves.condition_judge import MoveConditionJudge
 from tests.simulation.moves.faults import do, plan
-from tests.simulation.moves.services import SERVICES
+from tests.simulation.moves.services import SERVICES, name_of
 from tests.simulation.moves.world import MoveWorld
 from tests.simulation.run import MOVES, Outcome, play
 from tests.simulation.services import with_check, with_growth, with_policy
@@ -23,7 +24,7 @@ def spec_of(seed: int, service: str = MOVES) -> ServiceSpec:
     if service != MOVES:
         name, _, check = service.removeprefix(f"{MOVES} of ").partition(" with a ")
         return with_check(SERVICES[name]()) if check else SERVICES[name]()
-    spec = list(SERVICES.values())[seed % len(SERVICES)]()
+    spec = SERVICES[name_of(seed)]()
     if seed % 7 == 3:
         spec = with_policy(spec, seed)
     if any("resize" in fault.kind for fault in plan(seed)):
@@ -39,7 +40,13 @@ def run_moves(
         world = MoveWorld(seed, spec_of(seed, service))
         world.gives_back = seed % 9 == 2
         judge_steps = world.clock.after_step
-        play(world, chosen, PATIENCE[seed // 7 % 4] if patience is None else patience, do)
+        play(
+            world,
+            chosen,
+            PATIENCE[seed // 7 % 4] if patience is None else patience,
+            do,
+            MoveConditionJudge,
+        )
         counts = +world.judge.counts
         if world.old_records and not world.judge.violations and not world.uninstalling:
             world.clock.after_step = judge_steps

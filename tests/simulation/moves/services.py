@@ -1,15 +1,16 @@
 """The services that are moved. They are small, so that a seed costs little."""
 
 from dataclasses import replace
-from itertools import starmap
 
 from holdfast.service.backup_section import backup_plans
 from holdfast.service.model import (
+    AfterReplaceSpec,
     Constraint,
     Operator,
     PodSpec,
     ReadinessCheckSpec,
     ServiceSpec,
+    SnapshotMode,
     VolumeKind,
     VolumeSpec,
 )
@@ -32,9 +33,10 @@ def pair() -> ServiceSpec:
 
 
 def zones() -> ServiceSpec:
-    """Two instances in zones of their own."""
+    """Two instances in zones of their own. Each restarts after the other has moved."""
     rule = Constraint("@zone", Operator.MAX_PER, "1")
-    return _service((PodSpec("db", 2, (_task("node"),), (rule,)),), (PARALLEL,))
+    pod = PodSpec("db", 2, (_task("node"),), (rule,), after_replace=(AfterReplaceSpec("db"),))
+    return _service((pod,), (PARALLEL,))
 
 
 def elastic() -> ServiceSpec:
@@ -50,9 +52,13 @@ def mount() -> ServiceSpec:
 
 
 def backed_up() -> ServiceSpec:
-    """One instance with a backup."""
-    service = _service((PodSpec("db", 1, (_task("node"), _backup("data"))),), (SERIAL,))
-    return replace(service, plans=sum(starmap(backup_plans, [("db", "data")]), ()))
+    """Two types of one instance: `db` is backed up while it runs, and `log` is stopped for that."""
+    task = _backup("log")
+    stopping = replace(task, backup=replace(task.backup, snapshot=SnapshotMode.STOP))
+    db = PodSpec("db", 1, (_task("node"), _backup("db")))
+    log = PodSpec("log", 1, (_task("node"), stopping))
+    service = _service((db, log), (SERIAL, SERIAL), PARALLEL)
+    return replace(service, plans=(*backup_plans("db", "db"), *backup_plans("log", "log")))
 
 
 def _one_of_each(service: ServiceSpec) -> ServiceSpec:
@@ -77,3 +83,8 @@ SERVICES = {
         )
     },
 }
+
+
+def name_of(seed: int) -> str:
+    """Return the service that a seed runs."""
+    return list(SERVICES)[seed % len(SERVICES)]

@@ -17,12 +17,15 @@ SITUATIONS = {
 }
 """An invariant says nothing unless the seeds come to these."""
 
-SEEDS = range(60)
+SEEDS = (*range(60), 69)
 
 MENDED = {
     199: "an old status of a sender arrives after the switch",
     336: "a receiver finds foreign files after the cancel",
     496: "old records, and the source is unreachable",
+    583: "a receiver is killed before its executor has registered",
+    692: "an executor outlasts its tasks while it unmounts a fenced volume",
+    826: "old records, and the instance runs on the target",
 }
 
 

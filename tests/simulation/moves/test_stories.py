@@ -59,7 +59,9 @@ STORIES = {
 }
 
 OF_SERVICES = {
-    "a backup": (f"20:copying/plan_start:0,{MOVE}", "backed up", MOVED),
+    "a backup": (f"20:copying/back_up:0,{MOVE}", "backed up", "task backup-db is TASK_FINISHED"),
+    "a stop for a backup": ("20:copying/back_up:1,25:pod_move:1", "backed up", "log-0 has moved"),
+    "peers restart": (MOVE, "zones", "db-1 will be restarted, because db-0 has moved"),
     "a restore": (f"20:copying/restore_backup:0,{MOVE}", "backed up", "restored meanwhile"),
     "a decommission": (
         "20:copying/update:140,25:pod_move:1",

@@ -72,6 +72,8 @@ class MoveWorld(World):
         if any(each.kind is VolumeKind.MOUNT for pod in spec.pods for each in pod.volumes):
             self.agent_type = AgentWithDisks
         self.seen: set[str] = set()
+        self.backups_ordered: dict[str, float] = {}
+        """By plan, when it was first started."""
         self.old_records: Mapping[str, bytes] = {}
         """A copy that the operator restores at the end."""
         self.before_old_records: Callable[[], None] = lambda: None
@@ -217,14 +219,17 @@ class MoveWorld(World):
             return
         name = names[self._seed // 4 % len(names)]
         self.log("-- a move without faults --")
-        answer = self.order(ev.Verb.POD_MOVE, name)
+        scheduler, answer = self.newest, self.order(ev.Verb.POD_MOVE, name)
 
         def ended() -> bool:
             move = self.judge.moves.get(name)
-            return answer.done() and (move is None or move.phase in ENDED)
+            return not scheduler.alive or (answer.done() and (not move or move.phase in ENDED))
 
         self.clock.run_until(self.clock.now + CALM_SECONDS, done=ended)
         move = self.judge.moves.get(name)
+        if not scheduler.alive:  # a fault of its store has waited for the next write
+            super()._become_whole()
+            return
         if (
             not ended()
             or answer.result().outcome is not Outcome.DONE
