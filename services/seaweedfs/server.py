@@ -8,6 +8,7 @@ Usage: python3 server.py create|replace|etcd|master|volume|gateway|ready|refill
 
 create   hook of a first instance, and replace: that of an instance that takes over from a lost
          one; its etcd joins the others
+gateway  after a move it first removes the master at the former address
 refill   removes the lost master, and makes the copies that objects lack after a replacement
          or a restore
 ready    readiness check of the instance
@@ -184,8 +185,20 @@ def is_reported(found: Mapping[str, Sequence[object]]) -> bool:
     return instance.HOST in found and len(found[instance.HOST]) >= len(glob(f"{OBJECTS}/*.dat"))
 
 
+def remove_master(former: str, known: Sequence[str]) -> None:
+    """Remove this instance's master at its former address, if it had one.
+
+    A master's id is its address. The former one would count, and there would be no majority while
+    another one restarts.
+    """
+    # After a restore another master may have that address.
+    if KEEPS_MASTER and former and former not in known:
+        administer(f"cluster.raft.remove -id={former}:{os.environ['MASTER_PORT']}")
+
+
 def gateway() -> None:
     known = informed_masters()
+    remove_master(os.environ.get("MOVED_FROM_IP", ""), known)
     # It does not start if the first member does not answer.
     members = sorted(known, key=lambda host: not is_healthy(host))
     port = os.environ["CLIENT_PORT"]
@@ -216,11 +229,8 @@ def ready() -> None:
 
 def refill() -> None:
     known = informed_masters()
-    former = os.environ.get("REPLACED_IP")
-    # After a restore another master may have that address.
-    if KEEPS_MASTER and former and former not in known:
-        # Otherwise the lost master counts, and there is no majority while another one restarts.
-        administer(f"cluster.raft.remove -id={former}:{os.environ['MASTER_PORT']}")
+    former = os.environ.get("REPLACED_IP", "")
+    remove_master(former, known)
     # A replacement always asks for copies: the masters may still count those of the lost instance.
     lacking = former or incomplete(volumes(known))
     while lacking:

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -323,6 +324,41 @@ def test_all_instances_return_to_a_backup(service: Service, backup: Backup) -> N
     assert (versions(service), kept(patient(service), "later")) == ({}, {1})
     change_volumes(service, "volumes", "restore", restored, "--yes")
     backup.must_be_in(service)
+
+
+def known_members(service: Service, name: str, _host: str) -> dict[str, str]:
+    """Return the members of etcd, the masters that vote, and the volume servers."""
+    script = """import weed_cluster as c
+print("etcd", *c.masters()); print("volumes", *c.volumes(c.masters()), flush=True)
+c.administer("cluster.raft.ps")"""
+    told = holdfast(service.url, "exec", name, "--", "python3", "-c", script)
+    etcd, volumes, *raft = told.splitlines()
+    found = harness.named(service, "seaweedfs", "etcd", etcd.split()[1:])
+    found |= harness.named(service, "seaweedfs", "volume server", volumes.split()[1:])
+    masters = re.findall(r"([\d.]+):9333", " ".join(raft))
+    assert len(set(masters)) == 3, told
+    return found | harness.named(service, "seaweedfs", "master", masters)
+
+
+def master(service: Service) -> str:
+    """Return the instance whose master leads."""
+    for name, host in harness.hosts_of(service, "seaweedfs").items():
+        if "_is_leader 1\n" in requests.get(f"http://{host}:9327/metrics", timeout=5).text:
+            return name
+    raise AssertionError("no master leads")
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_instances_move_under_load(service: Service) -> None:
+    patient(service).make_bucket("moving")
+    view = partial(known_members, service)
+    with Writes(lambda: putting(service, "moving"), ERRORS) as writes:
+        harness.move_all(service, "seaweedfs", writes, view, lambda: master(service))
+    found = (kept(client(service, address), "moving") for address in gateways(service))
+    writes.judge("seaweedfs", set.intersection(*found))
+    wait_until("no object lacks a copy", lambda: lacking_copies(service) == 0)
 
 
 @pytest.mark.slow

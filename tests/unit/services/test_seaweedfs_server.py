@@ -109,6 +109,24 @@ def test_a_master_at_the_address_of_the_replaced_one_is_not_removed(
     assert ("raft.remove" in str(server.administer.call_args_list)) is removed
 
 
+def test_a_moved_instance_removes_its_former_master_before_it_serves(
+    server: ModuleType, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("MASTER", "MASTER_GRPC", "CLIENT", "S3", "S3_GRPC"):
+        monkeypatch.setenv(f"{name}_PORT", "9333")
+    monkeypatch.setenv("WEED_ETCD_SERVERS", "")
+    monkeypatch.setenv("MOVED_FROM_IP", "10.0.0.9")
+    calls = Mock()
+    monkeypatch.setattr(server, "informed_masters", HOSTS.values)
+    monkeypatch.setattr(server, "is_healthy", lambda _host: True)
+    monkeypatch.setattr(server, "ports", lambda _kind: ())
+    monkeypatch.setattr(server, "administer", calls.administer)
+    monkeypatch.setattr(server, "weed", calls.weed)
+    server.gateway()
+    assert [name for name, _, _ in calls.mock_calls] == ["administer", "weed"]
+    calls.administer.assert_called_with("cluster.raft.remove -id=10.0.0.9:9333")
+
+
 def test_the_address_for_backups_is_in_the_certificate_of_each_gateway() -> None:
     folder = ready_made.SERVICES / "seaweedfs"
     spec = load(folder / "svc.yml", {"FRAMEWORK_ZOOKEEPER": "zk1:2181"})
