@@ -42,7 +42,7 @@ def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) ->
         replace(
             pod,
             reservation=replace(target.proven(), used=True),
-            tasks=tuple(_carried_over(ledger, pod, task, new_id) for task in pod.tasks),
+            tasks=tuple(_carried_over(ledger, pod, task, new_id, now) for task in pod.tasks),
             moved=origin_of(pod),
             restart=None,
             replace_at=None,
@@ -52,13 +52,16 @@ def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) ->
     return left
 
 
-def _carried_over(ledger: Ledger, pod: Pod, task: Task, new_id: Callable[[], str]) -> Task:
+def _carried_over(
+    ledger: Ledger, pod: Pod, task: Task, new_id: Callable[[], str], now: float
+) -> Task:
     """Return what the instance keeps of an ended task: its goal, but not its container.
 
     The id stays with the source, whose agent Mesos is asked about. A backup's run knows its task
-    by the id.
+    by the id. The time that it is down begins anew, or a policy might replace it before it starts.
     """
-    kept = replace(task, failures=0, not_before=0.0, mount=None, fenced=(), ip=None)
+    since = now - (max(each.since for each in pod.tasks) - task.since)
+    kept = replace(task, since=since, failures=0, not_before=0.0, mount=None, fenced=(), ip=None)
     if any(spec.name == task.name and spec.backup for spec in ledger.spec_of(pod).tasks):
         return kept
     return replace(kept, id=task_id(ledger.service.name, pod.name, task.name, new_id()))
