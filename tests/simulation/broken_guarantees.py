@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from holdfast.core.conditions.codes import INFO, WARNING, Severity
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.service.model import Goal, Operator, PodSpec, ServiceSpec, TaskSpec
 from holdfast_executor.contract.report import EVERY_SECONDS, READINESS
@@ -118,9 +119,7 @@ class Machines:
         held = pod.reservation if pod else None
         home = next((a for a in self._world.agents if held and a.hostname == held.hostname), None)
         if home is not None and not home.reachable:
-            # A new master waits for the agent, and has no task there to be silent about.
-            untold = held.agent_id in self._world.master.recovered and not pod.has_live_tasks
-            planned = untold or self._is_planned(name, home)
+            planned = self._is_untold(pod) or self._is_planned(name, home)
             yield Broken(
                 f"{name} is on {home.hostname}, out of reach", INFO if planned else WARNING
             )
@@ -157,6 +156,14 @@ class Machines:
                 if use is not None and use.used >= FULL * sizes.get(id_, float("inf")):
                     yield Broken(f"{id_} of {name} is nearly full", INFO, REPORT_SECONDS)
 
+    def _is_untold(self, pod: Pod) -> bool:
+        """Return whether a new master waits for its agent, and no silence can have shown that: it
+        has no live task, or a call that asked about those has just failed."""
+        world = self._world
+        asked = (world.schedulers[-1].questions.get(t.id, 0.0) for t in pod.tasks if t.live)
+        lately = all(world.clock.now - since < NEWS_SECONDS for since in asked)
+        return lately and pod.reservation.agent_id in world.master.recovered
+
     def _warns(self, task: Task) -> bool:
         """Return whether a task that is meant to run has a warning that its executor reports."""
         reports, pod = self._world.reports, self._world.newest.ledger.pods.get(task.pod)
@@ -178,6 +185,8 @@ class Machines:
             home.hostname in ledger.cordons
             or home.hostname in schedule.windows
             or pod.reservation.agent_id in world.judge.recovery.serviced
+            # Of an agent that is away, Mesos does not tell that its window was taken back.
+            or (not home.reachable and world.clock.now < world.judge.accepted.get(home.id, 0.0))
             or home.id in schedule.drained
             or bool(pod.drained)
         )

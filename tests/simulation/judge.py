@@ -51,6 +51,8 @@ class Judge:
         self.foreign: set[str] = set()
         self.owner_named: set[str] = set()
         """The volumes of another framework, and those of which an order named the owner."""
+        self.accepted: dict[str, float] = {}
+        """By agent id, the end of the last maintenance that the scheduler has accepted."""
         self.uninstalling = False
         self._clock = clock
         self._records = records
@@ -155,6 +157,7 @@ class Judge:
 
         With a wrong clock a scheduler cannot know which of them go together.
         """
+        self.accepted[agent_id] = window.end
         if not self.schedulers[-1].clock_is_right:
             return
         now = self._clock.now
@@ -208,7 +211,7 @@ class Judge:
                 # One without volumes has no data, and what has the same ones waits for their lock.
                 data = orphan.volumes and executor.volumes
                 apart = set(orphan.volumes).isdisjoint(executor.volumes)
-                if orphan.pod == executor.pod and data and apart:
+                if orphan.pod == executor.pod and data and apart and _has_work(orphan):
                     self._beside_an_orphan(executor, agent, orphan)
         self._place(executor, agent)
         linux_info = executor.info.get("container", {}).get("linux_info", {})
@@ -232,8 +235,7 @@ class Judge:
     def _second_incarnation(
         self, new: Executor, agent: Agent, old: Executor, elsewhere: Agent
     ) -> None:
-        own = (task for task in old.tasks.values() if task.pod == old.pod)
-        if not any(task.alive or not task.terminal for task in own):
+        if not _has_work(old):
             return  # its container is only being cleaned up, or copied from
         where = f"{new.id} starts on {agent.hostname} while {old.id} runs on {elsewhere.hostname}"
         if self.replaced.get(new.pod, -1.0) < self._decided(old):
@@ -303,6 +305,12 @@ class Judge:
         self.plans.task_at_goal(task)
         self.replacements.task_at_goal(task)
         self.restores.task_at_goal(task)
+
+
+def _has_work(executor: Executor) -> bool:
+    """Return whether a task of its instance runs in it, or is about to."""
+    own = (task for task in executor.tasks.values() if task.pod == executor.pod)
+    return any(task.alive or not task.terminal for task in own)
 
 
 def _type(pod: str) -> str:

@@ -26,6 +26,7 @@ MENDED = {
     583: "a receiver is killed before its executor has registered",
     692: "an executor outlasts its tasks while it unmounts a fenced volume",
     826: "old records, and the instance runs on the target",
+    10412: "a policy counts the pause of a move as an outage",
 }
 
 

@@ -43,14 +43,14 @@ Action = Callable[[str], None]
 
 
 class MoveScheduler(LazyScheduler):
-    """Looks more often while a task must stay ready: only time counts in which it listens."""
+    """Looks more often while a task must stay ready, or a new master waits for agents."""
 
     def _tick_seconds(self) -> float:
         pods = (
             pod for each in self.framework._services.values() for pod in each.ledger.pods.values()
         )
         proves = any(task.running and task.proving for pod in pods for task in pod.tasks)
-        if proves:
+        if proves or self._master.recovered:
             return PAUSE_SECONDS * 0.6
         return 10.0 if self._clock.now - self._last_event < 30.0 else 20.0
 
