@@ -86,6 +86,7 @@ def _play(stage: Stage) -> Picture:
     picture = failures.lose_the_scheduler(stage, picture)
     picture = failures.lose_a_task(stage, picture)
     picture = failures.lose_the_master(stage, picture)
+    picture = failures.retire_a_machine(stage, picture)
     picture = failures.lose_an_agent_for_good(stage, picture)
     failures.read_back(stage, picture)
     failures.delete_everything(stage, picture)

@@ -87,6 +87,27 @@ def lose_the_master(stage: Stage, before: Picture) -> Picture:
     return after
 
 
+def retire_a_machine(stage: Stage, before: Picture) -> Picture:
+    """Empty an agent: its member moves to another one with its data, and stays the same member."""
+    name, instance = next((n, i) for n, i in before.instances.items() if i.zone == "a")
+    old = stage.agent_at(instance.agent)
+    with _failure(stage, f"{old.name} is retired: `holdfast maintenance start --move`"):
+        stage.scheduler.holdfast("maintenance", "start", old.ip, "--move", "--timeout", "55")
+        after = stage.settled(f"{name} runs elsewhere", 60, changed={name: instance.task_id})
+        new = stage.agent_at(after.instances[name].agent)
+        left = etcd.member_processes([old.ip])
+        require(new != old and not left, f"nothing runs on {old.name}", f"{left}", name)
+        stage.narrator.verified(f"{name} runs on {new.name}, and {old.name} may be switched off")
+        was, now = before.members[name].id, after.members[name].id
+        require(was == now, f"{name} is the same etcd member", f"{was} became {now}", name)
+        stage.narrator.verified(f"with a copy of its volume, as the same etcd member {now}")
+        kept = stage.volume_path(instance).name
+        stage.narrator.verified(f"volume {kept} on {old.name} is kept until you destroy it")
+        stage.scheduler.holdfast("maintenance", "end", old.ip)
+        stage.narrator.say(f"{old.name} stays for the next step: `holdfast maintenance end`")
+    return after
+
+
 def lose_an_agent_for_good(stage: Stage, before: Picture) -> Picture:
     """Remove an agent with its disks; the operator replaces the member."""
     name, instance = next((n, i) for n, i in before.instances.items() if i.zone == "a")
