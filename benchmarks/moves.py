@@ -1,4 +1,4 @@
-"""The time and the pause of a move beside rsync alone. Both ends run here, on loopback.
+"""The time and the pause of a move beside the same by hand, on a real cluster. It needs root.
 
 python -m benchmarks.moves
 """
@@ -6,189 +6,228 @@ python -m benchmarks.moves
 import json
 import os
 import shutil
-import socket
 import subprocess
-import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from itertools import pairwise
 from pathlib import Path
 from statistics import median
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import click
+import requests
 
+from benchmarks import rig
 from benchmarks.report import HEADINGS, Row, machine, table
 from benchmarks.rig import Failed
-from holdfast_executor.contract import ENV_LAUNCH, progress_file
-from holdfast_executor.contract.transfer import ENV_KEYS, READY, Transfer, proof_in
+from holdfast_playground.cluster import Cluster, ClusterSpec
+from holdfast_playground.spec import Agent
 
 ROUNDS = 3
 LONGER = 1.2
 """So much longer than by hand may a move or its pause take."""
 PAUSE_SECONDS = 5.0
-GIGABIT = 125_000_000
-CHANGED = 100
-"""Before the pause, one file in so many is written again."""
-DEADLINE = 900.0
-
+LINK = ("rate", "1gbit", "burst", "1mb", "latency", "50ms")
+RSYNC_PORT = 18873
 RSYNC = ("rsync", "-aHAXS", "--numeric-ids", "--inplace", "--delete-before", "--modify-window=-1")
-START = "import sys; from holdfast_executor.transfer.main import main; main(sys.argv[1:])"
+
+SERVER = """
+import os, time
+beats = os.open("data/beats", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+os.makedirs("data/new", exist_ok=True)
+while True:
+    with open(f"data/new/{time.time_ns()}", "wb") as file:
+        file.write(os.urandom(100_000))
+    for _ in range(20):
+        os.write(beats, f"{time.time()}\\n".encode())
+        time.sleep(0.02)
+"""
+"""It writes a new file now and then, and notes when it runs: the longest gap is the pause."""
 
 
 class Case(NamedTuple):
-    """`rate` is that of the link in bytes per second; with 0 only the processors limit it."""
+    """With `whole` the limit for the whole move applies: a short copy shows its fixed costs."""
 
     name: str
     files: int
     size: int
-    rate: int
+    whole: bool = True
 
 
 class Times(NamedTuple):
-    """Seconds of the copy while the service would run, and of the last pass with verification."""
+    """The seconds of one round. `restart` is the pause of a stop and a start in place."""
 
-    copy: float
+    rsync: float
+    restart: float
+    last_pass: float
+    checksums: float
+    move: float
     pause: float
 
 
 CASES = (
-    Case("1 GB in 100 files at 1 Gbit/s", 100, 10_000_000, GIGABIT),
-    Case("100,000 files of 4 KiB at 1 Gbit/s", 100_000, 4096, GIGABIT),
-    Case("1 GB in 100 files, no limit", 100, 10_000_000, 0),
+    Case("1 GB in 100 files", 100, 10_000_000, whole=False),
+    Case("4 GB in 400 files", 400, 10_000_000),
+    Case("100,000 files of 4 KiB", 100_000, 4096),
 )
 
 
 class Bench:
-    """Two sandboxes with a volume `data` each."""
+    """One instance on one of two agents. Each round takes it to the other one."""
 
-    def __init__(self, folder: Path, case: Case) -> None:
-        self._folder, self._case = folder, case
-        self._source, self._target = folder / "from/data", folder / "to/data"
-        self._write(1)
-        self._run("sync", "-f", self._source)
-        own, other = self._identity("from"), self._identity("to")
-        self._keys = {"from": "".join((*own, other[1])), "to": "".join((*other, own[1]))}
+    def __init__(self, cluster: Cluster, folder: Path, url: str) -> None:
+        self._cluster, self._folder, self._url = cluster, folder, url
 
-    def by_hand(self) -> Times:
-        """Copy without encryption, then do a last pass and compare all checksums."""
-        limit = f"--bwlimit={self._case.rate // 1024}"
-        ends = (f"{self._source}/", self._target)
+    def fill(self, case: Case) -> None:
+        volume = self._place()[1]
+        for number in range(case.files):
+            (volume / str(number // 500)).mkdir(exist_ok=True)
+            (volume / str(number // 500) / str(number)).write_bytes(os.urandom(case.size))
+        _run("sync", "-f", volume)
 
-        def copy() -> None:
-            self._run(*RSYNC, limit, *ends)
-            self._run("sync", "-f", self._target)
+    def round(self) -> Times:
+        copy, last_pass, checksums = self._by_hand()
+        restart = self._paused_by("pod/db-0/restart")[1]
+        source = self._place()[1]
+        move, pause = self._paused_by("pod/db-0/move")
+        self.ask("DELETE", f"volumes/{source.name}")
+        self._wait(lambda: not source.exists(), "the source is destroyed")
+        return Times(copy, restart, last_pass, checksums, move, pause)
 
-        def last_pass() -> None:
-            copy()
-            if self._run(*RSYNC, "--checksum", "--dry-run", "--itemize-changes", *ends):
-                raise Failed("rsync alone left differences")
+    def _by_hand(self) -> tuple[float, float, float]:
+        """Return the seconds of the first copy, of a third pass, and of comparing all checksums."""
+        agent, volume = self._place()
+        other = next(each for each in self._cluster.agents if each.ip != agent.ip)
+        copy, config = self._folder / "copy", self._folder / "rsyncd.conf"
+        copy.mkdir()
+        config.write_text(f"[copy]\npath={copy}\nread only=no\nuid=0\ngid=0\nreverse lookup=no\n")
+        options = (f"--config={config}", f"--address={other.ip}", f"--port={RSYNC_PORT}")
+        within = self._cluster.network.within
+        daemon = within(other.name, ["rsync", "--daemon", "--no-detach", *options])
+        url = f"rsync://{other.ip}:{RSYNC_PORT}/copy/"
 
-        return self._measure(copy, last_pass)
+        def timed(*more: str) -> float:
+            began = time.monotonic()
+            _run(*within(agent.name, [*RSYNC, *more, f"{volume}/", url]))
+            _run("sync", "-f", copy)
+            return time.monotonic() - began
 
-    def by_move(self) -> Times:
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
-        transfer = Transfer("bench", False, "127.0.0.1", port, ("data",), self._case.rate, True)
-        progress = self._source.parent / progress_file("bench")
-        progress.write_text("")
-        ends: list[subprocess.Popen[str]] = []
+        with rig.process_of(daemon, self._folder / "rsyncd.log"):
+            listing = partial(subprocess.run, ["rsync", url], capture_output=True, check=False)
+            self._wait(lambda: listing().returncode == 0, "rsync listens")
+            _run("sync", "-f", copy)
+            first, _, last = timed(), timed(), timed()
+            checksums = timed("--checksum", "--dry-run")
+        shutil.rmtree(copy)
+        return first, last, checksums
 
-        def copy() -> None:
-            ends.append(self._start("to", transfer))
-            ends.append(self._start("from", transfer._replace(sends=True)))
-            deadline = time.monotonic() + DEADLINE
-            while not progress.read_text().startswith(READY):
-                if time.monotonic() > deadline or any(end.poll() is not None for end in ends):
-                    raise Failed("the sender did not get ready")
-                time.sleep(0.02)
+    def _paused_by(self, command: str) -> tuple[float, float]:
+        """Return the seconds from the command until the server runs anew, and its pause."""
+        _run("sync", "-f", self._folder)
+        task, began = self._instance()["tasks"][0]["id"], time.time()
+        self.ask("POST", command)
 
-        def last_pass() -> None:
-            proofs = {proof_in(end.communicate("s", DEADLINE)[0].strip()) for end in ends[::-1]}
-            if len(proofs) != 1 or None in proofs:
-                raise Failed("the move gave no proof")
+        def runs_anew() -> bool:
+            time.sleep(0.5)  # the times come from the server's own notes
+            now = self._instance()["tasks"][0]
+            return bool(now["id"] != task and now["status"] == "RUNNING")
 
-        try:
-            return self._measure(copy, last_pass)
-        finally:
-            for end in ends:
-                end.terminate()
-                end.wait()
+        self._wait(runs_anew, f"the end of {command}")
+        file, running = self._place()[1] / "beats", time.time()
+        self._wait(lambda: float(file.read_text().split()[-1]) > running, "the server writes")
+        beats = [at for at in map(float, file.read_text().split()) if at > began - 1]
+        before, after = max(pairwise(beats), key=lambda pair: pair[1] - pair[0])
+        return after - began, after - before
 
-    def _measure(self, copy: Callable[[], None], last_pass: Callable[[], None]) -> Times:
-        shutil.rmtree(self._target, ignore_errors=True)
-        self._target.mkdir(parents=True)
-        self._run("sync", "-f", self._target)
-        began = time.monotonic()
-        copy()
-        copied = time.monotonic()
-        self._write(CHANGED)
-        stopped = time.monotonic()
-        last_pass()
-        return Times(copied - began, time.monotonic() - stopped)
+    def _place(self) -> tuple[Agent, Path]:
+        instance = self._instance()
+        agent = next(each for each in self._cluster.agents if each.ip == instance["agent"])
+        return agent, agent.work_dir / "volumes/roles/bench-role" / instance["volumes"][0]["id"]
 
-    def _write(self, step: int) -> None:
-        for number in range(0, self._case.files, step):
-            folder = self._source / str(number // 500)
-            folder.mkdir(parents=True, exist_ok=True)
-            (folder / str(number)).write_bytes(os.urandom(self._case.size))
+    def _instance(self) -> Any:
+        return self.ask("GET", "instances")["pods"][0]["instances"][0]
 
-    def _start(self, sandbox: str, transfer: Transfer) -> subprocess.Popen[str]:
-        return subprocess.Popen(
-            [sys.executable, "-c", START, json.dumps(transfer)],
-            cwd=self._folder / sandbox,
-            env={**os.environ, ENV_KEYS: self._keys[sandbox], ENV_LAUNCH: "bench"},
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-        )
+    def ask(self, method: str, path: str) -> Any:
+        answer = requests.request(method, f"{self._url}/v1/{path}", timeout=30)
+        if not answer.ok:
+            raise Failed(f"{path}: {answer.text}")
+        return answer.json()
 
-    def _identity(self, name: str) -> tuple[str, str]:
-        key = self._folder / f"{name}.key"
-        options = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj"
-        certificate = self._run("openssl", *options.split(), f"/CN={name}", "-keyout", key)
-        return key.read_text(), certificate
+    def _wait(self, found: Any, what: str) -> None:
+        rig.wait(found, what, lambda: None)
 
-    def _run(self, *arguments: str | Path) -> str:
-        done = subprocess.run(arguments, capture_output=True, text=True, check=False)
-        if done.returncode:
-            raise Failed(f"{arguments[0]}: {done.stderr.strip()}")
-        return done.stdout
+
+@contextmanager
+def bench_in(folder: Path) -> Iterator[Bench]:
+    """Yield the bench once its instance runs, with both agents behind a slow link."""
+    with rig.cluster_of(folder, ClusterSpec(agents=2, network_namespaces=True)) as cluster:
+        for agent in cluster.agents:
+            shape = ["tc", "qdisc", "add", "dev", "eth0", "root", "tbf", *LINK]
+            _run(*cluster.network.within(agent.name, shape))
+        server = {"goal": "RUNNING", "cmd": 'exec python3 -c "$SERVER"', "env": {"SERVER": SERVER}}
+        pod = {
+            "count": 1,
+            "min-ready-secs": 0,
+            "volume": {"path": "data", "type": "ROOT", "size": 8192},
+            "tasks": {"server": {**server, "cpus": 1, "memory": 256}},
+        }
+        settings = {"zookeeper": cluster.zookeeper_address}
+        definition = {"name": "bench", "scheduler": settings, "pods": {"db": pod}}
+        (folder / "svc.yml").write_text(json.dumps(definition))
+        host, log = cluster.zookeeper_address.split(":")[0], folder / "scheduler.log"
+        command = [*rig.SCHEDULER_COMMAND, str(folder / "svc.yml"), "--host", host]
+        with rig.process_of([*command, "--port", str(rig.PORT)], log) as scheduler:
+            alive = partial(rig.check_alive, scheduler, log)
+            rig.wait(lambda: "the service is deployed" in log.read_text(), "the deployment", alive)
+            yield Bench(cluster, folder, f"http://{host}:{rig.PORT}")
+
+
+def _run(*arguments: str | Path) -> None:
+    done = subprocess.run(arguments, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise Failed(f"{arguments[0]}: {done.stderr.strip()}")
 
 
 def measure(case: Case, rounds: int) -> list[Row]:
-    """Return the medians of a case. Without a link's limit the whole time is for information."""
-    with tempfile.TemporaryDirectory() as folder:
-        bench = Bench(Path(folder), case)
-        pairs = [(bench.by_hand(), bench.by_move()) for _ in range(rounds)]
-    hand, move = (Times(*map(median, zip(*each, strict=True))) for each in zip(*pairs, strict=True))
+    """Return the medians of a case."""
+    with tempfile.TemporaryDirectory() as folder, bench_in(Path(folder)) as bench:
+        bench.fill(case)
+        times = Times(*map(median, zip(*(bench.round() for _ in range(rounds)), strict=True)))
+    by_hand = times.restart + times.last_pass
     return [
-        Row(f"{case.name}: copy by rsync alone", hand.copy, "s"),
-        Row("the whole move", sum(move), "s"),
-        Row("times as long", sum(move) / hand.copy, "", LONGER if case.rate else None),
-        Row("last pass and checksums by hand", hand.pause, "s"),
-        Row("last pass and proof of the move", move.pause, "s", PAUSE_SECONDS),
-        Row("times as long", move.pause / hand.pause, "", LONGER),
+        Row(f"**{case.name}**: one copy by rsync", times.rsync, "s"),
+        Row("the whole move", times.move, "s"),
+        Row("times as long", times.move / times.rsync, "", LONGER if case.whole else None),
+        Row("stop, last pass and start by hand", by_hand, "s"),
+        Row("the same with a comparison of checksums", by_hand + times.checksums, "s"),
+        Row("the pause of the move, with its proof", times.pause, "s", PAUSE_SECONDS),
+        Row("times as long as by hand without checksums", times.pause / by_hand, "", LONGER),
     ]
 
 
-def report(rounds: int = ROUNDS) -> tuple[str, bool]:
+def report(rounds: int = ROUNDS, cases: tuple[Case, ...] = CASES) -> tuple[str, bool]:
     """Return the table, and whether all limits are kept."""
     where = machine()
-    rows = [row for case in CASES for row in measure(case, rounds)]
+    rows = [row for case in cases for row in measure(case, rounds)]
     text = (
-        f"{where}. Medians of {rounds}. Both ends share this machine, and rsync alone runs without"
-        f" encryption. One file in {CHANGED} changes before the last pass. Stopping and starting"
-        f" the instance is not included.\n\n{table(HEADINGS, [row.cells() for row in rows])}\n"
+        f"{where}. Medians of {rounds}. Two agents on this machine, with a link of 1 Gbit/s. The"
+        " server writes 250 kB/s into new files. By hand is rsync's daemon without encryption,"
+        " `sync`, and the pause of `holdfast pod restart`. The whole move lasts from the command"
+        f" until the server writes again.\n\n{table(HEADINGS, [row.cells() for row in rows])}\n"
     )
     return text, not any(row.missed for row in rows)
 
 
 @click.command()
 @click.option("--rounds", default=ROUNDS, type=click.IntRange(1), help="Runs of each way.")
-def main(rounds: int) -> None:
+@click.option("--case", type=click.IntRange(1, len(CASES)), help="Measure only this one.")
+def main(rounds: int, case: int | None) -> None:
     """Measure moves. Ends with 1 when a limit is missed."""
-    text, kept = report(rounds)
+    rig.end_with_signals()
+    text, kept = report(rounds, CASES[case - 1 : case] if case else CASES)
     click.echo(text)
     raise SystemExit(0 if kept else 1)
 
