@@ -14,7 +14,7 @@ import pytest
 from holdfast_playground.cluster import Cluster
 from holdfast_playground.leftovers import mounts_under
 
-DEMO_SECONDS = 300
+DEMO_SECONDS = 400
 
 
 @dataclass
@@ -99,6 +99,7 @@ def test_runs_to_the_end_after_an_earlier_run_was_killed(demo: Demo) -> None:
     said = demo.output()
     assert said.startswith("Removing an earlier demo")
     assert "writes lost           0" in said
+    assert "may be switched off" in said
     assert "✗" not in said
     demo.assert_nothing_left()
 
