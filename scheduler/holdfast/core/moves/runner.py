@@ -7,7 +7,6 @@ from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.replace import what_is_kept
 from holdfast.core.moves import switch as switching
-from holdfast.core.moves.doubt import why_held
 from holdfast.core.moves.obstacles import busy, obstacle, source_lost
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.sessions import Failure, failure_of
@@ -18,6 +17,7 @@ from holdfast.core.plans.actions import Stop
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.move_doubt import why_held
 from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase, MoveWait
 from holdfast.core.records.pods import Pod
 from holdfast.core.tasks.progress import Reports

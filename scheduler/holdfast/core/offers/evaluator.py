@@ -11,7 +11,6 @@ from holdfast.core.instances.half_restored import restore_labels
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.launcher import Launcher
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.moves.doubt import why_held
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.homes import Homes
@@ -24,6 +23,7 @@ from holdfast.core.placement.evaluate import grow, has_volumes, join, missing_pa
 from holdfast.core.placement.owner import Owner, role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey, pools
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.move_doubt import why_held
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.writers import possible_writers
 from holdfast.core.volumes.grow import wait_to_grow
