@@ -5,7 +5,7 @@ Usage: python3 server.py create|replace|run|ready|health|alive|watch|manifest|ve
 create   hook of a first instance: only the first of all begins a cluster, the others join it
 replace  hook of an instance that takes over from a lost one: removes the lost node from the cluster
          and its queues, and joins; never begins a cluster
-run      starts the node
+run      starts the node; after a move it first tells the others its address
 ready    readiness check: the node serves clients, and has caught up with its quorum queues; a new
          one first gets members of them
 health   health check: fails only if Erlang runs, and RabbitMQ in it has stopped for good; warns of
@@ -58,6 +58,7 @@ from rabbitmq_queues import led_without_quorum
 SERVED = Path("data/served")  # this volume has served clients
 NEW = Path("data/new")  # the node is in the cluster, but not yet in its queues
 STARTING = Path("starting")  # not ready since its start; afterwards the check must be cheap
+ANNOUNCE_SECONDS = 60.0
 
 AT_WORK = """
 case catch (rabbit:is_running() andalso rabbit_maintenance:is_being_drained_local_read(node())) of
@@ -214,12 +215,32 @@ def run() -> None:
     STARTING.touch()
     adopt_feature_flags()
     use_node(NODE.read_text())
+    if "MOVED_FROM_IP" in os.environ:
+        announce_move()
     for file, text in (("own.conf", settings()), ("users.json", json.dumps(users()))):
         Path(file).touch(0o600)
         Path(file).write_text(text)
     Path("plugins").write_text("[rabbitmq_management, rabbitmq_prometheus].\n")
     command = server_command(NODE.read_text())
     os.execv(command, [command])
+
+
+def announce_move() -> None:
+    """Tell the others the new address. The start of a node hangs if they cannot connect to it.
+
+    It starts nevertheless if none answers: nodes that are down get the address at their launch.
+    """
+    deadline, why = time.monotonic() + ANNOUNCE_SECONDS, "no other instance is known"
+    while time.monotonic() < deadline:
+        for name, host in instance.peers().items():
+            try:
+                tell_address(instance.get(f"http://{host}:{os.environ['WATCH_PORT']}/node").strip())
+            except OSError as error:
+                why = f"{name}: {error}"
+            else:
+                return
+        time.sleep(1)
+    instance.say(f"starts without telling its new address. Restart the nodes that run. {why}")
 
 
 def adopt_feature_flags() -> None:

@@ -4,9 +4,11 @@ import itertools
 import json
 import logging
 import queue
+import re
 import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -340,6 +342,32 @@ def test_a_backup_begins_a_copy_with_other_secrets_and_is_restored_again(service
         for kind in kinds:
             assert stored(service, kind) == set(range(50))
     await_copies(service, "stream")
+    delete(service, *kinds)
+
+
+def known_members(service: Service, name: str, _host: str) -> dict[str, str]:
+    """Return the nodes of the cluster, and the address at which this one would connect to each."""
+    code = """[lists:flatten(io_lib:format("~s=~s", [N, inet:ntoa(Address)]))
+        || N <- rabbit_nodes:all(), [_, Host] <- [string:split(atom_to_list(N), "@")],
+        {ok, Address} <- [inet:getaddr(Host, inet)]]."""
+    told = holdfast(service.url, "connect", "--instance", name, "--", "eval", code)
+    return dict(re.findall(r'"(\S+?)=([\d.]+)"', told))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+def test_nodes_move_under_load(service: Service) -> None:
+    """Only rabbitmq-1 has the classic queue, so `pod replace` would lose it."""
+    kinds = {"moved": "quorum", "moved classic": "classic", "moved stream": "stream"}
+    for name, kind in kinds.items():
+        declare(service, name, kind, range(0 if kind == "quorum" else 50))
+    view = partial(known_members, service)
+    with Writes(lambda: publishing(service, "moved"), ERRORS) as writes:
+        harness.move_all(service, "rabbitmq", writes, view, lambda: leader(service, "moved"))
+    writes.judge("rabbitmq", stored(service, "moved"))
+    assert stored(service, "moved classic") == stored(service, "moved stream") == set(range(50))
+    for name in ("moved", "moved stream"):
+        await_copies(service, name)
     delete(service, *kinds)
 
 

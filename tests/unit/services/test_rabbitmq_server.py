@@ -139,6 +139,21 @@ def test_a_node_that_waits_or_does_not_answer_is_not_killed(
         server.health()
 
 
+def test_a_moved_node_tells_its_address_through_any_node_that_runs(server, monkeypatch):
+    def get(url):
+        if "10.0.0.5" in url:
+            raise ConnectionRefusedError
+        return "rabbit@node-2\n"
+
+    told = []
+    monkeypatch.setenv("WATCH_PORT", "15670")
+    monkeypatch.setattr(server.instance, "get", get)
+    monkeypatch.setattr(server, "control", lambda *words: told.append(words))
+    server.announce_move()
+    ((node, *_, code),) = told
+    assert (node, "127.0.0.1 node-1" in code) == ("rabbit@node-2", True)
+
+
 def test_a_node_that_is_down_may_be_replaced(server: ModuleType) -> None:
     others = {name: host for name, host in HOSTS.items() if name != "node-1"}
     assert server.may_stop(server.instance.Question("node-1", "replace", others)) == ""
