@@ -32,10 +32,13 @@ class MoveJudge(Judge):
         self.counts: Counter[str] = Counter()
         self.targets: dict[str, float] = {}
         """The volumes that were made for moves, and when."""
+        self.took_data: set[str] = set()
+        """Those of which the records have said that data has arrived."""
         self.only: Container[str] | None = None
         """The rules that count, if not all do."""
         self.hears_all = True
-        """After a fault, the scheduler may miss that a receiver has found foreign files."""
+        """After a fault, the scheduler may miss that a receiver has found foreign files. That
+        excuses nothing on a whole disk, the only kind that can really have some."""
         self._stopped: dict[str, float] = {}
         self._newest: dict[str, Newest] = {}
         self._given_up: set[Content] = set()
@@ -57,6 +60,8 @@ class MoveJudge(Judge):
 
     def _note(self, before: Move | None, move: Move) -> None:
         self.moves[move.pod] = move
+        if move.sent and move.target is not None:
+            self.took_data.update(volume.id for volume in move.target.volumes)
         is_new = before is None or before.id != move.id
         self.counts["ordered"] += is_new
         if (is_new or before.phase in BEFORE_SWITCH) and move.phase not in BEFORE_SWITCH:
@@ -152,7 +157,8 @@ class MoveJudge(Judge):
             self.violate("KEPT", f"DESTROY of {volume_id}, which is no half copy and was not named")
 
     def _may_go(self, volume_id: str) -> bool:
-        is_spared = self.data.on(volume_id).foreign and self.hears_all
+        whole_disk = any(agent.disks for agent in self.agents)
+        is_spared = self.data.on(volume_id).foreign and (self.hears_all or whole_disk)
         return super()._may_go(volume_id) or (self.is_half_copy(volume_id) and not is_spared)
 
     def half_copies(self) -> Iterator[tuple[Agent, str]]:

@@ -61,6 +61,16 @@ STORIES = {
 OF_SERVICES = {
     "a backup": (f"20:copying/back_up:0,{MOVE}", "backed up", "task backup-db is TASK_FINISHED"),
     "a stop for a backup": ("20:copying/back_up:1,25:pod_move:1", "backed up", "log-0 has moved"),
+    "a whole disk that nobody has looked at": (
+        f"20:reserved/pod_move_cancel:0,{MOVE}",
+        "mount",
+        "so it is kept",
+    ),
+    "a whole disk with a half copy": (
+        f"20:sealed/pod_move_cancel:0,20:hanging_last_pass:0,{MOVE}",
+        "mount",
+        "removing the half copy",
+    ),
     "peers restart": (MOVE, "zones", "db-1 will be restarted, because db-0 has moved"),
     "a restore": (f"20:copying/restore_backup:0,{MOVE}", "backed up", "restored meanwhile"),
     "a decommission": (

@@ -263,6 +263,7 @@ class MoveWorld(World):
         """Return whether a scheduler keeps the volume for a reason, and has said so.
 
         It did not make the volume itself, or that copy has files without the mark of a half copy.
+        Or it is a whole disk, and no stored record has said that it had taken data.
         """
         made = self.judge.targets[volume]
         restarted = any(each.runs_since > made for each in self.schedulers[:-1])
@@ -271,6 +272,7 @@ class MoveWorld(World):
                 ids = found[1].split(", ")
                 if volume in ids and (
                     restarted
+                    or (self.agents[0].disks and volume not in self.judge.took_data)
                     or any(each.writes and not each.marked for each in map(self.data.on, ids))
                 ):
                     return True

@@ -79,7 +79,8 @@ def move_body(view: View, move: Move) -> MoveBody:
     name, numbers = move.pod, copied(view, move)
     wait, left = view.move_waits.get(name), source_left(view, move)
     home = home_of(view.pods[name]) if name in view.pods else None
-    is_down = move.phase is MovePhase.SWITCHED or (
+    serves = name in view.pods and view.upkeep.down.get(name, True)
+    is_down = (move.phase is MovePhase.SWITCHED and not serves) or (
         move.phase is MovePhase.DONE and pod_state(view, name) is not PodState.RUNNING
     )
     return {

@@ -140,6 +140,7 @@ def _begin(ledger: Ledger, pod: Pod, order: Order, new_id: Callable[[], str], no
         evacuates=pod.reservation.hostname in ledger.evacuations and not _names_host(order),
         target=last.target if last else None,
         disposable=last.disposable if last else False,
+        sent=last.sent if last else False,
         session=last.session if last else None,
     ).without_session()
     ledger.put_move(move)

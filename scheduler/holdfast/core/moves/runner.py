@@ -4,7 +4,7 @@ from collections.abc import Callable, Container
 from dataclasses import replace
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
-from holdfast.core.instances.availability import is_down
+from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.instances.replace import what_is_kept
 from holdfast.core.moves import switch as switching
 from holdfast.core.moves.obstacles import busy, obstacle, source_lost
@@ -319,7 +319,7 @@ class MoveRunner:
         ledger = self._ledger
         move = ledger.moves[name]
         unwanted = move.target is not None and not move.copies
-        if unwanted and not move.disposable and name not in ledger.doubted:
+        if unwanted and not move.disposable and switching.is_only_a_copy(ledger, move):
             move = replace(move, disposable=True)
             ledger.put_move(move)
         if move.session is not None:
@@ -380,7 +380,7 @@ class MoveRunner:
     # -- after the switch -----------------------------------------------------------------------
 
     def _finish(self, move: Move, now: float) -> None:
-        """Note that the instance serves on its target, and forget old moves."""
+        """Note that the instance has served on its target for long enough; forget old moves."""
         ledger, pod = self._ledger, self._ledger.pods.get(move.pod)
         held = pod.reservation if pod is not None else None
         on_source = held is not None and held.resource_id == move.source
@@ -388,8 +388,11 @@ class MoveRunner:
             if pod is None or held is None or on_source or pod.replaced is not None:
                 self._end(move, MovePhase.CANCELLED, "it was replaced or restored meanwhile", now)
             elif _has_started(ledger, pod):
-                paused = None if move.stopped_at is None else now - move.stopped_at
-                ledger.put_move(replace(move.entering(MovePhase.DONE, now), paused=paused))
+                if move.paused is None and move.stopped_at is not None:
+                    move = replace(move, paused=now - move.stopped_at)
+                    ledger.put_move(move)
+                if not is_recent(pod):
+                    ledger.put_move(move.entering(MovePhase.DONE, now))
         elif move.phase in ENDED and move.target is None and move.session is None:
             reported = move.phase is MovePhase.FAILED and on_source
             if pod is None or (not reported and now - move.since >= KEPT_SECONDS):

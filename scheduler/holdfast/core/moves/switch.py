@@ -9,6 +9,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
 from holdfast.service.instance_names import task_id
+from holdfast.service.model import VolumeKind
 
 
 def is_proven(move: Move, pod: Pod) -> bool:
@@ -65,6 +66,16 @@ def _carried_over(
     if any(spec.name == task.name and spec.backup for spec in ledger.spec_of(pod).tasks):
         return kept
     return replace(kept, id=task_id(ledger.service.name, pod.name, task.name, new_id()))
+
+
+def is_only_a_copy(ledger: Ledger, move: Move) -> bool:
+    """Return whether the target is known to have nothing but what the move has put there.
+
+    A whole disk comes with what is on it: only a receiver that has taken data has found it empty.
+    """
+    assert move.target is not None
+    whole_disks = any(volume.kind is VolumeKind.MOUNT for volume in move.target.volumes)
+    return move.pod not in ledger.doubted and (move.sent or not whole_disks)
 
 
 def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) -> str:

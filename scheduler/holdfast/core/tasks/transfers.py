@@ -8,7 +8,7 @@ from holdfast.core.records.pods import DEAD
 from holdfast.core.records.unrecorded import runs
 from holdfast.core.tasks.status import proves_volumes
 from holdfast.mesos.messages import TaskState, TaskStatus
-from holdfast_executor.contract.transfer import fault_in, proof_in
+from holdfast_executor.contract.transfer import DIFFERENT, TARGET_FULL, fault_in, proof_in
 
 LONGEST_MESSAGE = 1000
 
@@ -24,7 +24,7 @@ def move_after(move: Move, status: TaskStatus, now: float) -> Move:
     size = move.size
     if task.digest and (proof := proof_in(task.message)) is not None:
         size = proof.size
-    sent = move.sent or task.state is TaskState.FINISHED
+    sent = move.sent or task.state is TaskState.FINISHED or task.fault in (TARGET_FULL, DIFFERENT)
     return replace(move, session=move.session.with_task(task), target=target, size=size, sent=sent)
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from holdfast.core.instances.availability import is_recent
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase
@@ -111,6 +112,9 @@ def state_of(view: View, move: Move) -> str:
     """Return how far the move is, and what it waits for."""
     if move.phase in ENDED:
         return ": ".join(filter(None, (move.phase.value, move.message)))
+    pod = view.pods.get(move.pod)
+    if move.phase is MovePhase.SWITCHED and pod is not None and is_recent(pod):
+        return f"{move.pod} is ready on {move.target_host}, and must stay so for min-ready-secs"
     if move.phase is MovePhase.SWITCHED:
         return f"the copy is proven equal, and {move.pod} starts on {move.target_host}"
     parts = [f"{move.pod} is stopped"] if move.phase is MovePhase.STOPPED else []
