@@ -6,9 +6,11 @@ import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
+from typing import Any
 
 import nats
 import pytest
+import requests
 from nats.errors import Error as NatsError
 from nats.js import JetStreamContext
 from nats.js.api import ClusterInfo, DiscardPolicy, StorageType, StreamSource
@@ -166,6 +168,27 @@ def test_a_server_that_serves_warns_of_its_faults(service: Service) -> None:
         for name in ("qu[e]ue", "ring", "large"):
             runner.run(stream.delete_stream(name))
     wait_until("it is over", lambda: not faults() and not looks.warned(service), 60, 1)
+
+
+def known_members(_name: str, host: str) -> dict[str, str]:
+    """Return the servers that the one there names to its clients."""
+
+    def told(host: str) -> Any:
+        return requests.get(f"http://{host}:8222/varz", timeout=5).json()
+
+    hosts = (each.partition(":")[0] for each in told(host).get("connect_urls", ()))
+    return {told(each)["server_name"]: each for each in hosts}
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_servers_move_under_load(service: Service) -> None:
+    with connected(service) as (runner, stream):
+        runner.run(stream.add_stream(name=STREAM, subjects=[STREAM], num_replicas=3))
+    with Writes(lambda: publishing(service), (NatsError, OSError)) as writes:
+        harness.move_all(service, "nats", writes, known_members, lambda: str(group(service).leader))
+    writes.judge("nats", stored(service))
+    wait_until("the stream has three copies", lambda: is_complete(service))
 
 
 @pytest.mark.slow
