@@ -33,6 +33,7 @@ import catch_up
 import inconsistency
 import instance
 import mariadb_backup
+import owner
 from galera_alerts import Faults, lost_socket
 from mariadb_state import (
     DATABASE,
@@ -125,14 +126,19 @@ def dump() -> None:
 def write_settings() -> None:
     Path("own.cnf").write_text("".join(f"{line}\n" for line in own_settings()))
     hand_over(Path(), DATABASE.parent, Path("own.cnf"), *Path().glob("server.*"))
+    owner.adopt(DATABASE, server_user())
+
+
+def server_user() -> pwd.struct_passwd:
+    try:
+        return pwd.getpwnam(SERVER_USER)
+    except KeyError:
+        instance.fail(f"this agent has no user {SERVER_USER!r}: install MariaDB there")
 
 
 def hand_over(*files: Path) -> None:
     """Let the user of the server have the files."""
-    try:
-        user = pwd.getpwnam(SERVER_USER)
-    except KeyError:
-        instance.fail(f"this agent has no user {SERVER_USER!r}: install MariaDB there")
+    user = server_user()
     for file in files:
         os.chown(file, user.pw_uid, user.pw_gid)
 

@@ -82,6 +82,7 @@ pods:
           faults: {template: galera_alerts.py, dest: galera_alerts.py, render: false}
           alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
           instance: {template: ../shared/instance.py, dest: instance.py, render: false}
+          owner: {template: ../shared/owner.py, dest: owner.py, render: false}
           backup: {template: mariadb_backup.py, dest: mariadb_backup.py, render: false}
           catch-up: {template: ../shared/catch_up.py, dest: catch_up.py, render: false}
           settings: {template: mariadb.cnf, dest: mariadb.cnf}

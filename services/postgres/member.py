@@ -39,6 +39,7 @@ from urllib.error import HTTPError
 
 import catch_up
 import instance
+import owner
 import patroni_settings
 import serving
 import wal
@@ -210,6 +211,7 @@ def become_user() -> None:
         user = pwd.getpwnam(USER)
     except KeyError:
         sys.exit(f"this agent has no user {USER!r}: install PostgreSQL there")
+    owner.adopt(DATABASE, user)
     own = (Path(), Path("data"), SETTINGS, BOOTSTRAP, *SETTINGS.iterdir())
     for path in (*own, *Path().glob("*.py"), *Path().glob("member.*")):
         os.chown(path, user.pw_uid, user.pw_gid)

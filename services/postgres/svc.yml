@@ -105,6 +105,10 @@ pods:
             template: ../shared/instance.py
             dest: instance.py
             render: false
+          owner:
+            template: ../shared/owner.py
+            dest: owner.py
+            render: false
           catch-up:
             template: ../shared/catch_up.py
             dest: catch_up.py

@@ -1,6 +1,7 @@
 """services/mariadb-galera on a real cluster: no acknowledged commit is lost."""
 
 import os
+import re
 import ssl
 import tempfile
 from collections.abc import Iterator
@@ -142,16 +143,39 @@ def test_a_change_of_a_table_that_waits_for_a_lock_is_a_standstill(service: Serv
         cursor.execute("DROP DATABASE held")
 
 
-@pytest.mark.slow
-def test_no_acknowledged_commit_is_lost(service: Service) -> None:
+@contextmanager
+def judged_writes(service: Service) -> Iterator[Writes]:
+    """Insert numbers meanwhile, and fail afterwards if an acknowledged one is lost."""
     with connected(service) as client, client.cursor() as cursor:
-        cursor.execute("CREATE DATABASE test")
-        cursor.execute("CREATE TABLE test.numbers (number INT PRIMARY KEY)")
+        cursor.execute("CREATE DATABASE IF NOT EXISTS test")
+        cursor.execute("CREATE TABLE IF NOT EXISTS test.numbers (number INT PRIMARY KEY)")
     with Writes(lambda: inserting(service), (pymysql.Error, OSError)) as writes:
-        harness.survive(service, writes, lambda: primary(service))
+        yield writes
     with connected(service) as client, client.cursor() as cursor:
         cursor.execute("SELECT number FROM test.numbers")
         writes.judge("mariadb-galera", {number for (number,) in cursor.fetchall()})
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_servers_move_under_load(service: Service) -> None:
+    def known_members(name: str, _host: str) -> dict[str, str]:
+        query = "SELECT node_name, node_incoming_address FROM mysql.wsrep_cluster_members"
+        told = holdfast(service.url, "connect", "--instance", name, "--", "-N", given=query)
+        return dict(re.findall(r"(\S+)\t([\d.]+)", told))
+
+    wait_until("there is a primary", lambda: primary(service))
+    with judged_writes(service) as writes:
+        harness.move_all(service, "mariadb", writes, known_members, lambda: primary(service))
+    for name in service.instances():
+        log = holdfast(service.url, "exec", name, "--", "sh", "-c", "cat *stderr")
+        assert "IST received" in log, "it gets only what it has missed, and not all data again"
+
+
+@pytest.mark.slow
+def test_no_acknowledged_commit_is_lost(service: Service) -> None:
+    with judged_writes(service) as writes:
+        harness.survive(service, writes, lambda: primary(service))
 
 
 @pytest.mark.slow

@@ -330,6 +330,21 @@ def test_standbys_that_lag_too_much_to_take_over_are_named(service: Scheduler) -
     sql(former, "ALTER SYSTEM RESET wal_sender_timeout; SELECT pg_reload_conf();")
 
 
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@pytest.mark.usefixtures("_normal")
+def test_members_move_under_load(service: Scheduler) -> None:
+    def known_members(_name: str, host: str) -> dict[str, str]:
+        url = f"https://{host}:8008/cluster"
+        told = requests.get(url, verify=str(authority(service)), timeout=3).json()
+        return {each["name"]: each["host"] for each in told["members"]}
+
+    with inserts(service) as writes:
+        harness.move_all(service, "postgres", writes, known_members, lambda: leader(service))
+    writes.judge("postgres", written(service))
+    assert replicating(service) == set(service.instances())
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("_normal")
 def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
