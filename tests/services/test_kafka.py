@@ -28,6 +28,15 @@ TOPIC = "orders"
 PASSWORD = "päss # 'word\" \\ +:,;=$x/"
 """Such characters broke the JAAS configuration of kafka-gitops (43), camel-kamelets (2972),
 kloadgen (303) and kafka-ui (2116)."""
+BROKERS = """
+import json, struct, broker, instance
+answer = broker.exchange(instance.HOST, struct.pack(">hhihi?", 3, 5, 1, -1, 0, False))
+answer.number(), answer.number()
+found = [(answer.number(), answer.text(), answer.number(), answer.text())
+         for _ in range(answer.number())]
+print(json.dumps({id_: host for id_, host, _port, _rack in found}))
+"""
+"""Prints the address of each broker in the metadata of the sandbox's own."""
 
 pytestmark = harness.needs("java", "micromamba", "restic")
 
@@ -480,6 +489,27 @@ def test_a_deleted_topic_comes_back_from_a_backup(service: Service, zookeeper: K
     wait_until(
         "it is deleted", lambda: not zookeeper.exists(f"{chroot}/brokers/topics/single"), 120
     )
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1200)
+def test_brokers_move_under_load(service: Service, zookeeper: KazooClient) -> None:
+    def known_members(name: str, _host: str) -> dict[str, str]:
+        return dict(json.loads(holdfast(service.url, "exec", name, "--", "python3", "-c", BROKERS)))
+
+    def controller() -> str:
+        (node, _) = zookeeper.get(f"{chroot}/controller")
+        return f"kafka-{json.loads(node)['brokerid']}"
+
+    root = f"/{service.name}"
+    is_restored = zookeeper.exists(f"{root}/restored") and zookeeper.get(f"{root}/restored")[0]
+    chroot = chroot_of(zookeeper, root) if is_restored else root
+    send(service, "moved", range(-1, 0))
+    with Writes(lambda: sending(access(service), "moved"), (KafkaError,)) as writes:
+        harness.move_all(service, "kafka", writes, known_members, controller)
+    wait_until_replicated(service)
+    writes.judge("kafka", received(access(service), "moved").values())
 
 
 @pytest.mark.slow
