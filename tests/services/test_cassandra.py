@@ -1,5 +1,6 @@
 """services/cassandra on a real cluster: no write acknowledged at QUORUM is lost."""
 
+import re
 import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -60,9 +61,9 @@ def make_table(node: Connection, keyspace: str) -> None:
 
 
 @contextmanager
-def writing(service: Service) -> Iterator[Write]:
+def writing(service: Service, keyspace: str = "shop") -> Iterator[Write]:
     with connected(service) as node:
-        yield lambda number: node.query(f"INSERT INTO shop.numbers (n) VALUES ({number})", QUORUM)
+        yield lambda n: node.query(f"INSERT INTO {keyspace}.numbers (n) VALUES ({n})", QUORUM)
 
 
 def written(service: Service, keyspace: str) -> set[int]:
@@ -195,6 +196,24 @@ def test_deleted_rows_come_back_from_the_backups_of_all_nodes(service: Service) 
             wait_until("the node is written to", partial(_succeeds, node, insert))
         harness.return_to_backup(service, lambda: node.query("TRUNCATE club.numbers"))
     assert written(service, "club") == set(range(100))
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1200)
+def test_nodes_move_under_load(service: Service) -> None:
+    def known_members(name: str, _host: str) -> dict[str, str]:
+        status = holdfast(service.url, "connect", "nodetool", "--instance", name, "--", "status")
+        nodes = re.findall(r"^([UD][NLJM]) +(\S+) .* ([0-9a-f-]{36}) ", status, re.MULTILINE)
+        assert [state for state, _, _ in nodes] == ["UN"] * 3, status
+        return {id_: host for _, host, id_ in nodes}
+
+    with connected(service, 30) as node:
+        make_table(node, "moved")
+    with Writes(lambda: writing(service, "moved"), (OSError,)) as writes:
+        harness.move_all(service, "cassandra", writes, known_members)
+    writes.judge("cassandra", written(service, "moved"))
+    await_no_fault(service)
 
 
 @pytest.mark.slow
