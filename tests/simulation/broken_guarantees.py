@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from holdfast.core.conditions.codes import INFO, WARNING, Severity
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.service.model import Goal, Operator, PodSpec, ServiceSpec, TaskSpec
@@ -132,7 +133,9 @@ class Machines:
         for spec in servers:
             full_name = f"{name}-{spec.name}"
             task = tasks.get(full_name)
-            if self._loops(full_name) and not self._is_planned(name, home):
+            move = self._world.newest.ledger.moves.get(name)
+            moves = move is not None and move.phase is MovePhase.STOPPED and not move.offline
+            if self._loops(full_name) and not self._is_planned(name, home) and not moves:
                 yield Broken(f"{full_name} is in a crash loop", WARNING)
             elif task is None or task.state != "TASK_RUNNING" or task.ready is False:
                 yield Broken(f"{full_name} is not ready")

@@ -453,6 +453,7 @@ class Core:
         self._offers.clear()
         self._inverse_offers.disconnected()
         self._failed_calls.clear()
+        self._evaluator.unexpected.releases.clear()
         self._home_region = event.master.region
         self._demand.subscribed(self._demand.suppressed)
         self.ledger.framework = self.ledger.framework.renewed(event.framework_id)
@@ -478,6 +479,8 @@ class Core:
                 reason = f"the launch was not sent: {event.reason}"
                 self._heard(TaskStatus(task_id, TaskState.DROPPED, message=reason), now)
             tasks = []
+        if isinstance(event.call, Accept):
+            self._evaluator.unexpected.releases.clear()
         if isinstance(event.call, Accept | Decline):
             self._failed_calls.failed(event.call, tuple(tasks), now)
         self._inverse_offers.failed(event.call)

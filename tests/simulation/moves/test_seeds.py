@@ -26,6 +26,8 @@ MENDED = {
     583: "a receiver is killed before its executor has registered",
     692: "an executor outlasts its tasks while it unmounts a fenced volume",
     826: "old records, and the instance runs on the target",
+    100491: "the DESTROY of a half copy is lost on its way to the agent",
+    102586: "the same, while the move goes on elsewhere",
     10412: "a policy counts the pause of a move as an outage",
 }
 

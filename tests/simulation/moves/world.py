@@ -131,6 +131,8 @@ class MoveWorld(World):
         self, verb: ev.Verb, target: str, *parts: str | None, **fields: Any
     ) -> "Future[ef.Reply] | None":
         named = self._returning(target) if verb is ev.Verb.VOLUMES_RESTORE else []
+        if named:  # both volumes are in older records, and nothing in Mesos shows this order
+            self.old_records = {}
         answer = super().order(verb, target, *parts, **fields)
         if answer is not None and named:
             for content in named:
@@ -214,7 +216,8 @@ class MoveWorld(World):
     def _move_in_calm(self) -> None:
         """CALM: without a fault a move succeeds, if there is an agent that the rules allow."""
         self.clock.run_until(self.clock.now + CALM_SECONDS, done=self.pauses.is_calm)
-        names = [name for name in self.pod_names() if self._has_target(name)]
+        pods = self.newest.view.pods
+        names = [n for n in self.pod_names() if self._has_target(n) and not pods[n].replaced]
         if not names or not self.pauses.is_calm() or self._missing():
             return
         name = names[self._seed // 4 % len(names)]

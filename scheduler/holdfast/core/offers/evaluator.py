@@ -39,6 +39,9 @@ BARE_SECONDS = 10.0
 """For so long an agent must offer all volumes of an instance without its cpus, memory or ports,
 before these are taken to be given back. Mesos may offer what an executor had in parts."""
 
+PARTS_SECONDS = 3.0
+"""For so long an instance that is to grow waits for an offer with all that its agent has free."""
+
 MOST_LAUNCHES = 200
 MOST_ASKED = 3_000
 """How many instances are launched at once, and how often agents are asked for a place meanwhile:
@@ -115,6 +118,7 @@ class OfferEvaluator:
         self._inspections = inspections
         self._headroom = headroom
         self._bare: dict[str, float] = {}
+        self._in_parts: dict[str, float] = {}
         self._growing: dict[str, float] = {}
         """Since when the volumes of an instance are to grow."""
         self._round: _Round | None = None
@@ -220,6 +224,8 @@ class OfferEvaluator:
         if wanted.join:
             placement = self._join(owner, wanted, agents.by_key, result)
             how = "in its running executor"
+        elif self._awaits_free_part(wanted, agents, now):
+            return None
         else:
             grown = self._grow(owner, wanted, agents, result, now)
             asked = self._ledger.configs[wanted.config_id].pod(wanted.spec.type)
@@ -240,7 +246,7 @@ class OfferEvaluator:
                 placement, _ = self._find(owner, wanted, agents, home_region, result, now)
                 how = FALLEN_BACK
                 if placement is not None:
-                    self._headroom.fell_back(wanted.name, now)
+                    self._headroom.fell_back(wanted.name, placement.reservation, now)
         if placement is None:
             return None
         launch, decisions = self.launcher.launch(wanted, placement, how, now)
@@ -249,6 +255,28 @@ class OfferEvaluator:
         if grows_later:
             wait_to_grow(self._ledger, wanted.name)
         return placement.pool, launch
+
+    def _awaits_free_part(self, wanted: Requirement, agents: OfferedAgents, now: float) -> bool:
+        """Return whether an instance that is to grow waits a moment for the rest of its agent.
+
+        Mesos offers what has just become free by itself while another offer has all that was free
+        before. Without a free port and free disk, this is likely such a part.
+        """
+        pod = self._ledger.pods.get(wanted.name)
+        held = pod.reservation if pod is not None else None
+        there = agents.holding(held) if held is not None else None
+        if pod is None or held is None or there is None:
+            return False
+        if not has_volumes(held, there.seen(held)):
+            return False
+        free = there.free(held.pre_reserved_role)
+        if free.ports or free.amounts["disk"] or not self._headroom.grows(pod, wanted.spec):
+            self._in_parts.pop(wanted.name, None)
+            return False
+        if now - self._in_parts.setdefault(wanted.name, now) < PARTS_SECONDS:
+            return True
+        del self._in_parts[wanted.name]
+        return False
 
     def _grow(
         self,

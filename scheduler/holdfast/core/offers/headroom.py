@@ -16,7 +16,7 @@ from holdfast.core.placement.evaluate import lacking
 from holdfast.core.placement.owner import ExecutorShare, role_for
 from holdfast.core.placement.pool import AgentPool, Free, PoolKey
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Reservation
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.model import PodSpec
 
@@ -47,6 +47,7 @@ class Headroom:
         """The instances that wait for room, and as what they are to run."""
         self._heard: dict[str, _Heard] = {}
         self._fell_back: dict[str, float] = {}
+        self._fell_back_on: dict[str, str] = {}
         self._look_at: list[str] = []
 
     def grows(self, pod: Pod, spec: PodSpec) -> bool:
@@ -67,7 +68,8 @@ class Headroom:
             return None
         host = pod.reservation.hostname
         fell_back = self._fell_back.get(pod.name)
-        if fell_back is not None and now < fell_back + AGAIN_SECONDS:
+        here = self._fell_back_on.get(pod.name) == pod.reservation.resource_id
+        if fell_back is not None and here and now < fell_back + AGAIN_SECONDS:
             return Reason(
                 f"it cannot grow yet: agent {host} had no room for that when it was stopped. It"
                 " keeps its former resources until the next try",
@@ -126,8 +128,9 @@ class Headroom:
                 self._look_at.append(name)
         return told
 
-    def fell_back(self, name: str, now: float) -> None:
-        """It was stopped in order to grow, found no room, and runs as it was."""
+    def fell_back(self, name: str, held: Reservation, now: float) -> None:
+        """It was stopped in order to grow, found no room there, and runs as it was."""
+        self._fell_back_on[name] = held.resource_id
         self._fell_back[name] = now
         self._heard.pop(name, None)
         self._look_at.append(name)
@@ -136,6 +139,6 @@ class Headroom:
         """Return the instances to look at again."""
         names, self._look_at = self._look_at, []
         for name in [n for n, at in self._fell_back.items() if at + AGAIN_SECONDS <= now]:
-            del self._fell_back[name]
+            del self._fell_back[name], self._fell_back_on[name]
             names.append(name)
         return names

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Any
 
+from holdfast.core.offers.releases import Releases
 from holdfast.core.offers.unmounts import UNMOUNT_SECONDS
 from holdfast.core.placement.owner import (
     POD,
@@ -33,6 +34,10 @@ LOOK_SECONDS = 10.0
 gone; a place whose volumes an executor that is ending may still hold, since nobody saw them go. And
 for how long after that an offer is asked for to see it."""
 
+HALF_COPY_SECONDS = 120.0
+"""The same for a half copy, which nobody would destroy by name if it came back. The master leaves
+it out of the offers of an agent that is cut off, until it misses that agent after 75 s."""
+
 
 @dataclass(frozen=True, slots=True)
 class UnknownResource:
@@ -53,6 +58,7 @@ class UnexpectedResources:
         self._absent: dict[str, tuple[float, float]] = {}
         self._destroyed: set[str] = set()
         self._seen: set[str] = set()
+        self.releases = Releases()
 
     def clean(self, pool: AgentPool, decisions: list[str], now: float) -> list[dict[str, Any]]:
         """Return the operations that free what may be freed on this agent."""
@@ -69,9 +75,14 @@ class UnexpectedResources:
                 self._follow(self._ledger.retired[left], pool)
                 if self._is_evidence(self._ledger.retired[left], pool):
                     continue
+            whole = self._ledger.retired[left].reservation if left is not None else None
             for resource in resources:
                 foreign = None if left is not None else self._foreign_owner(resource)
                 ordered = self._ordered(resource, foreign)
+                goes = ordered or (left is not None and resource.persistence_id is None)
+                if goes and not self.releases.may_release(pool.agent_id, id_, resource, whole, now):
+                    self._seen.add(ordered or "")
+                    continue
                 if ordered:
                     self._destroyed.add(ordered)
                     emptied.append(left or ordered)
@@ -249,6 +260,8 @@ class UnexpectedResources:
                     self._ledger.drop_intent(volume.id)
 
     def _patience(self, left: Retired) -> float:
+        if left.reason.code is CauseCode.HALF_COPY and self._ledger.uninstalling is None:
+            return HALF_COPY_SECONDS
         if any(task.unmounting for task in left.tasks):
             return UNMOUNT_SECONDS  # the executor's resources are offered only after that
         if left.tasks and self._ledger.spec_of(left.former).external_volumes:
@@ -269,7 +282,7 @@ class UnexpectedResources:
     def looks_again(self, now: float) -> bool:
         """Return whether an offer is wanted now, to see that what was missing once is still
         missing."""
-        return any(
+        return self.releases.looks_again(now) or any(
             patience <= now - since < patience + LOOK_SECONDS
             for since, patience in self._absent.values()
         )
