@@ -157,6 +157,8 @@ class MoveJudge(Judge):
             self.violate("KEPT", f"DESTROY of {volume_id}, which is no half copy and was not named")
 
     def _may_go(self, volume_id: str) -> bool:
+        if self.uninstalling and volume_id in self.targets:
+            return True
         whole_disk = any(agent.disks for agent in self.agents)
         is_spared = self.data.on(volume_id).foreign and (self.hears_all or whole_disk)
         return super()._may_go(volume_id) or (self.is_half_copy(volume_id) and not is_spared)
