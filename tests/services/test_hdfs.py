@@ -20,7 +20,7 @@ import requests
 from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.services import harness, hdfs_software, looks
-from tests.services.harness import DEPLOY_SECONDS, Service, Writes
+from tests.services.harness import DEPLOY_SECONDS, Service, Write, Writes
 
 ERRORS = (requests.RequestException, AssertionError)
 ODD_NAMES = ("a b", "a+b", "a%20b", "90%", "at=00%3A00", "a;b", "a?b#c&d", "Россия 中国", "x" * 200)
@@ -66,8 +66,12 @@ class Files:
     """Writes files with any content by their number, and reads them again."""
 
     def __init__(self, service: Scheduler) -> None:
-        self._name_nodes = service.get("endpoints/http")["address"]
+        self._service = service
         self._checksums: dict[int, str] = {}
+        self.find_name_nodes()
+
+    def find_name_nodes(self) -> None:
+        self._name_nodes = self._service.get("endpoints/http")["address"]
 
     def write(self, number: int) -> None:
         """Return once the file is acknowledged."""
@@ -292,6 +296,59 @@ def test_deleted_files_come_back_from_a_backup(service: Service) -> None:
     (restored,) = re.findall(r"/restored-\w+", shell(service, "./hdfs dfs -ls /"))
     assert all_about(service, restored) == before
     assert shell(service, "./hdfs dfs -cat /odd/large") == "later\n", "nothing is overwritten"
+
+
+def known_members(service: Service, name: str, _host: str) -> dict[str, str]:
+    """Return the nodes of its kind that a node knows, and that the name nodes have reports of."""
+    kind = name.rpartition("-")[0]
+    pairs = re.findall(rf"^(\S+) ({kind}-\d+)$", inside(service, name, "cat hosts"), re.MULTILINE)
+    found = {node: host for host, node in pairs}
+    for host in harness.hosts_of(service, "name").values():
+        url = f"http://{host}:9870/jmx?qry=Hadoop:service=NameNode,name=NameNodeInfo"
+        (told,) = requests.get(url, timeout=10).json()["beans"]
+        live = harness.named(service, "data", "reports", json.loads(told["LiveNodes"]))
+        assert sorted(live) == [f"reports of data-{index}" for index in range(3)], live
+        assert told["DeadNodes"] == "{}"
+        assert "re-sync" not in told["NameJournalStatus"]
+    return found
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1500)
+@pytest.mark.parametrize("pod", ["data", "journal", "name"])
+def test_nodes_move_under_load(service: Service, pod: str) -> None:
+    files, view = Files(service), partial(known_members, service)
+
+    @contextmanager
+    def writing() -> Iterator[Write]:
+        files.find_name_nodes()
+        yield files.write
+
+    with Writes(writing, ERRORS) as writes:
+        harness.move_all(service, pod, writes, view, lambda: active(service)[0])
+    files.find_name_nodes()
+    writes.judge(f"hdfs {pod}", set(filter(files.is_whole, writes.acknowledged)))
+    await_no_fault(service, *(name for name in service.instances() if name != "client-0"))
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1200)
+def test_nodes_that_restart_after_the_moves_report_the_new_addresses(service: Service) -> None:
+    """As the README asks: this release tries the former address of a node first."""
+    for name in (*harness.hosts_of(service, "name"), *harness.hosts_of(service, "data")):
+        before = harness.running_tasks(service, name)
+        service.wait_for("it may stop", partial(harness.allows, service, "pod", "restart", name))
+        service.wait_for(
+            f"{name} was restarted",
+            lambda ids=before: service.is_well() and ids.isdisjoint(harness.running_tasks(service)),
+        )
+    leader = service.instances()[active(service)[0]]["agent"]
+    url = f"http://{leader}:9870/jmx?qry=Hadoop:service=NameNode,name=NameNodeInfo"
+    (told,) = requests.get(url, timeout=10).json()["beans"]
+    journals = re.findall(r"([\d.]+):8485", told["NameJournalStatus"])
+    assert set(journals) == set(harness.hosts_of(service, "journal").values())
 
 
 @pytest.mark.slow
