@@ -1,10 +1,12 @@
-"""Tells the scheduler of volumes and checks: once a minute, and when a check has news."""
+"""Tells the scheduler of volumes and checks: once a minute, and when there is news."""
 
 from __future__ import annotations
 
+import os
 from typing import Any, Callable, Mapping
 
 from holdfast_executor.contract.report import EVERY_SECONDS, CheckState, Report, encode
+from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.volumes.meter import VolumeMeter, measured_volumes
 
@@ -13,6 +15,12 @@ PATIENCE_SECONDS = 5.0
 
 SOON_SECONDS = 5.0
 """Warnings that keep changing cause one report in so many seconds."""
+
+LOOK_SECONDS = 1.0
+"""So often the executor looks whether the agent's disk has become full, or has room again."""
+
+HASTE_SECONDS = 0.5
+"""The report of that waits so long: for the probes, but not for a long count."""
 
 
 class Reporter:
@@ -41,6 +49,8 @@ class Reporter:
             self._meters[id_] = VolumeMeter(self._reactor, self._groups, path, whole, self._on_idle)
         # At once: a server that finds its disk full soon ends, and its executor too.
         self._round()
+        if self._meters:
+            self._look(sandbox, _is_full(sandbox))
 
     def send(self) -> None:
         """Send what is known, if there is anything to tell."""
@@ -66,9 +76,20 @@ class Reporter:
 
     def _round(self) -> None:
         self._reactor.call_later(EVERY_SECONDS, self._round)
-        self._waiting = self._reactor.call_later(PATIENCE_SECONDS, self._end_round)
+        self._measure(PATIENCE_SECONDS, anew=False)
+
+    def _look(self, sandbox: str, was_full: bool) -> None:
+        is_full = _is_full(sandbox)
+        self._reactor.call_later(LOOK_SECONDS, lambda: self._look(sandbox, is_full))
+        if is_full != was_full:
+            self._measure(HASTE_SECONDS, anew=True)
+
+    def _measure(self, patience: float, anew: bool) -> None:
+        if self._waiting is not None:
+            self._waiting.cancel()
+        self._waiting = self._reactor.call_later(patience, self._end_round)
         for meter in self._meters.values():
-            meter.measure()
+            meter.measure(anew)
         self._on_idle()
 
     def _on_idle(self) -> None:
@@ -80,3 +101,11 @@ class Reporter:
             self._waiting.cancel()
         self._waiting = None
         self.send()
+
+
+def _is_full(sandbox: str) -> bool:
+    try:
+        disk = os.statvfs(sandbox)
+    except OSError:  # the probes of the volumes report the faults of disks
+        return False
+    return disk.f_blocks > 0 and disk.f_bavail * disk.f_frsize < AGENT_NEEDS_MB << 20

@@ -11,6 +11,10 @@ VANISHED = "vanished"
 NO_SPACE = "no-space"
 """The faults of a volume. With this one the file system has refused a write for lack of room."""
 
+AGENT_NEEDS_MB = 20
+"""With less free on the disk of its sandboxes, an agent may exit when it starts or stops a task.
+Executors report at once when that begins or ends."""
+
 ENV_VANISHED = "HOLDFAST_VANISHED"
 """The paths of the volumes that have vanished, as a JSON list. No task starts if one is empty."""
 

@@ -123,6 +123,11 @@ def type_and_size(entry: Entry) -> tuple[int, int]:
     return stat.S_IFMT(fixed[0]), fixed[5]
 
 
+def data_size(entry: Entry) -> int:
+    """Return the bytes of a regular file without its holes, which are neither sent nor stored."""
+    return max(0, type_and_size(entry)[1] - holes.total(entry[HOLES]))
+
+
 def read_extended(path: bytes) -> dict[bytes, bytes]:
     """Return the extended attributes of a file, which include its ACLs."""
     try:

@@ -36,6 +36,11 @@ def find(file: int, size: int) -> bytes:
         return _between(_data(file, size), size)
 
 
+def total(found: bytes) -> int:
+    """Return the bytes in these holes."""
+    return sum(end - start for start, end in _RANGE.iter_unpack(found))
+
+
 def next_data(file: int, offset: int, size: int) -> int:
     """Return the first position from `offset` on that may not be zero; `size` without one."""
     return _seek(file, offset, os.SEEK_DATA, size)

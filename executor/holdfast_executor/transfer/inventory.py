@@ -19,6 +19,7 @@ from holdfast_executor.contract.transfer import HALF_COPY_MARK, Proof
 from holdfast_executor.transfer import entries
 from holdfast_executor.transfer.entries import (
     CHECKSUM,
+    HOLES,
     ITSELF,
     STAMP,
     SUBFOLDER,
@@ -49,10 +50,13 @@ def root_of(volume: str) -> bytes:
 
 
 class Totals:
-    """Counts of a scan, which grow while it runs. `recent` is what has changed lately."""
+    """Counts of a scan, which grow while it runs. `recent` is what has changed lately.
+
+    `data` is the `size` without holes: the bytes that have to be sent.
+    """
 
     def __init__(self) -> None:
-        self.files = self.size = self.recent_files = self.recent_size = 0
+        self.files = self.size = self.data = self.recent_files = self.recent_size = 0
 
 
 class _Folder:
@@ -192,17 +196,18 @@ class Inventory:
                 if found.st_nlink > 1:
                     first_names[found.st_dev, found.st_ino] = folder + b"/" + name
                 listing[name] = entry
-                self._count(found, now)
+                self._count(found, entry, now)
         finally:
             os.close(opened)
         self.reader.check()
         return listing
 
-    def _count(self, found: os.stat_result, now: int) -> None:
+    def _count(self, found: os.stat_result, entry: Entry, now: int) -> None:
         totals = self.totals
         totals.files += 1
         if stat.S_ISREG(found.st_mode):
             totals.size += found.st_size
+            totals.data += entries.data_size(entry) if entry[HOLES] else found.st_size
             if found.st_ctime_ns > now - RECENT_SECONDS * 10**9:
                 totals.recent_files += 1
                 totals.recent_size += min(found.st_size, found.st_blocks * 512)

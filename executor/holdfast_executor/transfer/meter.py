@@ -65,8 +65,8 @@ class Meter:
     def _line(self) -> str:
         stage = self.stage
         totals = self._totals if self._scanned else self._inventory.totals
-        left, size, before = self._batch or (totals.size, 0, 0)
-        done = max(0, totals.size - left + min(size, self._pace.sent - before))
+        left, size, before = self._batch or (totals.data, 0, 0)
+        done = max(0, totals.data - left + min(size, self._pace.sent - before))
         pause, began = self.pause, self.pass_began
         if pause is None:
             pause = forecast.guessed_pause(
@@ -74,4 +74,4 @@ class Meter:
             )
         if began is not None:
             pause = max(pause, time.monotonic() - began)
-        return f"{stage} {min(done, totals.size)} {totals.size} {pause:.2f}"
+        return f"{stage} {min(done, totals.data)} {totals.data} {pause:.2f}"

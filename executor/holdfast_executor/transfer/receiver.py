@@ -8,7 +8,7 @@ from functools import partial
 from itertools import chain
 
 from holdfast_executor.contract.transfer import DIFFERENT, Proof, Transfer
-from holdfast_executor.transfer import entries, file_systems, half_copy, rsync
+from holdfast_executor.transfer import disk, entries, file_systems, half_copy, rsync
 from holdfast_executor.transfer.faults import Failed, cannot_store, connection_lost, in_thread
 from holdfast_executor.transfer.inventory import Inventory
 from holdfast_executor.transfer.link import Message
@@ -36,6 +36,7 @@ class Receiver:
             half_copy.require_empty(inventory.roots)
         for root in inventory.roots:
             half_copy.mark(root)
+        in_thread(lambda: disk.watch(inventory.roots))
         door = Door(self._transfer, self._keys)
         scanning = in_thread(inventory.scan)
         self.links = door.wait()
@@ -95,6 +96,7 @@ class Receiver:
     def _fetch(self, batch: Batch, left: int, last: bool) -> bool:
         """Have rsync copy a batch. Return False if the sender gives up this pass."""
         control = self.links.control
+        disk.require(batch.root, batch.growth())
         paths = (path for path, _ in entries.unpack_listing(batch.packed))
         names = b"".join(path[len(batch.root) - 1 :] + b"\0" for path in paths)
         control.tell("want", entries.pack([batch.root, names]), size=batch.size, left=left)

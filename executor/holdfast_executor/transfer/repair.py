@@ -31,11 +31,26 @@ BATCH_BYTES = 256 << 20
 
 
 class Batch(NamedTuple):
-    """The files for one run of rsync: a packed listing by path, all below one `root`."""
+    """The files for one run of rsync: a packed listing by path, all below one `root`.
+
+    Their `size` is without holes.
+    """
 
     root: bytes
     packed: bytes
     size: int
+
+    def growth(self) -> int:
+        """Return about how many more bytes the files will take than they do now."""
+        taken = 0
+        for path, _ in entries.unpack_listing(self.packed):
+            try:
+                taken += os.lstat(path).st_blocks * 512
+            except FileNotFoundError:  # it is new
+                continue
+            except OSError as error:
+                raise cannot_store(path, error) from None
+        return self.size - taken
 
 
 class Repair:
@@ -126,12 +141,12 @@ class Repair:
         elif own is None:
             if entry[HOLES]:  # rsync then finds the zeros there, and neither sends nor writes them
                 target_files.resize(path, size)
-            self._want(path, entry, size)
+            self._want(path, entry)
         elif self._needs_content(own, entry):
             target_files.open_up(path)
             if entry[HOLES] or size < entries.type_and_size(own)[1]:
                 target_files.resize(path, size)
-            self._want(path, entry, size)
+            self._want(path, entry)
         elif own[ATTRIBUTES] != entry[ATTRIBUTES]:
             target_files.settle(path, entry[ATTRIBUTES])
 
@@ -145,9 +160,9 @@ class Repair:
         other_holes = self._inventory.with_holes and own[HOLES] != entry[HOLES]
         return other_holes or own[CHECKSUM] != entry[CHECKSUM]
 
-    def _want(self, path: bytes, entry: Entry, size: int) -> None:
+    def _want(self, path: bytes, entry: Entry) -> None:
         self._wanted[path] = entry
-        self._size += size
+        self._size += entries.data_size(entry)
         if len(self._wanted) >= BATCH_FILES or self._size >= BATCH_BYTES:
             self._close_batch()
 

@@ -6,7 +6,7 @@ import os
 import stat
 
 from holdfast_executor.contract.transfer import CANNOT_COPY
-from holdfast_executor.transfer import entries, holes
+from holdfast_executor.transfer import disk, entries, holes
 from holdfast_executor.transfer.entries import Attributes
 from holdfast_executor.transfer.faults import Failed, shown
 
@@ -69,6 +69,7 @@ def shape(path: bytes, found: os.stat_result, wanted: bytes) -> None:
             return
     finally:
         os.close(file)
+    disk.require(path, found.st_size - holes.total(wanted) - found.st_blocks * 512)
     open_up(path)
     file = entries.open_file(path, os.O_RDWR)
     try:

@@ -64,7 +64,7 @@ class VolumeMeter:
         self._path = path
         self._whole = whole
         self._on_idle = on_idle
-        self._probing = self._counting = self._has_files = False
+        self._probing = self._counting = self._has_files = self._again = False
         self._probe = Probe()
         self._probed = self._count_at = reactor.now()
         self._fault = Probe()
@@ -78,15 +78,19 @@ class VolumeMeter:
     def busy(self) -> bool:
         return self._probing or self._counting
 
-    def measure(self) -> None:
-        """Begin a measurement, unless the last probe still hangs."""
+    def measure(self, anew: bool = False) -> None:
+        """Begin a measurement, unless the last probe still hangs. With `anew` one follows that."""
         if self._probing:
+            self._again |= anew
             return
+        self._again = False
 
         def ended(found: Any) -> None:
             self._probing = False
             if found is not None:  # else the report shows the age
                 self._take(Probe(*found))
+            if self._again:
+                self.measure()
 
         self._probing = True
         self._call(lambda: probe(self._path, self._probe.folder, self._probe.writer), ended)

@@ -7,10 +7,11 @@ import os
 import subprocess
 import sys
 import time
+from unittest.mock import Mock
 
 import pytest
 
-from holdfast_executor import checks
+from holdfast_executor import checks, reporter
 from holdfast_executor.contract import framework_message
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.report import READINESS, CheckState, Report, decode, encode
@@ -261,3 +262,18 @@ def test_a_readiness_check_that_fails_later_is_reported_and_logged_once(agent, e
     assert executor.read("stderr").count("readiness check") == 3
     agent.kill("t1")
     assert executor.wait() == 0
+
+
+def test_a_disk_that_fills_or_has_room_again_is_measured_and_reported_at_once(monkeypatch):
+    disk, volume, reactor = Mock(f_blocks=999, f_frsize=1 << 20, f_bavail=500), Mock(), Mock()
+    monkeypatch.setattr(reporter, "os", Mock(statvfs=lambda _: disk))
+    monkeypatch.setattr(reporter, "measured_volumes", lambda *_: [("v", "data", False)])
+    monkeypatch.setattr(reporter, "VolumeMeter", lambda *_: volume)
+    volume.busy, volume.state.return_value, sent = False, VolumeState(), []
+    volume.use.return_value = REPORT.use["v"]
+    reporter.Reporter(reactor, {}, dict, sent.append).start("sandbox", {})
+    for free, reports in ((400, 1), (19, 2), (0, 2), (20, 3), (300, 3)):
+        disk.f_bavail = free
+        timers = [call.args for call in reactor.call_later.call_args_list]
+        [then for seconds, then in timers if seconds == reporter.LOOK_SECONDS][-1]()
+        assert (volume.measure.call_count, len(sent)) == (reports, reports)

@@ -443,3 +443,32 @@ def test_an_rsync_that_was_killed_is_worth_another_try():
 )
 def test_ready_means_that_passes_gain_nothing(passes, ready):
     assert forecast.is_ready(passes, scan=0.1) == ready
+
+
+def small_disk(free):
+    """Return a patch with which the sandbox's disk has so many bytes, less the volume's files."""
+    return f"""
+import types
+def statvfs(_path):
+    free = {free} - sum(each.stat().st_blocks * 512 for each in os.scandir("data"))
+    return types.SimpleNamespace(f_blocks=1 << 40, f_files=0, f_bfree=free, f_frsize=1)
+from holdfast_executor.transfer import disk
+disk.os = types.SimpleNamespace(**{{**vars(os), "statvfs": statvfs}})
+"""
+
+
+@pytest.mark.parametrize("look", ["", "disk.require = lambda *_: None"], ids=["ahead", "watcher"])
+def test_a_receiver_leaves_room_on_the_disk_of_its_agent(move, look):
+    put(move.source / "large", os.urandom(24 * MB))
+    for end in (move.receiver(small_disk(34 * MB) + look), move.sender(limit=10 * MB)):
+        assert end.fault().code == contract.TARGET_FULL
+    assert sum(each.stat().st_size for each in move.target.iterdir()) < (8 * MB if look else MB)
+
+
+def test_holes_are_no_part_of_what_is_to_copy(move):
+    put(move.source / "sparse", os.urandom(MB))
+    os.truncate(move.source / "sparse", 64 * MB)
+    sender, receiver = move.sender(), move.receiver()
+    sender.wait_until_ready()
+    assert sender.progress()[1:3] == (MB, MB)
+    assert move.finish(sender, receiver).size == 64 * MB
