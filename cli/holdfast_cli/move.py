@@ -12,6 +12,8 @@ from holdfast_cli.move_options import limit_option, max_pause_option, settings
 from holdfast_cli.move_words import Move
 from holdfast_cli.polling import goes_on, polled
 
+ALREADY_THERE = 208
+
 TARGET_SECONDS = 45.0
 """By then the scheduler has found a target, or has given the move up."""
 
@@ -22,6 +24,7 @@ ESTIMATE_SECONDS = 10.0
 @click.command("move")
 @click.argument("pod", shell_complete=completes_instance)
 @click.option("--to", metavar="HOST", help="The target. Default: any other agent that fits.")
+@click.option("--force", is_flag=True, help="If POD is on HOST already, move it to another disk.")
 @limit_option
 @max_pause_option
 @click.option("--cancel", is_flag=True, help="Cancel the move, or end the warning of a failed one.")
@@ -33,6 +36,7 @@ def move(
     api: Connection,
     pod: str,
     to: str | None,
+    force: bool,
     limit: int | None,
     max_pause: float | None,
     cancel: bool,
@@ -48,12 +52,19 @@ def move(
     """
     watched.check(watch, timeout)
     query = settings(limit, max_pause) | ({} if to is None else {"to": to})
-    if cancel and (query or watch):
+    if cancel and (query or watch or force):
         raise click.UsageError("--cancel takes no other option than --json; nothing was changed")
+    if force and to is None:
+        raise click.UsageError("--force needs --to; nothing was changed")
+    if force:
+        query["force"] = "true"
     if cancel:
         watched.show_answer(api.post("pod", pod, "move", "cancel"), as_json, watch=False)
         return
-    began, reply = monotonic(), api.post("pod", pod, "move", query=query)
+    began, reply = monotonic(), api.post("pod", pod, "move", query=query, good=(200, ALREADY_THERE))
+    if reply.status == ALREADY_THERE and not (watch and reply.data["move"]):
+        watched.show_answer(reply, as_json, watch)
+        return
     if watch or not as_json:
         watched.show_answer(reply, as_json, watch)
     if reply.data["move"] is None:
@@ -73,33 +84,22 @@ def move(
 
 
 def _introduce(api: Connection, followed: move_watch.Followed, seconds: float, says: bool) -> None:
-    """Wait for the target and the first estimate, and print each as soon as it is known."""
-    told: dict[str, str] = {}
-
-    def say(key: str, text: str) -> None:
-        if says and told.get(key) != text:
-            click.echo(text)
-        told[key] = text
-
-    say("amount", move_words.amount(followed.last))
+    """Wait for the target and for the sender's count and first estimate, and print them."""
     copies_since = None
     for found in polled(lambda: move_watch.read(api), seconds):
         now = followed.update(found)
         if now["phase"] not in ("waiting", "copying"):
             break
-        if now["target"]:
-            say("target", f"Target: {now['target']}")
         if now["stage"] and copies_since is None:
             copies_since = monotonic()
         has_waited = copies_since is not None and monotonic() - copies_since >= ESTIMATE_SECONDS
         if now["expected_pause"] is not None or now["queued"] or now["blocked"] or has_waited:
             break
     last = followed.last
-    if last["phase"] in ("waiting", "copying", "stopped"):
-        say("target", f"Target: {last['target'] or last['to'] or 'not chosen yet'}")
-        if last["total"] is not None and not last["estimated"] and last["phase"] == "copying":
-            say("amount", move_words.amount(last))
-        say("pause", move_words.pause(last))
+    if says and last["phase"] in ("waiting", "copying", "stopped"):
+        click.echo(move_words.amount(last))
+        click.echo(f"Target: {last['target'] or last['to'] or 'not chosen yet'}")
+        click.echo(move_words.pause(last))
 
 
 def _conclude(last: Move) -> None:

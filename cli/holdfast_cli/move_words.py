@@ -20,7 +20,9 @@ def amount(move: Move) -> str:
     """Return how much is copied."""
     if move["total"] is None:
         return "To copy: not measured yet"
-    return f"To copy: {'about ' if move['estimated'] else ''}{size(move['total'])}"
+    if move["estimated"]:
+        return f"To copy: about {size(move['total'])}, as of the last measurement"
+    return f"To copy: {size(move['total'])}"
 
 
 def pause(move: Move) -> str:
@@ -28,10 +30,11 @@ def pause(move: Move) -> str:
     most = f"{move['max_pause']:g} s"
     if move["expected_pause"] is None:
         return f"Pause: not known yet. If it would be over {most}, the move is given up"
-    return (
-        f"Pause: about {output.age(max(move['expected_pause'], 1))}, plus the server's own stop"
-        f" and start (--max-pause is {most})"
-    )
+    time = output.age(max(move["expected_pause"], 1))
+    rest = f"plus the server's own stop and start (--max-pause is {most})"
+    if move["stage"] == "copy":
+        return f"Pause: about {time} at most, {rest}. It is measured after the first pass"
+    return f"Pause: about {time}, {rest}"
 
 
 def failure(move: Move, refusals: Mapping[str, str], holdfast: str) -> str:

@@ -1,14 +1,15 @@
 """`holdfast rebalance`: proposes and makes the moves that mend the placement rules."""
 
+from time import monotonic
 from typing import Any
 
 import click
 
 from holdfast_cli import move_watch, move_words, output, watched
 from holdfast_cli.connection import Connection
-from holdfast_cli.errors import EXIT_ATTENTION, Trouble
+from holdfast_cli.errors import EXIT_ATTENTION, TimedOut, Trouble
 from holdfast_cli.move_options import limit_option, max_pause_option, settings
-from holdfast_cli.polling import goes_on
+from holdfast_cli.polling import Progress, goes_on, polled
 
 
 @click.command()
@@ -32,10 +33,15 @@ def rebalance(
     """Propose the fewest moves that make the placement rules true again. Make them if you agree.
 
     Use it after a new zone, new machines or a changed rule. Exits with 11 if a rule stays broken.
-    --json without --yes only prints the proposal.
+    --json without --yes only prints the proposal. --watch first waits for moves that are running.
     """
     watched.check(watch, timeout)
     output.may_ask(not as_json)
+    if watch:
+        began = monotonic()
+        with goes_on("Nothing was ordered. The moves that were running go on."):
+            _wait_for_running(api, timeout, as_json)
+        timeout = None if timeout is None else timeout - (monotonic() - began)
     seen = api.get_built_in("rebalance")
     moves = seen.data["moves"]
     if not as_json:
@@ -60,6 +66,23 @@ def rebalance(
         raise click.exceptions.Exit(EXIT_ATTENTION)
 
 
+def _wait_for_running(api: Connection, timeout: float | None, as_json: bool) -> None:
+    """Return when no move runs, however they have ended. Raises Trouble or TimedOut."""
+    progress, holdfast = Progress(as_json), move_watch.command_for(api)
+    for found in polled(lambda: move_watch.read(api), timeout):
+        running = [m for m in found.values() if m["phase"] not in ("done", "failed", "cancelled")]
+        if not running:
+            return
+        progress.line("", "Waiting for the moves that are running.")
+        for each in running:
+            move_watch.show(progress, each)
+            move_watch.Followed(each, holdfast).check()
+    raise TimedOut(
+        "The time of --timeout is over, and earlier moves are still running. Nothing was ordered."
+        f" `{holdfast} status` shows their progress."
+    )
+
+
 _WHAT_HAPPENS = (
     "Instances of one type move one after the other. Each serves while it is copied, then pauses"
     " within max-unavailable, and gets a new address."
@@ -81,6 +104,7 @@ def _show(body: dict[str, Any]) -> None:
                 for each in body["moves"]
             ),
         )
+        click.echo("Sizes are as of the last measurement.")
     elif not body["unmended"]:
         click.echo("All placement rules hold, so nothing needs to move.")
     for each in body["unmended"]:

@@ -21,6 +21,9 @@ INDENTED = orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE
 
 Responses = dict[int | str, dict[str, Any]]
 
+_ADDRESS = re.compile(r"[0-9]+(\.[0-9]*)+|[0-9a-fA-F]*:[0-9a-fA-F:.]+")
+"""An IP address, or the beginning of one."""
+
 _CONTROLS = re.compile(rb"\x7f|\xc2[\x80-\x9f]")
 """Control characters in UTF-8 that JSON does not escape. Terminals can obey them."""
 
@@ -52,7 +55,15 @@ class Unknown(HTTPException):
     """
 
     def __init__(self, kind: str, name: str, known: Collection[str]) -> None:
-        super().__init__(404, f"There is no {kind} {name!r}. {_instead(name, known)}")
+        text = f"There is no {kind} {name!r}. {_instead(name, known)}"
+        if kind in ("agent", "host") and _ADDRESS.fullmatch(name):
+            text = out_of_reach(name)  # a similar address is another machine, not a spelling
+        super().__init__(404, text)
+
+
+def out_of_reach(host: str) -> str:
+    """Return the sentence for a host that the master does not list."""
+    return f"Agent {host!r} is unreachable or not registered."
 
 
 def _instead(name: str, known: Collection[str]) -> str:

@@ -300,13 +300,15 @@ class MovePod(Command):
     """Move the instance with its data `to` that host, or to any that fits.
 
     `limit` is in bytes per second, 0 for none; `max_pause` in seconds. With None, a move that is
-    under way keeps what it has.
+    under way keeps what it has. With `force` an instance that is on that host already moves to
+    another disk there; it skips no other check.
     """
 
     verb = Verb.POD_MOVE
     to: str = ""
     limit: int | None = None
     max_pause: float | None = None
+    force: bool = False
 
 
 class CancelMove(Command):

@@ -45,12 +45,14 @@ def pod_move_limited(world: MoveWorld, pick: int) -> None:
 def pod_move_to(world: MoveWorld, pick: int) -> None:
     """To any host: it may be its own, or one that the rules forbid."""
     to = chosen(world.agents, pick // 45).hostname
-    world.order(ev.Verb.POD_MOVE, chosen(world.pod_names(), pick), to=to, **_limits(pick))
+    world.order(
+        ev.Verb.POD_MOVE, chosen(world.pod_names(), pick), to=to, force=True, **_limits(pick)
+    )
 
 
 def pod_move_in_place(world: MoveWorld, pick: int) -> None:
     name = chosen(world.pod_names(), pick)
-    world.order(ev.Verb.POD_MOVE, name, to=_host_of(world, name))
+    world.order(ev.Verb.POD_MOVE, name, to=_host_of(world, name), force=True)
 
 
 def pod_move_cancel(world: MoveWorld, pick: int) -> None:

@@ -3,6 +3,7 @@
 import json
 from contextlib import contextmanager
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from fastapi.testclient import TestClient
@@ -11,14 +12,26 @@ from holdfast.core import events as ev
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.moves import Evacuation, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.work.moves import state_of
 from holdfast.mesos.inventory import Inventory, Running
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.room import Room
 from holdfast.service.instance_names import executor_id
 from holdfast.service.model import VolumeKind, VolumeSpec
+from holdfast_cli import move_watch, move_words
+from holdfast_executor.contract.progress import Progress
 from tests.unit.api.agents import ListedAgents
 from tests.unit.api.many import ManySource
-from tests.unit.api.pictures import MEMBER, NOW, SERVICE, Source, all_well, framework, reservation
+from tests.unit.api.pictures import (
+    MEMBER,
+    NOW,
+    SERVICE,
+    Source,
+    all_well,
+    answered,
+    framework,
+    reservation,
+)
 from tests.unit.api.serving import multi_app, serving, single_app
 from tests.unit.core.moves.test_rebalance import BY_ZONE, listed, placed
 
@@ -62,6 +75,7 @@ def inventory(*running):
         *(["--limit", bad] for bad in ("100", "100Mbit", "-1M", "10b", "")),
         ["--max-pause", "0"],
         ["--timeout", "5"],
+        ["--force"],
         ["--cancel", "--to", "host-5"],
     ],
 )
@@ -175,3 +189,62 @@ def test_explain_proposes_a_move_for_another_type_of_disk_without_an_alarm(run, 
     assert "has the type ROOT, but svc.yml asks for MOUNT" in told
     assert "`holdfast pod move etcd-2`" in told
     assert run("status").exit_code == before
+
+
+@pytest.mark.parametrize(("to", "listed_hosts"), [("host-1", "host-11"), ("10.0.0.8", "10.0.0.9")])
+def test_no_other_machine_is_proposed_for_an_unreachable_target(run, to, listed_hosts):
+    with cluster(all_well(), listed_hosts) as (source, url):
+        result = run("pod", "move", "etcd-1", "--to", to, at=url)
+    assert (result.exit_code > 0, source.commands) == (True, [])
+    assert f"{to!r} is unreachable or not registered" in result.stderr
+    assert listed_hosts not in result.stderr
+
+
+def test_a_guess_and_an_old_measurement_are_called_so():
+    move = {"stage": "copy", "expected_pause": 41, "max_pause": 300, "total": 4200}
+    assert "41 s at most" in move_words.pause(move)
+    assert "at most" not in move_words.pause({**move, "stage": "ready"})
+    assert "last measurement" in move_words.amount({**move, "estimated": True})
+
+
+def test_rebalance_with_watch_waits_for_running_moves(run, monkeypatch):
+    idle, read, reads = placed("a1 b1", BY_ZONE), move_watch.read, []
+    with cluster(replace(idle, moves={"etcd-0": COPYING}), "a1 a2 b1") as (source, url):
+        assert run("rebalance", "--yes", "--watch", "--timeout", "1", at=url).exit_code == 10
+
+        def ends_after_one_look(api):
+            reads.append(read(api))
+            source.view = idle
+            return reads[-1]
+
+        monkeypatch.setattr(move_watch, "read", ends_after_one_look)
+        result = run("rebalance", "--yes", "--watch", at=url)
+    assert (result.exit_code, len(reads)) == (0, 2)
+    assert "All placement rules hold" in result.stdout
+
+
+def test_a_stopped_instance_waits_for_the_last_pass():
+    session = replace(COPYING.session, sender=replace(COPYING.session.receiver, id="sender-1"))
+    report = SimpleNamespace(progress=Progress("ready", 9, 9, None, 0.0, 1.0), at=NOW)
+    view = replace(all_well(), progress={"sender-1": report}, at=NOW)
+    text = state_of(view, replace(COPYING, phase=MovePhase.STOPPED, session=session))
+    assert text.startswith("etcd-0 is stopped, the last pass is next")
+
+
+def test_the_receiver_of_a_failed_move_is_said_to_be_given_up():
+    failed = replace(COPYING, phase=MovePhase.FAILED, target=None, session=None)
+    ask = inventory(("task", f"{SERVICE.name}__move.etcd-0-receiver__1"))
+    source = Source(replace(all_well(), moves={"etcd-0": failed}))
+    http = TestClient(single_app(source, names=["testserver"], ask_master=ask))
+    assert "is being killed" in http.get("/v1/orphans").json()["items"][0]["hint"]
+
+
+@pytest.mark.parametrize(("phase", "code"), [(MovePhase.FAILED, 0), (MovePhase.SWITCHED, 10)])
+def test_an_instance_that_is_already_there_is_watched_only_while_it_starts(run, phase, code):
+    last = replace(COPYING, phase=phase, target=None, session=None)
+    with cluster(replace(all_well(), moves={"etcd-0": last}), "host-1") as (source, url):
+        source.reply = answered(208)
+        move = ("pod", "move", "etcd-0", "--to", "host-1")
+        assert run(*move, "--watch", "--timeout", "1", at=url).exit_code == code
+        assert run(*move, "--force", at=url).exit_code == 0
+    assert [each.force for each in source.commands] == [False, True]

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from fastapi import HTTPException
 
-from holdfast.api.answers import Unknown
+from holdfast.api.answers import Unknown, out_of_reach
 from holdfast.api.context import Context
 from holdfast.core.records.pods import Reservation
 from holdfast.core.view import View
@@ -85,6 +85,10 @@ async def need_target(context: Context, host: str) -> None:
     if machines is None:
         return  # the move fails if no such agent makes an offer
     states = [each.state for each in machines if each.free.hostname == host]
+    if not states and host in _recorded_hosts(context):
+        raise HTTPException(
+            409, f"{out_of_reach(host)} Nothing was changed. `holdfast agents` shows its state."
+        )
     if not states:
         unknown = Unknown("agent", host, {each.free.hostname for each in machines}).detail
         raise HTTPException(404, f"{unknown} Nothing was changed. `holdfast agents` lists them.")

@@ -26,7 +26,8 @@ class MoveBody(TypedDict):
     bytes per second, and a `limit` of 0 is none. The `stage` of the copy (`copy`, `ready`,
     `last-pass` or `verify`) has `done` so many bytes of the `total`, which is `estimated` until the
     source agent has counted. `expected_pause` is without the server's own stop and start, and
-    `measured_pause` with them; both are in seconds.
+    `measured_pause` with them; both are in seconds. In the stage `copy` the expected pause is a
+    guess from the files that have changed lately, and often far too long.
 
     It `waits_for` something, which may last until somebody acts if it is `blocked`, and is another
     move if it is `queued`. `refusals` says by host why agents do not fit. `message` is why it has

@@ -13,6 +13,7 @@ from holdfast.api.routes.move_bodies import MoveBody, move_bodies, move_body
 from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.routes.pods import Known
 from holdfast.core import events as ev
+from holdfast.core.records.moves import MovePhase
 
 router = new_router("moves")
 shared = new_router("moves")
@@ -25,7 +26,8 @@ class MovesBody(TypedDict):
 
 
 class OrderedMoveBody(TypedDict):
-    """`move` is null only if the instance has been removed meanwhile."""
+    """`move` is null if the instance has been removed meanwhile. With 208 it is null unless the
+    instance is still starting after its last move."""
 
     message: Annotated[str, Example("hello-0 moves from 10.0.0.7 to 10.0.0.9 with its data")]
     move: MoveBody | None
@@ -35,9 +37,13 @@ To = Annotated[
     str | None,
     Query(
         description="The target host; default: any other that fits. The instance's own host means"
-        " another disk there.",
+        " another disk there, if its volumes are not what svc.yml asks for, or with `force`.",
         examples=["10.0.0.9"],
     ),
+]
+Force = Annotated[
+    bool,
+    Query(description="Move to another disk if the instance is on `to` already. Skips no check."),
 ]
 
 
@@ -49,9 +55,14 @@ async def list_moves(context: Current, own: OwnAnswer) -> Response:
 
 @router.post(
     "/pod/{name}/move",
-    responses=documented(ok(OrderedMoveBody, "Stored; it will be done"), 400, 404, 409, 503),
+    responses={
+        **documented(ok(OrderedMoveBody, "Stored; it will be done"), 400, 404, 409, 503),
+        208: ok(OrderedMoveBody, "It is on that host already; nothing was changed"),
+    },
 )
-async def move_pod(context: Current, name: Known, settings: Settings, to: To = None) -> Response:
+async def move_pod(
+    context: Current, name: Known, settings: Settings, to: To = None, force: Force = False
+) -> Response:
     """Move a pod instance to another agent with its data.
 
     It serves while it is copied, and pauses for the last pass. For an instance that is moving
@@ -59,17 +70,21 @@ async def move_pod(context: Current, name: Known, settings: Settings, to: To = N
     """
     if to is not None:
         await need_target(context, to)
-    command = ev.MovePod(name, to=to or "", limit=settings.limit, max_pause=settings.max_pause)
+    command = ev.MovePod(
+        name, to=to or "", limit=settings.limit, max_pause=settings.max_pause, force=force
+    )
     answer = await context.ask(command)
-    if answer.status != 200:
+    if answer.status not in (200, 208):
         return as_json({"message": answer.body["message"]}, answer.status)
     view = context.view
     move = view.moves.get(name)
+    if answer.status == 208 and move is not None and move.phase is not MovePhase.SWITCHED:
+        move = None
     body: OrderedMoveBody = {
         "message": answer.body["message"],
         "move": move_body(view, move) if move else None,
     }
-    return as_json(body)
+    return as_json(body, answer.status)
 
 
 @router.post(

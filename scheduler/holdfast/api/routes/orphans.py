@@ -30,6 +30,7 @@ from holdfast.core.offers.unexpected_resources import reservation_name
 from holdfast.core.placement.owner import POD, RESOURCE_ID, foreign_owner, roles
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
+from holdfast.core.records.moves import RECEIVER, SENDER, TRANSFER_PREFIX
 from holdfast.core.records.pods import Reservation
 from holdfast.core.view import View
 from holdfast.mesos.inventory import Inventory, NoInventory, Running
@@ -181,11 +182,19 @@ class Users:
         self._by_id: dict[tuple[str, str], str] = {}
         self._copying: dict[str, str] = {}
         """By the first part of their ids the executors that only copy: no record has the rest."""
+        self._ends: dict[str, str] = {}
+        """By their names the tasks that copy for the moves in the records."""
         for name, view in views.items():
             of = f" of {name}" if name else ""
             self._by_id |= _users(view, of)
             for pod in view.moves:
                 self._copying[executor_id(view.service.name, f"move.{pod}", "")] = f"{pod}{of}"
+                for end in (RECEIVER, SENDER):
+                    self._ends[f"{TRANSFER_PREFIX}{pod}-{end}"] = f"{pod}{of}"
+
+    def copied_for(self, item: Running) -> str | None:
+        """Return the instance, if this is a task that copies and the records have a move of it."""
+        return next((pod for name, pod in self._ends.items() if name in item.id), None)
 
     def of(self, item: Running) -> str | None:
         """Return the name of the instance that it runs for; None if no record explains it."""
@@ -348,6 +357,9 @@ def _running_body(framework_id: str | None, users: Users, item: Running, now: fl
     ours = item.framework_id == framework_id
     if ours and pod is not None:
         kind, hint = OrphanClass.EXPLAINED, f"runs for {pod}"
+    elif ours and (moved := users.copied_for(item)) is not None:
+        kind = OrphanClass.FORGOTTEN
+        hint = f"a move of {moved} has given it up, and it is being killed; `--apply` does so, too"
     elif ours:
         kind, hint = (
             OrphanClass.FORGOTTEN,

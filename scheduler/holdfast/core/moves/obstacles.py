@@ -1,11 +1,15 @@
 """Tells why an instance cannot be copied or stopped for a move at this moment."""
 
+from collections.abc import Mapping
+
 from holdfast.core.launch.executor_release import lacks_in_words, release_of
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.mesos.messages import TaskState
+from holdfast.service.model import VolumeKind
 from holdfast_executor.contract import features
+from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB, VolumeUse
 
 
 def source_lost(pod: Pod) -> str:
@@ -35,8 +39,26 @@ def obstacle(pod: Pod) -> str:
     return ""
 
 
+def source_full(used: Mapping[str, VolumeUse], pod: Pod) -> str:
+    """Return why the agent of the instance must not start or stop a task now; "" if it may.
+
+    A Mesos agent exits when it cannot write a checkpoint, and ROOT volumes share its disk.
+    """
+    held = pod.reservation
+    assert held is not None
+    uses = (used.get(volume.id) for volume in held.volumes if volume.kind is VolumeKind.ROOT)
+    if all(use is None or use.free >= AGENT_NEEDS_MB for use in uses):
+        return ""
+    return (
+        f"the disk of agent {held.hostname} has less than {AGENT_NEEDS_MB} MB free, and the agent"
+        " may exit if it starts or stops a task. Free some MB there first"
+    )
+
+
 def busy(ledger: Ledger, pod: Pod) -> str:
-    """Return which work of the instance a stop would break off; "" if none."""
+    """Return why the instance must not be stopped at this moment; "" if it may."""
+    if why := source_full(ledger.used, pod):
+        return why
     if is_stopped_for_backup(pod):
         return "it is stopped for a backup"
     if pod.stopping is not None:

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from holdfast.core import events as ev
 from holdfast.core.disruption.cordon import closed, refuse_bad_hostname
-from holdfast.core.errors import Conflict, Invalid, NotFound
+from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
 from holdfast.core.instances.replace import known_pod
-from holdfast.core.moves.obstacles import obstacle, source_lost
+from holdfast.core.moves.obstacles import obstacle, source_full, source_lost
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import (
@@ -22,7 +22,9 @@ from holdfast.core.records.pods import Pod
 Order = ev.MovePod | ev.EmptyHost
 
 
-def move_pod(ledger: Ledger, order: ev.MovePod, new_id: Callable[[], str], now: float) -> str:
+def move_pod(
+    ledger: Ledger, order: ev.MovePod, new_id: Callable[[], str], now: float
+) -> str | tuple[Outcome, str]:
     """Begin a move. Given again, the order changes the limit and the longest pause."""
     _refuse_bad_numbers(order)
     name = order.target
@@ -41,7 +43,12 @@ def move_pod(ledger: Ledger, order: ev.MovePod, new_id: Callable[[], str], now: 
         raise Conflict(f"{name} has no reservation yet; there is nothing to move")
     if ledger.rank(name) is None:
         raise Conflict(f"{name} is being decommissioned; nothing was changed")
-    if why := source_lost(pod) or obstacle(pod):
+    if order.to == pod.reservation.hostname and not order.force and _has_its_volumes(ledger, pod):
+        return Outcome.UNCHANGED, (
+            f"{name} is already there, on {order.to}. Nothing was changed. To move it to another"
+            " disk of that host, add --force"
+        )
+    if why := source_lost(pod) or obstacle(pod) or source_full(ledger.used, pod):
         raise Conflict(f"{name} cannot move: {why}. Nothing was changed")
     if order.to and (refusal := closed(ledger, order.to)):
         raise Conflict(f"{order.to} is in maintenance, and {refusal.detail}. Nothing was changed")
@@ -108,6 +115,20 @@ def cancel_move(ledger: Ledger, name: str, now: float) -> str:
     how = "starts again" if move.phase is MovePhase.STOPPED else "stays"
     copy = f". The half copy on {move.target_host} is removed" if move.copies else ""
     return f"the move is cancelled: {name} {how} on {move.source_host} with all its data{copy}"
+
+
+def _has_its_volumes(ledger: Ledger, pod: Pod) -> bool:
+    """Return whether each volume has the type, the profile and the size that are asked for."""
+    assert pod.reservation is not None
+    has = {volume.path: volume for volume in pod.reservation.volumes}
+    asked = ledger.sized(ledger.service.pod(pod.type), pod.name).volumes
+    return all(
+        volume.kind is each.kind
+        and volume.profile in (each.profiles or (None,))
+        and volume.size_mb >= each.size_mb
+        for each in asked
+        if (volume := has.get(each.path)) is not None
+    )
 
 
 def _way_back(ledger: Ledger, move: Move) -> str:

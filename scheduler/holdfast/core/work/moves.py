@@ -18,7 +18,7 @@ from holdfast_executor.contract import transfer
 MEGABYTE = 1024 * 1024
 
 _AFTER_FIRST_PASS = {
-    transfer.READY: "copied, and further passes follow the changes",
+    transfer.READY: "first pass done, now copying changes",
     transfer.LAST_PASS: "last pass",
     transfer.VERIFY: "comparing checksums",
 }
@@ -127,9 +127,11 @@ def state_of(view: View, move: Move) -> str:
 def _numbers(found: Copied, phase: MovePhase) -> Iterator[str]:
     if found.stage is None:
         if found.total is not None:
-            yield f"about {size(found.total)} to copy"
+            yield f"about {size(found.total)} to copy, as of the last measurement"
         return
-    if found.stage in _AFTER_FIRST_PASS:
+    if found.stage == transfer.READY and phase is MovePhase.STOPPED:
+        yield "the last pass is next"
+    elif found.stage in _AFTER_FIRST_PASS:
         yield _AFTER_FIRST_PASS[found.stage]
     if found.total:
         yield f"{size(found.done)} of {'about ' if found.estimated else ''}{size(found.total)}"
@@ -140,7 +142,8 @@ def _numbers(found: Copied, phase: MovePhase) -> Iterator[str]:
     if found.seconds_left:
         yield f"about {duration(found.seconds_left)} left"
     if found.pause is not None and phase is MovePhase.COPYING:
-        yield f"pause about {duration(max(found.pause, 1))}"
+        bound = "at most " if found.stage == transfer.COPY else ""
+        yield f"pause {bound}about {duration(max(found.pause, 1))}"
     if found.stalled:
         yield f"no data has moved for {duration(found.stalled)}"
 
