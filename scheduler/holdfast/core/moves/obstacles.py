@@ -42,12 +42,13 @@ def obstacle(pod: Pod) -> str:
 def source_full(used: Mapping[str, VolumeUse], pod: Pod) -> str:
     """Return why the agent of the instance must not start or stop a task now; "" if it may.
 
-    A Mesos agent exits when it cannot write a checkpoint, and ROOT volumes share its disk.
+    A Mesos agent exits when it cannot write a checkpoint, and ROOT volumes share its disk. Nothing
+    measures the disk while the instance is down, so what is known then may be long over.
     """
     held = pod.reservation
     assert held is not None
     uses = (used.get(volume.id) for volume in held.volumes if volume.kind is VolumeKind.ROOT)
-    if all(use is None or use.free >= AGENT_NEEDS_MB for use in uses):
+    if not pod.has_live_tasks or all(use is None or use.free >= AGENT_NEEDS_MB for use in uses):
         return ""
     return (
         f"the disk of agent {held.hostname} has less than {AGENT_NEEDS_MB} MB free, and the agent"

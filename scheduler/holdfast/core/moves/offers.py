@@ -7,7 +7,7 @@ from holdfast.core.disruption.cordon import closed
 from holdfast.core.instances.availability import is_down
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.moves import launch
-from holdfast.core.moves.obstacles import obstacle
+from holdfast.core.moves.obstacles import obstacle, source_full
 from holdfast.core.moves.target import target_spec
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.offered_agents import OfferedAgents
@@ -218,7 +218,7 @@ class MoveOffers:
         role = role_for(ledger.service, held.pre_reserved_role)
         beside = pod.has_live_tasks
         pool = agents.by_key.get(PoolKey(held.agent_id, role)) if beside else agents.holding(held)
-        if pool is None or obstacle(pod):
+        if pool is None or obstacle(pod) or source_full(ledger.used, pod):
             return None
         if beside and not any(t.state is TaskState.RUNNING and not t.stopping for t in pod.tasks):
             return None

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.moves.launch import borrowed
-from holdfast.core.moves.obstacles import obstacle, source_lost
+from holdfast.core.moves.obstacles import obstacle, source_full, source_lost
 from holdfast.core.moves.target import target_spec
 from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.evaluate import other_region, place
@@ -172,7 +172,7 @@ class _Search:
         assert pod.reservation is not None
         if pod.reservation.agent_id in self._view.away:
             return f"agent {pod.reservation.hostname}, which has its data, is unreachable"
-        return source_lost(pod) or obstacle(pod)
+        return source_lost(pod) or obstacle(pod) or source_full(self._view.used, pod)
 
     def _distances(self, places: Mapping[str, Place]) -> tuple[int, ...]:
         return tuple(rule.distance(places.values()) for rule in self._rules)

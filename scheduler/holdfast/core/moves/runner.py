@@ -7,7 +7,7 @@ from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.instances.replace import what_is_kept
 from holdfast.core.moves import switch as switching
-from holdfast.core.moves.obstacles import busy, obstacle, source_lost
+from holdfast.core.moves.obstacles import busy, obstacle, source_full, source_lost
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.sessions import Failure, failure_of
 from holdfast.core.moves.target import outgrown, unusable
@@ -167,7 +167,7 @@ class MoveRunner:
             return MoveWait(why, blocked=True)
         if move.target is not None or move.session is not None:
             return MoveWait("the last half copy is being removed")
-        if why := obstacle(pod):
+        if why := obstacle(pod) or source_full(self._ledger.used, pod):
             return MoveWait(why, blocked=True)
         if pod.type in turns:
             return MoveWait(f"another instance of {pod.type} moves first")
@@ -232,7 +232,8 @@ class MoveRunner:
         if move.session.receiver.state is not TaskState.RUNNING:
             return MoveWait(f"the receiver starts on {move.target_host}")
         waited, refusals = self._offers.want(move, now)
-        why = obstacle(pod) or refusals.get(move.source_host, "")
+        why = obstacle(pod) or source_full(self._ledger.used, pod)
+        why = why or refusals.get(move.source_host, "")
         if waited < OFFER_SECONDS:
             return MoveWait(why or f"it waits for an offer of {move.source_host}")
         text = f"the copy cannot start on {move.source_host}: {why or 'the agent makes no offer'}"

@@ -366,8 +366,8 @@ class OfferEvaluator:
         if unrecorded is not None:
             result.refuse(wanted.name, unrecorded.hostname, unrecorded.reason)
             return None, ""
-        if why := why_held(self._ledger, wanted.name):
-            result.refuse(wanted.name, self._ledger.moves[wanted.name].source_host, why)
+        if doubt := why_held(self._ledger, wanted.name):
+            result.refuse(wanted.name, self._ledger.moves[wanted.name].source_host, doubt)
             return None, ""
         if self._waits_for_writer(wanted, agents, result):
             return None, ""

@@ -4,13 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.events import Verb
+from holdfast.core.events import Verb, VolumesMeasured
 from holdfast.core.moves.target import target_spec
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.plan import Status
 from holdfast.releases import REQUIRES
 from holdfast.service.model import AfterReplaceSpec, HookSpec, HooksSpec, VolumeKind, VolumeSpec
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import command_for
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.moves.copying import copying, finish, move_of, moved
@@ -112,6 +113,22 @@ def test_another_disk_in_svc_yml_changes_nothing_until_a_move(asked, reserved):
     assert world.running() == {"db-0-node"}
     assert world.volumes("db-0") == before.reservation.volumes
     assert target_spec(world.core.ledger, world.pod("db-0")).volumes == (reserved,)
+
+
+def test_nothing_is_launched_on_a_source_whose_disk_is_full():
+    def measured(free):
+        world.step(VolumesMeasured({world.volumes("db-0")[0].id: VolumeUse(50, 1000, free)}))
+
+    world = deployed(service(1))
+    host = world.pod("db-0").reservation.hostname
+    world.executors.due = lambda *_: ()
+    measured(free=1)
+    assert world.order(Verb.MAINTENANCE_MOVE, host) == 200
+    world.settle()
+    assert world.running() == {"db-0-node"}
+    assert "Free some MB" in world.core.view(world.now).move_waits["db-0"].text
+    measured(free=500)
+    world.until(lambda: "move.db-0-sender" in world.running())
 
 
 def test_earlier_releases_can_read_the_records_again_when_nothing_of_the_move_is_left():
