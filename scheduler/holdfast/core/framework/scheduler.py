@@ -270,7 +270,10 @@ class FrameworkScheduler:
                 return
             case ev.Command():
                 signer = self._shortage.shortage.signer if self._shortage else None
-                if (refused := kept_for_others(self._ledgers(), event, signer)) is not None:
+                refused = kept_for_others(self._ledgers(), event, signer)
+                if refused is None and event.service in inboxes:
+                    refused = self._services[event.service].refusal(event)
+                if refused is not None:
                     self._out.append(ef.Reply(event.id, Outcome.CONFLICT, {"message": refused}))
                 elif event.service in inboxes and isinstance(event, ev.SetLeader):
                     service = self._services[event.service]

@@ -112,6 +112,16 @@ class HostedService:
         last = self.ledger.starts.get(self._start.scheduler) if self._start else None
         return last is not None and last.held
 
+    def refusal(self, command: ev.Command) -> str | None:
+        """Return why an instance must not move: a former definition may fail at a new address."""
+        if not (self._held and isinstance(command, ev.MovePod | ev.EmptyHost)):
+            return None
+        return (
+            f"{self.ledger.service.name} runs with the ready-made definition of an earlier release,"
+            " whose members may not start at another address. Nothing was changed. Update it first:"
+            " `holdfast status` has the command"
+        )
+
     @property
     def grows(self) -> bool:
         """Whether it is deployed for the first time."""
