@@ -119,7 +119,7 @@ class HostedService:
         return (
             f"{self.ledger.service.name} runs with the ready-made definition of an earlier release,"
             " whose members may not start at another address. Nothing was changed. Update it first:"
-            " `holdfast status` has the command"
+            " `holdfast health` has the command"
         )
 
     @property
