@@ -29,6 +29,7 @@ MENDED = {
     100491: "the DESTROY of a half copy is lost on its way to the agent",
     102586: "the same, while the move goes on elsewhere",
     10412: "a policy counts the pause of a move as an outage",
+    203217: "a volume changes its size in the offer in which its sender would start",
 }
 
 

@@ -218,7 +218,9 @@ class MoveOffers:
         role = role_for(ledger.service, held.pre_reserved_role)
         beside = pod.has_live_tasks
         pool = agents.by_key.get(PoolKey(held.agent_id, role)) if beside else agents.holding(held)
-        if pool is None or obstacle(pod) or source_full(ledger.used, pod):
+        if pool is None or pod.name in agents.resized:
+            return None
+        if obstacle(pod) or source_full(ledger.used, pod):
             return None
         if beside and not any(t.state is TaskState.RUNNING and not t.stopping for t in pod.tasks):
             return None

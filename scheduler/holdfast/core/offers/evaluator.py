@@ -313,6 +313,7 @@ class OfferEvaluator:
             return None
         self._growing[wanted.name] = since or now
         there.leave(free)
+        agents.resized.add(wanted.name)
         result.refuse(wanted.name, there.hostname, "its volumes are made larger first")
         return there.key, grow_volumes
 
@@ -329,6 +330,7 @@ class OfferEvaluator:
         result.decisions += decisions
         if not operations:
             return None
+        agents.resized.add(pod.name)
         result.refuse(pod.name, there.hostname, "its volumes are made smaller first")
         return there.key, operations
 

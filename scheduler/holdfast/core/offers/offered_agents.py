@@ -34,6 +34,8 @@ class OfferedAgents:
         """How many instances an agent had at most before it was given a new one."""
         self.too_full = False
         """Whether an instance waits since each agent left has more than `most`."""
+        self.resized: set[str] = set()
+        """The instances whose volumes change their size now: what is offered of them is gone."""
         self._most = most
         self._index = index
         self._pools = list(self.by_key.values())
