@@ -67,9 +67,11 @@ def not_started(move: Move, holdfast: str) -> str:
     )
     if not move["retired"]:
         return text
+    host = move["source"]
+    first = f"`{holdfast} maintenance end {host}`, then " if move["source_in_maintenance"] else ""
     return (
-        f"{text} To return to {move['source']} and to the data from before the move, type"
-        f" `{holdfast} volumes restore {move['retired'][0]}`."
+        f"{text} To return to {host} and to the data from before the move, type"
+        f" {first}`{holdfast} volumes restore {move['retired'][0]}`."
     )
 
 
@@ -84,7 +86,8 @@ def result(move: Move, holdfast: str) -> Iterator[str]:
         yield f"The pause was {move['measured_pause']:.1f} s, from its stop until it was ready."
     if move["not_serving"]:
         yield f"It does not serve at the moment: {move['not_serving']}."
-    yield f"New address: {', '.join(move['addresses']) or move['target']}"
+    address = "Address" if move["source"] == move["target"] else "New address"
+    yield f"{address}: {', '.join(move['addresses']) or move['target']}"
     for volume in move["retired"]:
         yield (
             f"Volume {volume} on {move['source']} is retired, with the data up to the move. To free"

@@ -159,7 +159,8 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
 def _lost_writes(volume: dict[str, Any]) -> str:
     return (
         f"{volume['gives_up']}. To go back without losing any, type `holdfast pod move"
-        f" {volume['pod']} --to {volume['agent']}` instead."
+        f" {volume['pod']} --to {volume['agent']}` instead. A voter, as of etcd or ZooKeeper, must"
+        " not forget what it has confirmed."
     )
 
 

@@ -55,7 +55,8 @@ def shown(path: bytes) -> str:
 def target_full(detail: str) -> Failed:
     return Failed(
         TARGET_FULL,
-        f"the target has no space left. Free some there, or move to a larger disk. {detail}",
+        "the target has no space left. Free some there, or ask for a larger disk with `size` in"
+        f" svc.yml. {detail}",
     )
 
 

@@ -24,7 +24,7 @@ def require_empty(roots: Sequence[bytes]) -> None:
             raise Failed(
                 NOT_EMPTY,
                 f"the new volume already has files, such as {shown(root + b'/' + min(names))}."
-                " Nothing was changed. Empty that disk, or choose another target",
+                " Choose another target, or save them and destroy it: see `holdfast volumes list`",
             )
 
 

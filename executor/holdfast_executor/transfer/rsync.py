@@ -33,6 +33,8 @@ _OPTIONS = (
     "--no-whole-file",
     "--no-protect-args",  # a build may have it on, and would then hide the server's options
 )
+_SANDBOX = re.compile(r'"/[^"]*?/executors/[^/"]+/runs/[^/"]+/')
+"""The start of a path in a message of rsync, which would leave no room for the rest."""
 _SHELL = (
     "import _socket, sys; _socket.socket(fileno=int(sys.argv[1])).sendmsg("
     '[" ".join(sys.argv[4:]).encode()], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, '
@@ -119,7 +121,7 @@ def check(sent: Result, received: Result, in_use: bool) -> None:
     output = f"{received.output}\n{sent.output}"
     if sent.code == received.code == 0:
         return
-    lines = [line for line in output.splitlines() if line.strip()]
+    lines = [_SANDBOX.sub('"', line) for line in output.splitlines() if line.strip()]
     for line in lines:
         if any(words in line for words in _FULL):
             raise target_full(line)

@@ -10,7 +10,7 @@ from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.instances.replace import REPLACE, from_backup
 from holdfast.core.placement.owner import role_for
 from holdfast.core.plans.derive import DEPLOY
-from holdfast.core.records.causes import HALF_COPY
+from holdfast.core.records.causes import KEPT_TARGET
 from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
@@ -280,7 +280,7 @@ class FoundService:
         """Return the record of what the instance has left, with what restores tell of it."""
         left = retired_record(self._service, name, held, now)
         if is_half_copy(self.instances[name], held):
-            return replace(left, reason=HALF_COPY)
+            return replace(left, reason=KEPT_TARGET)
         if source := broke_off(self._service, self.instances[name], held):
             return replace(left, former=being_restored(left.former, source))
         if named := sorted(held.names & self._left_for.keys()):

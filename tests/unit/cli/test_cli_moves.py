@@ -9,6 +9,7 @@ import pytest
 from fastapi.testclient import TestClient
 
 from holdfast.core import events as ev
+from holdfast.core.conditions.moves import _not_started
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.moves import Evacuation, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod, Retired
@@ -177,6 +178,25 @@ def test_a_half_copy_is_not_offered_for_a_restore(run, source):
     source.view = replace(all_well(), retired={"r": left})
     assert json.loads(run("volumes", "list", "--json").stdout)[-1]["half_copy"]
     assert "Give it back?" not in run("volumes", "restore", "volume-new").output
+
+
+@pytest.mark.parametrize("closed", [False, True])
+def test_the_way_back_from_a_target_works_as_printed_and_is_not_destroyed_unawares(
+    run, source, closed
+):
+    held = reservation(7, "volume-old")
+    switched = replace(COPYING, phase=MovePhase.SWITCHED, target=None, session=None)
+    switched = replace(switched, source=held.resource_id, source_host=held.hostname)
+    left = Retired("r", Pod("etcd", 0, held), Cause(CauseCode.MOVED, "moved to host-1"), NOW)
+    emptied = {held.hostname: Evacuation(held.hostname, NOW)} if closed else {}
+    view = replace(all_well(), moves={"etcd-0": switched}, retired={"r": left}, evacuations=emptied)
+    source.view = view
+    http = TestClient(single_app(source, names=["testserver"]))
+    (move,) = http.get("/v1/moves").json()["moves"]
+    for text in (move_words.not_started(move, "holdfast"), _not_started(view, switched).text):
+        assert (f"`holdfast maintenance end {held.hostname}`, then" in text) is closed
+        assert "`holdfast volumes restore volume-old`" in text
+    assert "this is the way back" in run("volumes", "destroy", "volume-old").output
 
 
 def test_explain_proposes_a_move_for_another_type_of_disk_without_an_alarm(run, source):

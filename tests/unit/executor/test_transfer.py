@@ -431,6 +431,13 @@ def test_vanished_files_are_an_error_only_in_the_last_pass():
         rsync.check(*results, in_use=False)
 
 
+def test_a_full_target_names_the_file_and_not_the_sandbox():
+    sandbox = f"/var/lib/mesos/slaves/{'s' * 40}/frameworks/{'f' * 40}/executors/e/runs/{'r' * 36}"
+    line = f'rsync: [receiver] write failed on "{sandbox}/data/big": No space left on device (28)'
+    with pytest.raises(Failed, match=r'`size`.*on "data/big": No space'):
+        rsync.check(rsync.Result(11, ""), rsync.Result(11, line), in_use=True)
+
+
 def test_an_rsync_that_was_killed_is_worth_another_try():
     broken = rsync.Result(10, "rsync: [sender] write error: Broken pipe (32)")
     with pytest.raises(Failed) as raised:

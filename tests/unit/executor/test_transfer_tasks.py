@@ -122,7 +122,7 @@ def test_a_fault_reaches_the_scheduler_whole(source, launches):
     (source.sandbox / "data" / ("a error\n" * 30)).touch()
     source.launch(launches[1]._replace(transfer=launches[1].transfer._replace(fresh=True)))
     code, text = fault_in(source.agent.status("TASK_FAILED")["message"])
-    assert (code, text.endswith("choose another target")) == (contract.NOT_EMPTY, True)
+    assert (code, text.endswith("`holdfast volumes list`")) == (contract.NOT_EMPTY, True)
 
 
 @pytest.mark.parametrize("sends", [False, True])

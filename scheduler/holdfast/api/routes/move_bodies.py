@@ -14,6 +14,7 @@ from holdfast.core.work.moves import (
     copied,
     fails_on_target,
     is_queued,
+    source_closed,
     source_left,
     state_of,
     title,
@@ -33,8 +34,8 @@ class MoveBody(TypedDict):
     move if it is `queued`. `refusals` says by host why agents do not fit. `message` is why it has
     failed, or what went wrong last. After the switch, `not_serving` says why the instance does not
     serve, and `fails_on_target` that it has crashed or been unreachable for 2 minutes. `addresses`
-    are those of the instance now. `retired` are the volumes that it has left. What is not known is
-    null.
+    are those of the instance now. `retired` are the volumes that it has left. It cannot return
+    to them while `source_in_maintenance`. What is not known is null.
     """
 
     id: Annotated[str, Example("7c1f0b6e")]
@@ -66,6 +67,7 @@ class MoveBody(TypedDict):
     fails_on_target: Annotated[bool, Example(False)]
     addresses: Annotated[list[str], Example(["10.0.0.7:5432"])]
     retired: Annotated[list[str], Example([])]
+    source_in_maintenance: Annotated[bool, Example(False)]
     text: Annotated[str, Example("move of hello-0 from 10.0.0.7 to 10.0.0.9: 1.2 GB of 4.0 GB")]
 
 
@@ -114,5 +116,6 @@ def move_body(view: View, move: Move) -> MoveBody:
         "fails_on_target": fails_on_target(view, move),
         "addresses": addresses(home) if home else [],
         "retired": [volume.id for volume in left.reservation.volumes] if left else [],
+        "source_in_maintenance": source_closed(view, move),
         "text": f"{title(move)}: {state_of(view, move)}",
     }

@@ -29,8 +29,10 @@ from holdfast.core.commands.restore import gives_up
 from holdfast.core.evidence.volumes import Short
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import View
+from holdfast.core.work.moves import source_left
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.instance_names import type_and_index
@@ -391,7 +393,7 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
         groups[left.group].append(left.pod)
     for left in view.retired.values():
         together = groups[left.group] if left.group is not None else []
-        for held in _held(view, left.former, VolumeState.RETIRED, left.reason.text, left.at, now):
+        for held in _held(view, left.former, VolumeState.RETIRED, _why(view, left), left.at, now):
             if len(together) > 1:
                 held["together"] = together
             if left.reason.code is CauseCode.HALF_COPY:
@@ -421,6 +423,14 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
             if item.owner:
                 body["owner"] = item.owner
             yield _ordered(view, body, now)
+
+
+def _why(view: View, left: Retired) -> str:
+    """Return why the volumes are retired, and whether a move may still need them."""
+    move = view.moves.get(left.pod)
+    if move is None or move.phase is not MovePhase.SWITCHED or source_left(view, move) != left:
+        return left.reason.text
+    return f"{left.reason}, where {left.pod} has yet to stay ready: this is the way back"
 
 
 def _held(

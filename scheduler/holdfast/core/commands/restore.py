@@ -317,7 +317,7 @@ def gives_up(left: Retired, held: Reservation) -> str:
 def _refuse_half_copy(left: Retired) -> None:
     if left.reason.code is CauseCode.HALF_COPY:
         raise Conflict(
-            f"volume {left.reservation.volumes[0].id} is the half copy of a move of {left.pod} that"
+            f"volume {left.reservation.volumes[0].id} was the target of a move of {left.pod} that"
             " did not finish, so nothing can start on it. Nothing was changed"
         )
 

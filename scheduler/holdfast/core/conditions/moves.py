@@ -8,7 +8,7 @@ from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.moves import ENDED, Move, MovePhase
 from holdfast.core.view import View
 from holdfast.core.work.evacuations import emptying
-from holdfast.core.work.moves import copied, source_left, title
+from holdfast.core.work.moves import copied, source_closed, source_left, title
 
 BLOCKED_SECONDS = 600.0
 """A new machine, or the instance that moved before, may take so long."""
@@ -55,8 +55,10 @@ def _not_started(view: View, move: Move) -> Condition:
     text = f"{move.pod} has moved to {move.target_host}, and does not serve there"
     left = source_left(view, move)
     if left is not None and left.reservation.volumes:
+        host = move.source_host
+        first = f"`holdfast maintenance end {host}`, then " if source_closed(view, move) else ""
         text += (
-            f". To return to {move.source_host}, type `holdfast volumes restore"
+            f". To return to {host}, type {first}`holdfast volumes restore"
             f" {left.reservation.volumes[0].id}`"
         )
     command = f"holdfast logs {move.pod}"

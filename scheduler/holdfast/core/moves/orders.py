@@ -53,7 +53,8 @@ def move_pod(
     if order.to and (refusal := closed(ledger, order.to)):
         raise Conflict(f"{order.to} is in maintenance, and {refusal.detail}. Nothing was changed")
     move = _begin(ledger, pod, order, new_id, now)
-    text = f"{name} moves from {move.source_host} to {move.to or 'another agent'} with its data"
+    to = "another disk there" if move.to == move.source_host else move.to or "another agent"
+    text = f"{name} moves from {move.source_host} to {to} with its data"
     return f"{text}{_left_behind(ledger, pod)}"
 
 
@@ -104,9 +105,11 @@ def cancel_move(ledger: Ledger, name: str, now: float) -> str:
     if move.phase is MovePhase.CANCELLED:
         return f"the move of {name} is cancelled already"
     if move.phase in (MovePhase.SWITCHED, MovePhase.DONE):
+        host = move.source_host
+        first = f"`holdfast maintenance end {host}`, then " if closed(ledger, host) else ""
         raise Conflict(
             f"{name} has moved to {move.target_host} already. Nothing was changed. To move it back"
-            f" with all its data, type `holdfast pod move {name} --to {move.source_host}`"
+            f" with all its data, type {first}`holdfast pod move {name} --to {host}`"
             f"{_way_back(ledger, move)}"
         )
     ledger.put_move(move.entering(MovePhase.CANCELLED, now).without_session())

@@ -22,6 +22,7 @@ from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase, M
 from holdfast.core.records.pods import Pod
 from holdfast.core.tasks.progress import Reports
 from holdfast.core.tasks.tracker import STAGING_SECONDS, TOLERANCE_SECONDS, TaskTracker
+from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer
 
@@ -178,10 +179,13 @@ class MoveRunner:
         text = f"{move.to} does not fit" if move.to else "no other agent fits"
         if move.to and move.to not in refusals:
             text = f"no agent with the name {move.to} has made an offer"
+        ledger = self._ledger
+        room = how_to_make_room(ledger.retired.values(), ledger.intents, refusals, may_return=False)
         if move.evacuates:  # a new machine may be on its way; the others need not wait for it
-            return MoveWait(text, refusals, blocked=True)
+            return MoveWait(f"{text}: {room}" if room else text, refusals, blocked=True)
         reasons = [f"{host}: {why}" for host, why in list(refusals.items())[:5]]
         text = f"{text} ({'; '.join(reasons)})" if reasons else text
+        text = f"{text}: {room}" if room else text
         self._end(move, MovePhase.FAILED, ". ".join(filter(None, (move.message, text))), now)
         return None
 

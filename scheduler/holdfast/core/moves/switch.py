@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from holdfast.core.instances.replace import origin_of
-from holdfast.core.records.causes import HALF_COPY, Cause, CauseCode
+from holdfast.core.records.causes import HALF_COPY, KEPT_TARGET, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
@@ -84,8 +84,10 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     assert target is not None
     pod_type, index = ledger.instance(move.pod)
     ledger.put_move(replace(move, target=None, disposable=False, sent=False))
-    ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), HALF_COPY, now))
-    if move.disposable or not target.volumes:
+    disposable = move.disposable or not target.volumes
+    reason = HALF_COPY if disposable else KEPT_TARGET
+    ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), reason, now))
+    if disposable:
         for volume in target.volumes:
             ledger.put_intent(DestroyIntent(volume.id, now))
         return f"removing the half copy of {move.pod} on {target.hostname}"

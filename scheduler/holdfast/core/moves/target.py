@@ -15,7 +15,8 @@ from holdfast.service.model import Operator, PodSpec, ServiceSpec, VolumeKind, V
 from holdfast_executor.contract.volume_use import VolumeUse
 
 SPARE = 1.1
-"""A volume that leaves a whole disk gets at least so many times the size of its files."""
+"""A volume gets at least so many times the size of its files, if it leaves or gets a whole disk,
+or has more than its size."""
 
 
 class Sizes(Protocol):
@@ -56,10 +57,12 @@ def target_spec(ledger: Sizes, pod: Pod, same_host: bool = False) -> PodSpec:
 
 def _room(ledger: Sizes, volume: Volume, asked: VolumeSpec | None) -> VolumeSpec:
     """Return the volume that svc.yml asks for, but large enough for the data of this one."""
-    least = volume.size_mb
-    if volume.kind is VolumeKind.MOUNT and (use := ledger.used.get(volume.id)) is not None:
-        least = min(least, use.used * SPARE)
-    asked = asked or volume.spec
+    asked, least = asked or volume.spec, volume.size_mb
+    if (use := ledger.used.get(volume.id)) is not None:
+        if volume.kind is VolumeKind.MOUNT:
+            least = min(least, use.used * SPARE)
+        elif asked.kind is VolumeKind.MOUNT or use.used > least:  # few agents enforce the size
+            least = max(least, use.used * SPARE)
     return replace(asked, size_mb=max(asked.size_mb, math.ceil(least)))
 
 

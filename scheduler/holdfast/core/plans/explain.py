@@ -17,6 +17,7 @@ from holdfast.core.records.index import Peers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan, Status
 from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
@@ -164,32 +165,9 @@ class Explanations(Mapping[str, Explanation]):
         reasons = (
             _most_common(agents.values()),
             self._absent.departures(self._now),
-            self._kept_data(agents),
+            how_to_make_room(self._retired, self._destroyed, agents, may_return=True),
         )
         return Explanation(f"; no agent fits: {'; '.join(filter(None, reasons))}", agents)
-
-    def _kept_data(self, agents: Mapping[str, str]) -> str:
-        """Return how to make room where retired volumes take what an instance needs; "" if none
-        do."""
-        kept = [
-            (left, volumes)
-            for left in self._retired
-            if rule_of(agents.get(left.reservation.hostname, "")) == "disk"
-            and (volumes := [v for v in left.reservation.volumes if v.id not in self._destroyed])
-        ]
-        if not kept:
-            return ""
-        size = sum(volume.size_mb for _, volumes in kept for volume in volumes)
-        oldest, volumes = min(kept, key=lambda each: each[0].at)
-        commands = " and ".join(f"`holdfast volumes destroy {volume.id}`" for volume in volumes)
-        text = (
-            f"retired volumes take {size:g} MB there. To make room, type {commands}, which deletes"
-            f" former data of {oldest.pod} for good. It may be the only copy"
-        )
-        if len(volumes) < len(oldest.reservation.volumes):
-            return text
-        back = f"`holdfast volumes restore {volumes[0].id}`"
-        return f"{text}. To return to that data instead, type {back}"
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._waiting)

@@ -101,6 +101,12 @@ BACK_AS_ANOTHER = Cause(
 HALF_COPY = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not finish")
 """Why the target of a move is retired."""
 
+KEPT_TARGET = Cause(
+    CauseCode.HALF_COPY,
+    "the target of a move that did not finish. It may have OTHER files than the copy: look first",
+)
+"""The same, if it is not known what is on it."""
+
 
 def reported(text: str) -> Cause:
     """Return a message from which nothing follows."""

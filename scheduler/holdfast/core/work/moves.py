@@ -87,6 +87,11 @@ def is_queued(view: View, move: Move) -> bool:
     return move.phase is MovePhase.WAITING and any(each.copies for each in others)
 
 
+def source_closed(view: View, move: Move) -> bool:
+    """Return whether the host that the instance leaves is in maintenance: it cannot return."""
+    return move.source_host in view.evacuations or move.source_host in view.upkeep.cordons
+
+
 def source_left(view: View, move: Move) -> Retired | None:
     """Return the source that the move has retired, while it is kept."""
     moved = (each for each in view.retired.values() if each.reason.code is CauseCode.MOVED)

@@ -5,10 +5,12 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.events import Verb, VolumesMeasured
+from holdfast.core.moves.switch import give_up_target
 from holdfast.core.moves.target import target_spec
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.plan import Status
+from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.releases import REQUIRES
 from holdfast.service.model import AfterReplaceSpec, HookSpec, HooksSpec, VolumeKind, VolumeSpec
 from holdfast_executor.contract.volume_use import VolumeUse
@@ -113,6 +115,55 @@ def test_another_disk_in_svc_yml_changes_nothing_until_a_move(asked, reserved):
     assert world.running() == {"db-0-node"}
     assert world.volumes("db-0") == before.reservation.volumes
     assert target_spec(world.core.ledger, world.pod("db-0")).volumes == (reserved,)
+
+
+@pytest.mark.parametrize(
+    ("kind", "used", "size"),
+    [
+        (VolumeKind.MOUNT, 140, 154),
+        (VolumeKind.MOUNT, 99, 109),
+        (VolumeKind.MOUNT, 10, 100),
+        (VolumeKind.ROOT, 140, 154),
+        (VolumeKind.ROOT, 99, 100),
+    ],
+)
+def test_the_target_has_room_for_data_that_has_outgrown_its_volume(kind, used, size):
+    world = deployed(service(1))
+    world.start(with_volume(service(1), VolumeSpec("data", 100, kind)))
+    world.settle()
+    world.step(VolumesMeasured({world.volumes("db-0")[0].id: VolumeUse(used, 1000, 500)}))
+    (volume,) = target_spec(world.core.ledger, world.pod("db-0")).volumes
+    assert (volume.kind, volume.size_mb) == (kind, pytest.approx(size, abs=1))
+
+
+def test_a_target_with_other_files_is_kept_and_says_so():
+    world = deployed(service(1))
+    host = world.pod("db-0").reservation.hostname
+    copying(world)
+    ledger = world.core.ledger
+    give_up_target(ledger, move_of(world), lambda: "kept", world.now)
+    (left,) = ledger.retired.values()
+    assert (left.reason.code, dict(ledger.intents)) == (CauseCode.HALF_COPY, {})
+    assert "OTHER files" in left.reason.text
+
+    full = {left.reservation.hostname: "disk: needs 100"}
+    advice = how_to_make_room([left], (), full, may_return=True)
+    assert f"`holdfast volumes destroy {left.reservation.volumes[0].id}`" in advice
+    assert "OTHER files" in advice
+    assert "restore" not in advice
+    assert how_to_make_room([left], (), {host: "disk: needs 100"}, may_return=True) == ""
+
+
+def test_a_move_that_finds_no_room_names_the_retired_volume_that_takes_it():
+    world = deployed(service(1), agents=2)
+    (first,) = world.volumes("db-0")
+    moved(world)
+    for agent in world.agents.values():
+        agent.free_disk = 0.0
+    assert world.order(Verb.POD_MOVE, "db-0") == 200
+    world.until(lambda: move_of(world).phase is MovePhase.FAILED)
+    assert f"`holdfast volumes destroy {first.id}`" in move_of(world).message
+    assert "restore" not in move_of(world).message
 
 
 def test_nothing_is_launched_on_a_source_whose_disk_is_full():
