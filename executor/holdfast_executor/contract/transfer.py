@@ -61,7 +61,7 @@ class Proof(NamedTuple):
     """What an end has found on its own volumes after the last pass.
 
     The `digest` covers names, contents, owners, modes, times, hard links, holes and extended
-    attributes.
+    attributes. The `size` that the sender reports is without holes.
     """
 
     digest: str

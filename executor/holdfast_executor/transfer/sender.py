@@ -143,7 +143,7 @@ class Sender:
         if Proof(*control.hear("proven").values["proof"]) != proof:
             raise Failed(DIFFERENT, "the proofs of the two ends differ. Start the move again")
         print(f"last pass and proof: {time.monotonic() - began:.2f} s", flush=True)
-        return proof
+        return proof._replace(size=self._inventory.totals.data)  # without holes, as in the progress
 
     def _scan(self) -> None:
         self._inventory.scan()

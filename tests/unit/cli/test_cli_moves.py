@@ -251,6 +251,14 @@ def test_a_stopped_instance_waits_for_the_last_pass():
     assert text.startswith("etcd-0 is stopped, the last pass is next")
 
 
+@pytest.mark.parametrize(("done", "told"), [(79, False), (500_000, True)])
+def test_the_time_left_is_not_guessed_from_the_first_bytes(done, told):
+    session = replace(COPYING.session, sender=replace(COPYING.session.receiver, id="sender-1"))
+    report = SimpleNamespace(progress=Progress("copy", done, 10**6, 39.0, 0.0, 1.0), at=NOW)
+    view = replace(all_well(), progress={"sender-1": report}, at=NOW)
+    assert (" left" in state_of(view, replace(COPYING, session=session))) is told
+
+
 def test_the_receiver_of_a_failed_move_is_said_to_be_given_up():
     failed = replace(COPYING, phase=MovePhase.FAILED, target=None, session=None)
     ask = inventory(("task", f"{SERVICE.name}__move.etcd-0-receiver__1"))

@@ -133,7 +133,7 @@ class Move:
         sender.seal()
         proof = sender.proof()
         assert proof is not None
-        assert receiver.proof() == proof
+        assert receiver.proof()._replace(size=proof.size) == proof
         assert facts(self.target) == facts(self.source)
         return proof
 

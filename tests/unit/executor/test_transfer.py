@@ -478,4 +478,4 @@ def test_holes_are_no_part_of_what_is_to_copy(move):
     sender, receiver = move.sender(), move.receiver()
     sender.wait_until_ready()
     assert sender.progress()[1:3] == (MB, MB)
-    assert move.finish(sender, receiver).size == 64 * MB
+    assert move.finish(sender, receiver).size == MB

@@ -22,7 +22,8 @@ def move_after(move: Move, status: TaskStatus, now: float) -> Move:
     if target is not None and before is move.session.receiver and proves_volumes(status):
         target = target.proven()
     size = move.size
-    if task.digest and (proof := proof_in(task.message)) is not None:
+    sends = before is not move.session.receiver
+    if sends and task.digest and (proof := proof_in(task.message)) is not None:
         size = proof.size
     sent = move.sent or task.state is TaskState.FINISHED or task.fault in (TARGET_FULL, DIFFERENT)
     return replace(move, session=move.session.with_task(task), target=target, size=size, sent=sent)

@@ -17,6 +17,9 @@ from holdfast_executor.contract import transfer
 
 MEGABYTE = 1024 * 1024
 
+SAMPLE_BYTES = 10 * MEGABYTE
+"""Before so much or a hundredth is copied, the rate says nothing about the time that is left."""
+
 _AFTER_FIRST_PASS = {
     transfer.READY: "first pass done, now copying changes",
     transfer.LAST_PASS: "last pass",
@@ -67,7 +70,8 @@ def copied(view: View, move: Move) -> Copied:
     idle = told.idle + (silent if silent >= SILENT_SECONDS else 0.0)
     first_pass = told.stage == transfer.COPY
     rate = told.rate if told.rate and idle < PAUSED_SECONDS else None
-    left = total - told.done if total and first_pass else 0
+    has_begun = total and told.done >= min(total / 100, SAMPLE_BYTES)
+    left = total - told.done if total and first_pass and has_begun else 0
     delays = (spec.shutdown_delay for spec in view.service.pods if spec.type == type_of(move.pod))
     return Copied(
         stage=told.stage,
