@@ -9,7 +9,7 @@ import pytest
 from fastapi.testclient import TestClient
 
 from holdfast.core import events as ev
-from holdfast.core.conditions.moves import _not_started
+from holdfast.core.conditions.moves import _not_started, of_moves
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.moves import Evacuation, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod, Retired
@@ -197,6 +197,15 @@ def test_the_way_back_from_a_target_works_as_printed_and_is_not_destroyed_unawar
         assert (f"`holdfast maintenance end {held.hostname}`, then" in text) is closed
         assert "`holdfast volumes restore volume-old`" in text
     assert "this is the way back" in run("volumes", "destroy", "volume-old").output
+
+
+def test_the_repeat_that_status_proposes_keeps_the_limits_of_the_move(run, source):
+    failed = replace(COPYING, phase=MovePhase.FAILED, target=None, session=None)
+    failed = replace(failed, limit=500 * 1024, max_pause=10.0)
+    source.view = view = replace(all_well(), moves={"etcd-0": failed})
+    (found,) = of_moves(view, ())
+    run(*found.command.split()[1:])
+    assert source.commands == [ev.MovePod("etcd-0", limit=500 * 1024, max_pause=10.0)]
 
 
 def test_explain_proposes_a_move_for_another_type_of_disk_without_an_alarm(run, source):

@@ -1,11 +1,12 @@
 """Conditions of moves, and of hosts that are being emptied."""
 
+import math
 from collections.abc import Collection, Iterator
 
 from holdfast.core.conditions.codes import ERROR, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.records.moves import ENDED, Move, MovePhase
+from holdfast.core.records.moves import DEFAULT_MAX_PAUSE, ENDED, Move, MovePhase
 from holdfast.core.view import View
 from holdfast.core.work.evacuations import emptying
 from holdfast.core.work.moves import copied, source_closed, source_left, title
@@ -47,6 +48,10 @@ def _failed(view: View, move: Move) -> Iterator[Condition]:
     if host in view.evacuations:
         again = f"holdfast maintenance start {host} --move"
         text += f". Do not switch {host} off"
+    if move.limit:
+        again += f" --limit {math.ceil(move.limit / 1024)}K"
+    if move.max_pause != DEFAULT_MAX_PAUSE:
+        again += f" --max-pause {math.ceil(move.max_pause)}s"
     text += f". To leave it where it is, type `holdfast pod move {name} --cancel`"
     yield condition(Code.MOVE_FAILED, instance(name), move.since, text, again)
 

@@ -246,9 +246,10 @@ class MoveRunner:
 
     def _pause_too_long(self, move: Move, pause: float, now: float) -> MoveWait | None:
         assert move.session is not None
+        faster = " raise --limit," if move.limit else ""
         text = (
             f"the pause would be about {pause:.0f} s, and --max-pause allows {move.max_pause:g} s."
-            " Allow more, or move it when fewer files change"
+            f" Allow more,{faster} or move it when fewer files change"
         )
         if now - self._too_long.setdefault(move.session.id, now) < TOO_LONG_SECONDS:
             return MoveWait(text)
@@ -265,6 +266,7 @@ class MoveRunner:
             text = (
                 f"the pause has lasted {move.max_pause:g} s, which is all that --max-pause allows"
             )
+            text += ". The server had not stopped by then" if pod.has_live_tasks else ""
             self._end(move, MovePhase.FAILED, text, now)
         elif is_down(self._ledger, pod) and pod.reservation.hostname not in self._ledger.cordons:
             self._out.log(f"{move.pod} may try to start; its move goes on after that")

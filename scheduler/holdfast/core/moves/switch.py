@@ -50,7 +50,20 @@ def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) ->
         )
     )
     ledger.put_retired(left)
+    _note_last_use(ledger, left, move.size)
     return left
+
+
+def _note_last_use(ledger: Ledger, left: Retired, size: int | None) -> None:
+    """Nothing measures a retired volume, and an earlier count could make it look empty."""
+    volumes = left.reservation.volumes
+    for volume in volumes:
+        if (use := ledger.used.get(volume.id)) is None:
+            continue
+        if size is not None and len(volumes) == 1:
+            ledger.used = ledger.used.set(volume.id, use._replace(used=size / 1024**2))
+        else:
+            ledger.used = ledger.used.delete(volume.id)
 
 
 def _carried_over(

@@ -16,7 +16,7 @@ from holdfast.service.model import AfterReplaceSpec, HookSpec, HooksSpec, Volume
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.commands import command_for
 from tests.unit.core.made_up_offers import service
-from tests.unit.core.moves.copying import copying, finish, move_of, moved
+from tests.unit.core.moves.copying import PROOF, copying, finish, move_of, moved
 from tests.unit.core.world import World
 
 
@@ -134,6 +134,14 @@ def test_the_target_has_room_for_data_that_has_outgrown_its_volume(kind, used, s
     world.step(VolumesMeasured({world.volumes("db-0")[0].id: VolumeUse(used, 1000, 500)}))
     (volume,) = target_spec(world.core.ledger, world.pod("db-0")).volumes
     assert (volume.kind, volume.size_mb) == (kind, pytest.approx(size, abs=1))
+
+
+def test_a_retired_source_shows_what_was_copied_and_not_an_earlier_count():
+    world = deployed(service(1))
+    (volume,) = world.volumes("db-0")
+    world.step(VolumesMeasured({volume.id: VolumeUse(0, 1000, 500)}))
+    moved(world)
+    assert world.core.ledger.used[volume.id].used == PROOF.size / 1024**2
 
 
 def test_a_target_with_other_files_is_kept_and_says_so():
