@@ -26,7 +26,7 @@ launches = st.builds(
     environment=st.dictionaries(names, texts),
     templates=st.lists(st.builds(ConfigTemplate, names, texts, texts)).map(tuple),
     hook=st.none()
-    | st.builds(Hook, st.sampled_from(["create", "replace"]), texts, st.floats(0.1, 1e6)),
+    | st.builds(Hook, st.sampled_from(["create", "replace", "move"]), texts, st.floats(0.1, 1e6)),
     rlimits=st.lists(
         st.builds(RLimit, names.map(lambda name: f"RLIMIT_{name}"), limits, limits)
     ).map(tuple),
@@ -39,6 +39,7 @@ launches = st.builds(
     kill_signal=st.sampled_from(["SIGTERM", "SIGINT"]),
     for_0_2_0=st.just(False),
     volumes=st.just(()),  # test_preparation.py has those with settings
+    transfer=st.none(),  # test_executor_features.py has one
 )
 
 
@@ -99,7 +100,7 @@ def encoded(changes: dict[str, Any]) -> str:
         ({"templates": [{"name": "a/b"}]}, "templates[0].name: 'a/b' cannot be the name of a file"),
         ({"templates": [{"name": "a", "content": ""}]}, "templates[0].destination: expected text"),
         ({"hook": "x"}, "hook: expected an object, found str"),
-        ({"hook": {"name": "x"}}, "hook.name: expected one of create, replace, found 'x'"),
+        ({"hook": {"name": "x"}}, "hook.name: expected one of create, replace, move, found 'x'"),
         (
             {"hook": {"name": "create", "command": "x", "timeout_seconds": 0}},
             "hook.timeout_seconds: expected more than 0",

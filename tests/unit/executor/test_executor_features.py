@@ -10,6 +10,7 @@ from holdfast_executor.contract import features, framework_message, report, volu
 from holdfast_executor.contract.confidential import Certificate, Secret
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch, Volume
 from holdfast_executor.contract.session_order import SessionOrder
+from holdfast_executor.contract.transfer import Transfer
 from tests.releases.install import installed
 from tests.releases.table import BY_VERSION
 from tests.unit.executor.fake_agent import RunningExecutor, eventually
@@ -20,6 +21,7 @@ USES = {
     features.UNRENDERED: PLAIN._replace(templates=(ConfigTemplate("a", "{{A}}", "a", False),)),
     features.REPORTS: PLAIN._replace(reports=True),
     features.BESIDE: PLAIN._replace(beside=True),
+    features.TRANSFER: PLAIN._replace(transfer=Transfer("s", True, "10.0.0.5", 3000, ("data",))),
 }
 ORDER = SessionOrder("t1", "127.0.0.1", 1, False, "token")
 
@@ -33,7 +35,7 @@ def test_each_field_of_a_launch_is_one_of_0_1_0_or_has_a_feature():
     kinds = (TaskLaunch, ConfigTemplate, Hook, RLimit, Secret, Certificate, Volume)
     assert {kind.__name__: " ".join(kind._fields) for kind in kinds} == {
         "TaskLaunch": "command environment templates hook rlimits output secrets certificates"
-        " container kill_signal repository reports beside for_0_2_0 volumes",
+        " container kill_signal repository reports beside for_0_2_0 volumes transfer",
         "ConfigTemplate": "name content destination render",
         "Hook": "name command timeout_seconds",
         "Volume": "path settings",
@@ -44,7 +46,7 @@ def test_each_field_of_a_launch_is_one_of_0_1_0_or_has_a_feature():
     assert PLAIN.requires == frozenset()
     for name, launch in USES.items():
         assert json.loads(base64.b64decode(launch.encode()))["requires"] == [name]
-        for sent in (launch, launch._replace(for_0_2_0=True)):
+        for sent in (launch, launch._replace(for_0_2_0=name in features.OF_0_2_0)):
             assert TaskLaunch.decode(sent.encode()) == sent
 
 
