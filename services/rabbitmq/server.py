@@ -58,6 +58,9 @@ from rabbitmq_queues import led_without_quorum
 SERVED = Path("data/served")  # this volume has served clients
 NEW = Path("data/new")  # the node is in the cluster, but not yet in its queues
 STARTING = Path("starting")  # not ready since its start; afterwards the check must be cheap
+HOSTS_SECONDS = 5.0
+"""Erlang reads its file of hosts again after so long."""
+
 ANNOUNCE_SECONDS = 60.0
 
 AT_WORK = """
@@ -232,13 +235,18 @@ def announce_move() -> None:
     """
     deadline, why = time.monotonic() + ANNOUNCE_SECONDS, "no other instance is known"
     while time.monotonic() < deadline:
-        for name, host in instance.peers().items():
+        told = False
+        for name, host in instance.peers().items():  # one that is cut off tells nobody else
             try:
                 tell_address(instance.get(f"http://{host}:{os.environ['WATCH_PORT']}/node").strip())
             except OSError as error:
                 why = f"{name}: {error}"
+                instance.say(f"cannot tell its new address to {why}")
             else:
-                return
+                told = True
+        if told:
+            time.sleep(HOSTS_SECONDS)
+            return
         time.sleep(1)
     instance.say(f"starts without telling its new address. Restart the nodes that run. {why}")
 

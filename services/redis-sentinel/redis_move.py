@@ -8,10 +8,10 @@ It needs Python 3.8 or later and nothing else but Redis.
 
 import os
 from pathlib import Path
-from typing import Collection
+from typing import Collection, List, Mapping
 
 import instance
-from redis_client import GROUP, entries, name_of, sentinel
+from redis_client import GROUP, by_name, entries, name_of, sentinel
 from redis_leader import ask_sentinels
 
 FORGOTTEN = Path("forgotten")
@@ -41,14 +41,27 @@ def forget_former_address() -> str:
         return "the Sentinels do not agree on the leader yet"
     elif searching := [each.told_by for each in found if each.sentinels < len(hosts)]:
         return f"the Sentinel of {name_of(searching[0])} has not found all others yet"
+    elif len(hosts) > 1 and (blank := [host for host in hosts if not replicas(host)]):
+        # That takes up to 10 s after a reset. Without its leader it would never find any.
+        return f"the Sentinel of {name_of(blank[0])} has not found the replicas yet"
     elif stale := next((host for host in hosts if has_stale_replica(host, hosts)), ""):
+        if by_name(sentinel(stale, "master", GROUP))["flags"] != "master":
+            return f"the Sentinel of {name_of(stale)} misses the leader, or runs a failover"
         sentinel(stale, "reset", GROUP)
         return f"the Sentinel of {name_of(stale)} was reset, to forget the address before the move"
     FORGOTTEN.touch()
     return ""
 
 
+def replicas(host: str) -> List[Mapping[str, str]]:
+    """Return the replicas that the Sentinel there knows."""
+    return list(entries(sentinel(host, "replicas", GROUP)))
+
+
 def has_stale_replica(host: str, placed: Collection[str]) -> bool:
-    """Return whether the Sentinel there lists a replica that is no instance, and is not there."""
-    replicas = entries(sentinel(host, "replicas", GROUP))
-    return any(each["ip"] not in placed and "disconnected" in each["flags"] for each in replicas)
+    """Return whether the Sentinel there lists a replica that is no instance, and is not there.
+
+    An address that drops packets does not count as disconnected, only as down.
+    """
+    flags = (each["flags"].split(",") for each in replicas(host) if each["ip"] not in placed)
+    return any("disconnected" in each or "s_down" in each for each in flags)

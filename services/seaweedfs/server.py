@@ -8,7 +8,7 @@ Usage: python3 server.py create|replace|etcd|master|volume|gateway|ready|refill
 
 create   hook of a first instance, and replace: that of an instance that takes over from a lost
          one; its etcd joins the others
-gateway  after a move it first removes the master at the former address
+gateway  after a move it first removes the master at the former address, and lets its own lead
 refill   removes the lost master, and makes the copies that objects lack after a replacement
          or a restore
 ready    readiness check of the instance
@@ -24,6 +24,7 @@ import os
 import re
 import signal
 import subprocess
+import time
 from glob import glob
 from typing import Any, Dict, List, Mapping, Sequence
 
@@ -48,6 +49,7 @@ from weed_cluster import (
 )
 
 LARGEST_VOLUME_MB = 30000
+LEAD_TRIES = 10
 
 
 # create, replace, etcd ----------------------------------------------------------------------
@@ -196,9 +198,47 @@ def remove_master(former: str, known: Sequence[str]) -> None:
         administer(f"cluster.raft.remove -id={former}:{os.environ['MASTER_PORT']}")
 
 
+def without_master(former: str) -> str:
+    """Remove the former master until the leader no longer lists it. Return why it still does."""
+    known = masters()
+    if former in known:
+        return ""
+    leader = str(ask_any(known, "MASTER_PORT", "cluster/status").get("Leader", ""))
+    if not leader:
+        return "The masters have no leader."
+    peers = ask(leader.partition(":")[0], "MASTER_PORT", "cluster/status").get("Peers") or ()
+    if all(peer.partition(":")[0] != former for peer in peers):
+        return ""
+    try:
+        remove_master(former, known)
+    except subprocess.CalledProcessError as error:
+        return f"The master at {former} cannot be removed: {error}"
+    return f"The master at {former} is being removed."
+
+
+def take_lead() -> None:
+    """Let this master lead while the others restart.
+
+    One that leads for the first time brings back the masters of its own start, so the former one.
+    """
+    id_, at = (f"{instance.HOST}:{os.environ[p]}" for p in ("MASTER_PORT", "MASTER_GRPC_PORT"))
+    why = "it was not elected"
+    for _ in range(LEAD_TRIES):
+        try:
+            if ask(instance.HOST, "MASTER_PORT", "cluster/status").get("IsLeader"):
+                return
+            administer(f"cluster.raft.transferLeader -id={id_} -address={at}")
+        except (OSError, subprocess.CalledProcessError) as error:
+            why = str(error)
+        time.sleep(1)
+    instance.say(f"its master does not lead, so writes may fail while the others restart: {why}")
+
+
 def gateway() -> None:
     known = informed_masters()
-    remove_master(os.environ.get("MOVED_FROM_IP", ""), known)
+    if KEEPS_MASTER and (former := os.environ.get("MOVED_FROM_IP")):
+        instance.wait_until_allowed(lambda: without_master(former))
+        take_lead()
     # It does not start if the first member does not answer.
     members = sorted(known, key=lambda host: not is_healthy(host))
     port = os.environ["CLIENT_PORT"]

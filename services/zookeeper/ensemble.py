@@ -117,7 +117,8 @@ def members_file(version: int) -> Path:
 def latest_members() -> Path:
     """Return the newest list of members: that of a hook, until ZooKeeper has written one."""
     written = SETTINGS.parent.glob(f"{SETTINGS.name}.dynamic.*")
-    lists = {int(path.suffix[1:], 16): path for path in written if path.suffix != ".next"}
+    whole = (path for path in written if path.suffix not in (".next", ".tmp"))
+    lists = {int(path.suffix[1:], 16): path for path in whole}
     return lists[max(lists)].absolute() if lists else MEMBERS.absolute()
 
 

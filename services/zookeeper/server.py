@@ -93,7 +93,10 @@ def join() -> str:
 
 def write_members(members: Members, file: Path = MEMBERS) -> None:
     new = MEMBERS.with_suffix(".new")
-    new.write_text(str(members))
+    with new.open("w") as written:
+        written.write(str(members))
+        written.flush()
+        os.fsync(written.fileno())  # ZooKeeper never writes the file of a version again
     new.replace(file)
 
 

@@ -149,9 +149,14 @@ def test_a_moved_node_tells_its_address_through_any_node_that_runs(server, monke
     monkeypatch.setenv("WATCH_PORT", "15670")
     monkeypatch.setattr(server.instance, "get", get)
     monkeypatch.setattr(server, "control", lambda *words: told.append(words))
+    monkeypatch.setattr(server, "HOSTS_SECONDS", 0)
     server.announce_move()
     ((node, *_, code),) = told
     assert (node, "127.0.0.1 node-1" in code) == ("rabbit@node-2", True)
+
+    monkeypatch.setattr(server.instance, "get", lambda url: url)
+    server.announce_move()
+    assert len(told[1:]) == len(server.instance.peers()) == 2
 
 
 def test_a_node_that_is_down_may_be_replaced(server: ModuleType) -> None:

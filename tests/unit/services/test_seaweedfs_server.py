@@ -122,9 +122,23 @@ def test_a_moved_instance_removes_its_former_master_before_it_serves(
     monkeypatch.setattr(server, "ports", lambda _kind: ())
     monkeypatch.setattr(server, "administer", calls.administer)
     monkeypatch.setattr(server, "weed", calls.weed)
+
+    def status(*_where):
+        """The first removal has no effect, as when the leader changes meanwhile."""
+        done = calls.administer.call_count
+        peers = [f"{host}:9333" for host in (*HOSTS.values(), *["10.0.0.9"] * (done < 2))]
+        return {"Leader": "10.0.0.5:9333.19333", "Peers": peers, "IsLeader": done > 2}
+
+    monkeypatch.setattr(server, "masters", HOSTS.values)
+    monkeypatch.setattr(server, "ask", status)
+    monkeypatch.setattr(server, "ask_any", status)
+    monkeypatch.setattr(server.time, "sleep", lambda _seconds: None)
     server.gateway()
-    assert [name for name, _, _ in calls.mock_calls] == ["administer", "weed"]
-    calls.administer.assert_called_with("cluster.raft.remove -id=10.0.0.9:9333")
+    assert [name for name, _, _ in calls.mock_calls] == [*["administer"] * 3, "weed"]
+    assert [call.args[0] for call in calls.administer.call_args_list] == [
+        *["cluster.raft.remove -id=10.0.0.9:9333"] * 2,
+        "cluster.raft.transferLeader -id=127.0.0.1:9333 -address=127.0.0.1:9333",
+    ]
 
 
 def test_the_address_for_backups_is_in_the_certificate_of_each_gateway() -> None:

@@ -166,6 +166,7 @@ def ensemble_with(server, monkeypatch, text):
 
 def test_a_moved_server_changes_its_address_once_and_keeps_its_vote(server, monkeypatch):
     Path("data/zoo.cfg.dynamic.10000000a").write_text(LIST)
+    Path("data/zoo.cfg.dynamic.10000000c.tmp").touch()  # left by a crash
     session = ensemble_with(server, monkeypatch, LIST)
     for _ in range(2):
         server.follow_move()
