@@ -126,6 +126,7 @@ def test_a_pod_with_an_image_moves_with_the_files_of_other_users(cluster_factory
             trap 'echo stopped >>data/log; exit' TERM
             echo started >>data/log
             while :; do sleep 0.1; done""",
+        "kill-grace-period": 30,
         "readiness-check": {"cmd": "test -s data/log", "interval": 1, "delay": 0, "timeout": 20},
     }
     (tmp_path / "svc.yml").write_text(small_service(of_task=server, image="busybox"))
@@ -136,8 +137,10 @@ def test_a_pod_with_an_image_moves_with_the_files_of_other_users(cluster_factory
         target = folder_of(service)
         assert listing(target / "own") == listing(source / "own")
         assert (target / "own" / "x").stat().st_uid == 999
-        log = target / "log"
-        wait_until("it has started", lambda: log.read_text() == "started\nstopped\nstarted\n")
+        log, before = target / "log", (source / "log").read_text()
+        wait_until("it has started", lambda: log.read_text().count("started") == 2)
+        assert log.read_text() == f"{before}started\n"
+        assert before == "started\nstopped\n"
 
 
 def test_a_move_gives_another_kind_of_disk_and_a_full_one_changes_nothing(

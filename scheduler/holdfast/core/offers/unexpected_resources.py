@@ -80,7 +80,9 @@ class UnexpectedResources:
                 foreign = None if left is not None else self._foreign_owner(resource)
                 ordered = self._ordered(resource, foreign)
                 goes = ordered or (left is not None and resource.persistence_id is None)
-                if goes and not self.releases.may_release(pool.agent_id, id_, resource, whole, now):
+                # After a restore the same id is reserved anew, and may be given back once more.
+                key = id_ if resource.persistence_id else f"{id_} {left}"
+                if goes and not self.releases.may_release(pool.agent_id, key, resource, whole, now):
                     self._seen.add(ordered or "")
                     continue
                 if ordered:

@@ -140,8 +140,8 @@ def _numbers(found: Copied, phase: MovePhase) -> Iterator[str]:
         return
     if found.stage == transfer.READY and phase is MovePhase.STOPPED:
         yield "the last pass is next"
-    elif found.stage in _AFTER_FIRST_PASS:
-        yield _AFTER_FIRST_PASS[found.stage]
+    elif words := _AFTER_FIRST_PASS.get(found.stage or ""):
+        yield words
     if found.total:
         yield f"{size(found.done)} of {'about ' if found.estimated else ''}{size(found.total)}"
     else:

@@ -8,7 +8,9 @@ from holdfast.core.effects import Accept
 from holdfast.core.events import Verb
 from holdfast.core.offers.releases import AGAIN_SECONDS
 from holdfast.core.records.plan import Status
+from tests.commands import command_for
 from tests.unit.core.made_up_offers import service
+from tests.unit.core.moves.copying import moved
 from tests.unit.core.world import World
 
 
@@ -53,6 +55,19 @@ def test_a_call_that_has_failed_is_repeated_at_once():
     world.core.step([ev.CallFailed(call, "refused", sent=False)], world.now)
     world.round()
     assert sent(world)["DESTROY", "disk"] == 2
+
+
+def test_a_place_that_was_restored_goes_back_at_once_when_it_is_left_again():
+    world = World(service(1), agents=2)
+    world.until(lambda: world.status() is Status.COMPLETE)
+    agent, volume = world.agent_of("db-0-node"), world.volumes("db-0")[0].id
+    moved(world)
+    world.step(command_for(Verb.VOLUMES_RESTORE, volume, id="back"))
+    world.until(lambda: "back" in world.replied)
+    world.settle()
+    assert world.agent_of("db-0-node") is agent
+    moved(world)
+    assert {name for _, name in agent.reserved} == {"disk"}
 
 
 def test_an_instance_that_is_to_grow_waits_for_the_free_part_of_its_agent():
