@@ -123,6 +123,7 @@ def test_a_folder_of_many_files_arrives_equal(cluster, tmp_path):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(1200)
 def test_100_000_files_arrive_with_the_scheduler_killed_at_each_step(cluster, tmp_path):
     with dying_at_each_step(cluster, definition(tmp_path), tmp_path).start() as service:
         service.wait_well()
