@@ -551,7 +551,8 @@ class Core:
             return
         self._demand.offered(now)
         offers = tuple(self._offers.values())
-        moves = self._move_offers.use if self.ledger.unrecorded.settled(now) else None
+        may_move = bool(self.ledger.moves) and self.ledger.unrecorded.settled(now)
+        moves = self._move_offers.use if may_move else None
         result = self._evaluator.use(offers, wanted, self._home_region, now, closing, moves)
         for id_ in result.answered:
             del self._offers[id_]

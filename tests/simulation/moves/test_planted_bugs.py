@@ -8,6 +8,7 @@ import pytest
 from holdfast.core.disruption.gate import Action
 from holdfast.core.moves import runner, switch
 from holdfast.core.moves.runner import MoveRunner
+from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
@@ -16,7 +17,7 @@ from holdfast.core.records.pods import DestroyIntent
 from holdfast.core.tasks import tracker
 from holdfast.mesos.messages import TaskState
 from tests.simulation.moves.stories import MOVE, story
-from tests.simulation.run import report
+from tests.simulation.run import MOVES, report, run
 
 
 def switches_without_equal_digests(patch):
@@ -138,6 +139,13 @@ def test_a_planted_bug_is_seen(plant, rule, faults, service, monkeypatch):
     plant(monkeypatch)
     broken = story(faults, service)
     assert any(text.startswith(f"{rule}:") for text in broken.violations), "\n".join(broken.trace)
+
+
+def test_a_switch_to_a_target_that_nobody_has_heard_of_is_seen(monkeypatch):
+    """It needs the rare moment of that seed, which passes in `test_seeds`."""
+    monkeypatch.setattr(UnreachableAgents, "has_offered", lambda *arguments: True)
+    broken = run(302399, service=MOVES)
+    assert any(text.startswith("LASTS:") for text in broken.violations), report(broken)
 
 
 def test_the_page_lists_the_bugs():

@@ -30,6 +30,7 @@ MENDED = {
     102586: "the same, while the move goes on elsewhere",
     10412: "a policy counts the pause of a move as an outage",
     203217: "a volume changes its size in the offer in which its sender would start",
+    302399: "the target is marked gone after its proof, while no scheduler runs",
 }
 
 

@@ -48,6 +48,10 @@ STORIES = {
     "the source is cut off": (f"20:copying/cut_long:0,{MOVE}", "is unreachable"),
     "the source is drained": (f"20:copying/drain:0,{MOVE}", MOVED),
     "the target is lost": (f"20:copying/removed/target:1,{MOVE}", "needs another target"),
+    "the target is marked gone after the switch": (
+        f"20:switched/gone_while_cut/target:1,{MOVE}",
+        "Its data from before its last move is on agent host-1",
+    ),
     "the target gets another id": (f"20:copying/power_loss_new_id/target:0,{MOVE}", MOVED),
     "an update": (f"20:copying/update:0,{MOVE}", MOVED),
     "growth": (f"20:copying/resize:8,{MOVE}", MOVED),

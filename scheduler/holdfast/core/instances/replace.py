@@ -91,7 +91,25 @@ def replace_pod(
     )
     if not retired.reservation.volumes:
         return f"{name} is being replaced"
-    return f"{name} is being replaced and starts with an EMPTY volume. {what_is_kept(retired)}"
+    text = f"{name} is being replaced and starts with an EMPTY volume. {what_is_kept(retired)}"
+    return text + before_last_move(ledger, name)
+
+
+def before_last_move(ledger: Ledger, name: str) -> str:
+    """Return a further sentence on the data that the instance's last move has left; "" without."""
+    sources = [
+        each
+        for each in ledger.retired.values()
+        if each.pod == name and each.reason.code is CauseCode.MOVED and each.reservation.volumes
+        if not any(volume.id in ledger.intents for volume in each.reservation.volumes)
+    ]
+    if not sources:
+        return ""
+    left = max(sources, key=lambda each: each.at).reservation
+    return (
+        f". Its data from before its last move is on agent {left.hostname}: `holdfast volumes"
+        f" restore {left.volumes[0].id}` returns to that"
+    )
 
 
 def predecessor(pod: Pod) -> Predecessor | None:

@@ -48,6 +48,9 @@ TOO_LONG_SECONDS = 30.0
 SETTLE_SECONDS = 10.0
 """After a subscription, the proof of a move may still be on its way for so long."""
 
+TARGET_SECONDS = 30.0
+"""After a subscription, a proven move waits so long for a sign that its target still exists."""
+
 KEPT_SECONDS = 3600.0
 """How long a move is shown that is done or cancelled. A failed one stays until its cancel."""
 
@@ -112,8 +115,7 @@ class MoveRunner:
         """Make the next step of the move, and return what it waits for then."""
         pod = self._ledger.pods[move.pod]
         if move.copies and switching.is_proven(move, pod):
-            self._switch(move, pod, now)
-            return None
+            return self._switch(move, pod, subscribed, now)
         if why := self._source_fault(pod):
             self._end(move, MovePhase.FAILED, why, now)
             return None
@@ -260,7 +262,7 @@ class MoveRunner:
         """Wait for the proof, but no longer than the instance may be down."""
         assert pod.reservation is not None
         self._stopper.stop(pod, Stop(tuple(task.name for task in pod.tasks), MOVING))
-        if now < max(move.since + move.max_pause, subscribed + SETTLE_SECONDS):
+        if now < _pause_ends(move, subscribed):
             return
         if not move.offline:
             text = (
@@ -272,17 +274,26 @@ class MoveRunner:
             self._out.log(f"{move.pod} may try to start; its move goes on after that")
             self._ledger.put_move(move.entering(MovePhase.COPYING, now).without_session())
 
-    def _switch(self, move: Move, pod: Pod, now: float) -> None:
+    def _switch(self, move: Move, pod: Pod, subscribed: float, now: float) -> MoveWait | None:
+        """A proof may be older than the subscription, and Mesos does not repeat an agent's loss."""
         assert move.target is not None
         assert pod.reservation is not None
         grown = "its volumes have changed" if outgrown(pod.reservation, move.target) else ""
         if why := grown or unusable(self._ledger, pod, move.target, self._away()):
             self._end(move, MovePhase.FAILED, why, now)
-            return
+            return None
+        target = move.target.agent_id
+        if move.since <= subscribed and not self._unreachable.has_offered(target, subscribed):
+            if now < min(subscribed + TARGET_SECONDS, _pause_ends(move, subscribed)):
+                return MoveWait(f"it waits for an offer of {move.target_host}")
+            text = f"agent {move.target_host} makes no offer, and may be lost"
+            self._end(move, MovePhase.FAILED, text, now)
+            return None
         left = switching.switch(self._ledger, move, self._new_id, now)
         text = f"{move.pod} has moved to {move.target_host}: the copy is proven equal"
         self._out.log(". ".join(filter(None, (text, what_is_kept(left)))))
         self._sweep(now)
+        return None
 
     # -- failures -------------------------------------------------------------------------------
 
@@ -405,6 +416,10 @@ class MoveRunner:
             if pod is None or (not reported and now - move.since >= KEPT_SECONDS):
                 self._asked.pop(move.pod, None)
                 ledger.drop_move(move.pod)
+
+
+def _pause_ends(move: Move, subscribed: float) -> float:
+    return max(move.since + move.max_pause, subscribed + SETTLE_SECONDS)
 
 
 def _not_from_the_future(move: Move, now: float) -> Move:

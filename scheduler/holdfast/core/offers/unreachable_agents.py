@@ -7,6 +7,7 @@ an instance on offer under another id of its agent tell that the former one is n
 Nothing of this is stored.
 """
 
+import math
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
@@ -43,6 +44,7 @@ class UnreachableAgents:
         self.back: Map[str, str] = Map()
         self.left: Map[str, float] = Map()
         self._hostnames: dict[str, str] = {}
+        self._offered_at: dict[str, float] = {}
 
     def lost(self, agent_id: str, now: float) -> None:
         """Nothing is heard of the agent."""
@@ -62,11 +64,16 @@ class UnreachableAgents:
         """The agents make offers."""
         agents = {offer.agent_id: offer.hostname for offer in offers}
         self._hostnames.update(agents)
+        self._offered_at.update(dict.fromkeys(agents, now))
         for agent_id in agents if self.away else ():
             self._found(agent_id, now)
         for hostname in set(agents.values()) if self.left else ():
             if hostname in self.left:
                 self.left = self.left.delete(hostname)
+
+    def has_offered(self, agent_id: str, since: float) -> bool:
+        """Return whether the agent has made an offer since that time."""
+        return self._offered_at.get(agent_id, -math.inf) >= since
 
     def _found(self, agent_id: str, now: float) -> None:
         """The agent is back. Of tasks that it has never got Mesos tells only when asked."""
@@ -125,6 +132,7 @@ class UnreachableAgents:
     def failed(self, agent_id: str, now: float) -> None:
         """Mesos has lost the agent."""
         self.lost(agent_id, now)
+        self._offered_at.pop(agent_id, None)
         hostname = self._hostnames.pop(agent_id, None)
         if hostname is not None:
             self.left = self.left.set(hostname, now)

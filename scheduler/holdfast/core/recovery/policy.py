@@ -6,7 +6,7 @@ from dataclasses import replace
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.availability import away_since
 from holdfast.core.instances.copies import has_copy
-from holdfast.core.instances.replace import ORDERED, replace_pod
+from holdfast.core.instances.replace import ORDERED, before_last_move, replace_pod
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
@@ -159,7 +159,7 @@ class RecoveryPolicy:
             text = (
                 f"{due.pod} is being replaced and starts with an EMPTY volume. If the machine does"
                 f" come back, `holdfast volumes restore {held.volumes[0].id}` returns to the former"
-                " data"
+                f" data{before_last_move(self._ledger, due.pod)}"
             )
         self._out.log(f"{text}. {due.reason}")
 
