@@ -33,15 +33,18 @@ BATCH_BYTES = 256 << 20
 class Batch(NamedTuple):
     """The files for one run of rsync: a packed listing by path, all below one `root`.
 
-    Their `size` is without holes.
+    Their `size` is without holes. `new`: none of them exists yet, and none has holes.
     """
 
     root: bytes
     packed: bytes
     size: int
+    new: bool
 
     def growth(self) -> int:
         """Return about how many more bytes the files will take than they do now."""
+        if self.new:
+            return self.size
         taken = 0
         for path, _ in entries.unpack_listing(self.packed):
             try:
@@ -60,7 +63,7 @@ class Repair:
         self._inventory = inventory
         self._batches: list[Batch] = []
         self._wanted: Listing = {}
-        self._root, self._size = b"", 0
+        self._root, self._size, self._new = b"", 0, True
         self._links: list[tuple[bytes, bytes]] = []
         self._folders: list[tuple[bytes, bytes]] = []
 
@@ -101,9 +104,10 @@ class Repair:
             try:
                 found = os.lstat(path)
                 if stat.S_ISREG(found.st_mode):
-                    if found.st_size >= holes.BLOCK:
+                    shapes = found.st_size >= holes.BLOCK and not batch.new
+                    if shapes:
                         target_files.shape(path, found, entry[HOLES])
-                    target_files.settle(path, entry[ATTRIBUTES])
+                    target_files.settle(path, entry[ATTRIBUTES], None if shapes else found)
                     arrived.append(path)
             except FileNotFoundError:  # the instance deleted it before rsync got there
                 continue
@@ -141,12 +145,12 @@ class Repair:
         elif own is None:
             if entry[HOLES]:  # rsync then finds the zeros there, and neither sends nor writes them
                 target_files.resize(path, size)
-            self._want(path, entry)
+            self._want(path, entry, new=not entry[HOLES])
         elif self._needs_content(own, entry):
             target_files.open_up(path)
             if entry[HOLES] or size < entries.type_and_size(own)[1]:
                 target_files.resize(path, size)
-            self._want(path, entry)
+            self._want(path, entry, new=False)
         elif own[ATTRIBUTES] != entry[ATTRIBUTES]:
             target_files.settle(path, entry[ATTRIBUTES])
 
@@ -160,16 +164,18 @@ class Repair:
         other_holes = self._inventory.with_holes and own[HOLES] != entry[HOLES]
         return other_holes or own[CHECKSUM] != entry[CHECKSUM]
 
-    def _want(self, path: bytes, entry: Entry) -> None:
+    def _want(self, path: bytes, entry: Entry, new: bool) -> None:
         self._wanted[path] = entry
+        self._new &= new
         self._size += entries.data_size(entry)
         if len(self._wanted) >= BATCH_FILES or self._size >= BATCH_BYTES:
             self._close_batch()
 
     def _close_batch(self) -> None:
         if self._wanted:
-            self._batches.append(Batch(self._root, entries.pack_listing(self._wanted), self._size))
-            self._wanted, self._size = {}, 0
+            packed = entries.pack_listing(self._wanted)
+            self._batches.append(Batch(self._root, packed, self._size, self._new))
+            self._wanted, self._size, self._new = {}, 0, True
 
     def _root_of(self, folder: bytes) -> bytes:
         """Return the top folder above a folder. No link may lead out of it."""

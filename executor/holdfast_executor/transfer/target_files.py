@@ -78,9 +78,12 @@ def shape(path: bytes, found: os.stat_result, wanted: bytes) -> None:
         os.close(file)
 
 
-def settle(path: bytes, packed: bytes) -> None:
-    """Give a file the owner, extended attributes, mode and time of the source."""
-    wanted, found = entries.attributes_of(packed), os.lstat(path)
+def settle(path: bytes, packed: bytes, found: os.stat_result | None = None) -> None:
+    """Give a file the owner, extended attributes, mode and time of the source.
+
+    `found` is its present status, if the caller has that.
+    """
+    wanted, found = entries.attributes_of(packed), found or os.lstat(path)
     changed = (found.st_uid, found.st_gid) != (wanted.user, wanted.group)
     if changed:  # first, because it clears set-user-ID and capabilities
         os.chown(path, wanted.user, wanted.group, follow_symlinks=False)

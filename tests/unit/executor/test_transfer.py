@@ -351,7 +351,7 @@ def test_a_difference_that_stays_is_named(move):
     put(move.source / "file", b"good")
     damage = """
 settle = repair.target_files.settle
-def damaging(path, attributes):
+def damaging(path, attributes, found=None):
     if path.endswith(b"file"):
         with open(path, "wb") as file:
             file.write(b"evil")
