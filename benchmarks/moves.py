@@ -49,18 +49,20 @@ while True:
 
 
 class Case(NamedTuple):
-    """With `whole` the limit for the whole move applies: a short copy shows its fixed costs."""
+    """Only a copy that `fills_link` for long is a measure for a whole move. Otherwise the pause
+    alone, also by hand, takes more than the limit allows."""
 
     name: str
     files: int
     size: int
-    whole: bool = True
+    fills_link: bool = False
 
 
 class Times(NamedTuple):
     """The seconds of one round. `restart` is the pause of a stop and a start in place."""
 
     rsync: float
+    second_pass: float
     restart: float
     last_pass: float
     checksums: float
@@ -69,8 +71,8 @@ class Times(NamedTuple):
 
 
 CASES = (
-    Case("1 GB in 100 files", 100, 10_000_000, whole=False),
-    Case("4 GB in 400 files", 400, 10_000_000),
+    Case("1 GB in 100 files", 100, 10_000_000),
+    Case("4 GB in 400 files", 400, 10_000_000, fills_link=True),
     Case("100,000 files of 4 KiB", 100_000, 4096),
 )
 
@@ -89,16 +91,16 @@ class Bench:
         _run("sync", "-f", volume)
 
     def round(self) -> Times:
-        copy, last_pass, checksums = self._by_hand()
+        copy, second_pass, last_pass, checksums = self._by_hand()
         restart = self._paused_by("pod/db-0/restart")[1]
         source = self._place()[1]
         move, pause = self._paused_by("pod/db-0/move")
         self.ask("DELETE", f"volumes/{source.name}")
         self._wait(lambda: not source.exists(), "the source is destroyed")
-        return Times(copy, restart, last_pass, checksums, move, pause)
+        return Times(copy, second_pass, restart, last_pass, checksums, move, pause)
 
-    def _by_hand(self) -> tuple[float, float, float]:
-        """Return the seconds of the first copy, of a third pass, and of comparing all checksums."""
+    def _by_hand(self) -> tuple[float, float, float, float]:
+        """Return the seconds of three passes, and of comparing all checksums."""
         agent, volume = self._place()
         other = next(each for each in self._cluster.agents if each.ip != agent.ip)
         copy, config = self._folder / "copy", self._folder / "rsyncd.conf"
@@ -119,10 +121,10 @@ class Bench:
             listing = partial(subprocess.run, ["rsync", url], capture_output=True, check=False)
             self._wait(lambda: listing().returncode == 0, "rsync listens")
             _run("sync", "-f", copy)
-            first, _, last = timed(), timed(), timed()
+            first, second, last = timed(), timed(), timed()
             checksums = timed("--checksum", "--dry-run")
         shutil.rmtree(copy)
-        return first, last, checksums
+        return first, second, last, checksums
 
     def _paused_by(self, command: str) -> tuple[float, float]:
         """Return the seconds from the command until the server runs anew, and its pause."""
@@ -197,10 +199,14 @@ def measure(case: Case, rounds: int) -> list[Row]:
         bench.fill(case)
         times = Times(*map(median, zip(*(bench.round() for _ in range(rounds)), strict=True)))
     by_hand = times.restart + times.last_pass
+    whole_job = times.rsync + times.second_pass + by_hand + times.checksums
     return [
         Row(f"**{case.name}**: one copy by rsync", times.rsync, "s"),
         Row("the whole move", times.move, "s"),
-        Row("times as long", times.move / times.rsync, "", LONGER if case.whole else None),
+        Row("times as long", times.move / times.rsync, "", LONGER if case.fills_link else None),
+        Row("the same ratio for one copy and the pause by hand", 1 + by_hand / times.rsync, ""),
+        Row("the whole job by hand: three passes, checksums, stop and start", whole_job, "s"),
+        Row("the move, times as long as that", times.move / whole_job, "", LONGER),
         Row("stop, last pass and start by hand", by_hand, "s"),
         Row("the same with a comparison of checksums", by_hand + times.checksums, "s"),
         Row("the pause of the move, with its proof", times.pause, "s", PAUSE_SECONDS),
