@@ -100,3 +100,4 @@ nav:
       - The executor unpacks archives: decisions/0005-the-executor-unpacks-archives.md
       - A takeover does not update: decisions/0006-a-takeover-does-not-update.md
       - pymesos on our connection: decisions/0007-pymesos-on-our-connection.md
+      - The storage fences replicated volumes: decisions/0008-the-storage-fences-replicated-volumes.md
