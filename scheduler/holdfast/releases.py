@@ -13,6 +13,7 @@ RELEASES: Mapping[int, str] = {
     4: "0.4.0",
     5: "0.5.0",
     6: "0.10.0",
+    7: "0.11.0",
 }
 """The first release that wrote each format."""
 
@@ -58,6 +59,28 @@ DECLARED: Mapping[str, Feature] = {
         ),
     ),
     "moves": Feature(6, ("HooksSpec.move",)),
+    "replicated-volumes": Feature(
+        7,
+        (
+            "PodSpec.replicated_volumes",
+            "PodSpec.failover",
+            "FailoverPolicy.after",
+            "ReplicatedVolumeSpec.path",
+            "ReplicatedVolumeSpec.size_mb",
+            "ReplicatedVolumeSpec.storage",
+            "ReplicatedVolumeSpec.near_replica",
+            "ReplicatedVolumeSpec.grow",
+            "ReplicatedVolumeSpec.snapshots",
+            "ReplicatedVolumeSpec.clone",
+            "NearReplica.PREFER",
+            "NearReplica.REQUIRE",
+            "NearReplica.NO",
+            "SnapshotRule.schedule",
+            "SnapshotRule.keep",
+            "CloneSpec.service",
+            "CloneSpec.snapshot",
+        ),
+    ),
 }
 """Declare each new feature here."""
 

@@ -60,6 +60,9 @@ from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan
 from holdfast.core.recovery.policy import RecoveryPolicy
+from holdfast.core.replicated.failover import FailedAttaches
+from holdfast.core.replicated.near_copy import NearCopies
+from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.progress import Reports
@@ -121,16 +124,25 @@ class Core:
         )
         self._unreachable = UnreachableAgents(ledger, self._reconciler, self._out)
         self._unmounts = Unmounts(ledger)
+        self._storage = StorageRunner(ledger, self._out, new_id)
+        near = NearCopies(ledger)
+        self._attaches = FailedAttaches(ledger, self._out, near, new_id, self._storage.inspect_now)
         self._coordinator = PlanCoordinator(
-            ledger, self._headroom, self._gate, self._stopper, self._unreachable, self._readiness
+            ledger,
+            self._headroom,
+            self._gate,
+            self._stopper,
+            self._unreachable,
+            self._readiness,
+            self._storage,
         )
         self._recovery = RecoveryPolicy(ledger, self._out, self._gate, self._unreachable, new_id)
         self._inverse_offers = InverseOffers(ledger, self._out, self._gate)
         self._quotas = Quotas(self._out)
         self._evaluator = OfferEvaluator(
-            ledger, settings, new_id, self._inspections, self._headroom
+            ledger, settings, new_id, self._inspections, self._headroom, near
         )
-        self._move_offers = MoveOffers(ledger, self._out, settings, new_id, self._inspections)
+        self._move_offers = MoveOffers(ledger, self._out, settings, new_id, self._inspections, near)
         self._moves = MoveRunner(
             ledger,
             self._out,
@@ -161,6 +173,7 @@ class Core:
             self._tasks.kill,
             self._demand.sweep,
             self._growth,
+            near,
             self._errors,
         )
         self._schedule = BackupSchedule(
@@ -186,6 +199,8 @@ class Core:
             self._take_down(now)
         else:
             self._keep_up(now)
+        if not self._uninstall.done:
+            self._storage.step(now)
         effects = self._out.take()
         changes = self.ledger.take_writes()
         if self._uninstall.done:
@@ -250,6 +265,7 @@ class Core:
             move_waits=self._moves.waits,
             evacuations=dict(ledger.evacuations),
             home_region=self._home_region,
+            replicas=ledger.replicated.now,
         )
         if self._uninstall.begun:
             plan, blocked = self._uninstall.plan(now), self._uninstall.blocked(now)
@@ -427,6 +443,8 @@ class Core:
                 self._tasks.fetch_failed(event)
             case ev.DisruptionAnswered():
                 self._gate.checks.answered(event, now)
+            case ev.StorageAnswered():
+                self._storage.answered(event, now)
             case ev.ShortageChanged(shortage):
                 self._coordinator.set_shortage(shortage)
                 self._short_since = now
@@ -515,6 +533,8 @@ class Core:
             self._renewal.step(now)
             self._growth.step(now)
         give_way_to_restores(self.ledger, now)
+        if self._attaches.step(now):
+            self._demand.sweep(now)
         self._moves.step(self._subscribed_at, now)
         self._out.send(*self._schedule.step(self._connected, now))
         going = self._inverse_offers.going(now) | self._unreachable.silent

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from holdfast.core.errors import Outcome
+from holdfast.core.storage.requests import Request
 from holdfast.service.disruption_model import DisruptionCheck
 
 
@@ -126,6 +127,17 @@ class AskDisruption:
 
 
 @dataclass(frozen=True, slots=True)
+class AskStorage:
+    """Have the request carried out in the class `storage`, for that service. `StorageAnswered` is
+    the answer to `id`, and comes in any case."""
+
+    id: str
+    service: str
+    storage: str
+    request: Request
+
+
+@dataclass(frozen=True, slots=True)
 class AskQuotas:
     """Ask the master about the quotas of roles; `QuotasTold` is the answer, in any case."""
 
@@ -203,5 +215,5 @@ CALL_TYPES = (
     *(Kill, Reconcile, Teardown, UpdateFramework),
 )
 Ack = Acknowledge | AcknowledgeOperation
-Question = InspectAgent | AskDisruption | AskQuotas | ReadFetchError
+Question = InspectAgent | AskDisruption | AskStorage | AskQuotas | ReadFetchError
 Effect = Write | Wipe | Call | Ack | Question | RotateAuthority | Reply | Log | Journalled

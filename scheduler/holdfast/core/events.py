@@ -13,6 +13,8 @@ from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.roles.election import Answer
 from holdfast.core.shortage import Shortage
+from holdfast.core.storage.faults import Fault
+from holdfast.core.storage.state import ImageState, StorageState
 from holdfast.mesos.messages import (
     AgentFeatures,
     InverseOffer,
@@ -120,6 +122,18 @@ class DisruptionAnswered:
 
 
 @dataclass(frozen=True, slots=True)
+class StorageAnswered:
+    """The `state` of the storage for an inspection, and that of the image after a change. Without
+    one the request has failed, in whole or in part, and `text` says why."""
+
+    id: str
+    service: str
+    state: StorageState | ImageState | None
+    fault: Fault | None = None
+    text: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class RoleAnswered:
     """What an instance said when it was asked whether it leads that endpoint."""
 
@@ -216,6 +230,7 @@ class Verb(StrEnum):
     POD_REPLACE = "pod replace"
     POD_MOVE = "pod move"
     POD_MOVE_CANCEL = "pod move --cancel"
+    POD_FAILOVER = "pod failover"
     POD_RESTORE = "restore"
     BACKUP_VERIFY = "backup verify"
     BACKUP_DELETE = "backup delete"
@@ -229,6 +244,7 @@ class Verb(StrEnum):
     VOLUMES_RESTORE = "volumes restore"
     VOLUMES_GROW = "volumes grow"
     VOLUMES_SHRINK = "volumes shrink"
+    VOLUMES_SNAPSHOT = "volumes snapshot"
     ORPHANS_KILL = "orphans kill"
     UNINSTALL = "uninstall"
     SERVICE_ADD = "service add"
@@ -313,6 +329,14 @@ class MovePod(Command):
 
 class CancelMove(Command):
     verb = Verb.POD_MOVE_CANCEL
+
+
+@dataclass(frozen=True)
+class FailOverPod(Command):
+    """With `force` also an instance that Mesos takes for running."""
+
+    verb = Verb.POD_FAILOVER
+    force: bool = False
 
 
 @dataclass(frozen=True)
@@ -452,6 +476,12 @@ class ShrinkVolume(ResizeVolume):
 
 
 @dataclass(frozen=True)
+class SnapshotVolume(Command):
+    verb = Verb.VOLUMES_SNAPSHOT
+    name: str = ""
+
+
+@dataclass(frozen=True)
 class KillOrphan(Command):
     verb = Verb.ORPHANS_KILL
     agent: str | None
@@ -581,6 +611,7 @@ Event = (
     | CallFailed
     | AgentInspected
     | DisruptionAnswered
+    | StorageAnswered
     | RoleAnswered
     | QuotasTold
     | AgentsDeactivated

@@ -30,6 +30,7 @@ from holdfast.core.records.writers import (
     may_write,
     unfenced_volumes,
 )
+from holdfast.core.replicated import uninstall as replicated
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 from holdfast.service.model import Strategy
@@ -195,7 +196,7 @@ class Uninstall:
                 self._drop(left)
                 yield Log(f"released what {left.pod} had reserved on {left.reservation.hostname}")
         yield from self._forget_gone(now)
-        if self._ledger.retired or self._ledger.moves:
+        if self._ledger.retired or self._ledger.moves or replicated.remaining(self._ledger):
             return
         record = self._ledger.uninstalling
         assert record is not None
@@ -264,6 +265,7 @@ class Uninstall:
                     Retired(id_, pod, Cause(CauseCode.UNINSTALLED, "uninstalled"), now)
                 )
             ledger.drop_pod(pod.name)
+        replicated.destroy_all(ledger)
         for left in ledger.retired.values():
             held = left.reservation
             if left.id not in ledger.holdings:
@@ -285,6 +287,8 @@ class Uninstall:
     def force(self, command: ev.PlanCommand, now: float) -> str:
         """Force-complete the phase of a host: what it has is forgotten. Raises CommandRefused."""
         phase = command.phase or ""
+        if (command.target, phase, command.step) == (DEPLOY, replicated.PHASE, None):
+            return replicated.forget_all(self._ledger, now)
         hostname = phase.removeprefix(UNRESERVE)
         if command.target != DEPLOY or not phase.startswith(UNRESERVE) or command.step is not None:
             raise Conflict(
@@ -305,7 +309,10 @@ class Uninstall:
         retired = self._ledger.retired.values()
         hosts = {left.reservation.hostname for left in retired}
         hosts -= {r.reservation.hostname for r in retired if may_write(self._ledger, r.former)}
-        return [self._forget_host(host, now) for host in sorted(hosts)]
+        told = [self._forget_host(host, now) for host in sorted(hosts)]
+        if replicated.remaining(self._ledger):
+            told.append(replicated.forget_all(self._ledger, now))
+        return told
 
     def _forget(self, lost: Sequence[Retired], now: float) -> None:
         record = self._ledger.uninstalling
@@ -373,14 +380,16 @@ class Uninstall:
             for host, steps in sorted(by_host.items())
         )
         last = Phase(DEREGISTER, Strategy.SERIAL, (self._last_step(now),))
-        return Plan(DEPLOY, Strategy.PARALLEL, (kills, *hosts, last))
+        return Plan(
+            DEPLOY, Strategy.PARALLEL, (kills, *hosts, *replicated.phases(self._ledger), last)
+        )
 
     def blocked(self, now: float) -> list[str]:
         """Return why hosts keep the uninstall from ending until an operator acts."""
         unseen, began = self._unreachable(), now if self._began is None else self._began
         tasks = (task for pod in self._ledger.service.pods for task in pod.tasks)
         patience = BLOCKED_SECONDS + max((task.kill_grace_period for task in tasks), default=0)
-        return [
+        return replicated.blocked(self._ledger, now) + [
             self._waits_for(host, host in unseen, now)
             for host in sorted(
                 {left.reservation.hostname for left in self._ledger.retired.values()}
@@ -469,6 +478,9 @@ def _report(record: Uninstalling) -> str:
     """Return what of the service is still on machines, in words."""
     parts = []
     for lost in record.forgotten:
+        if lost.hostname.startswith(replicated.STORAGE):
+            parts.append(f"forgotten in {lost.hostname}: volume {lost.volumes[0]} of {lost.pod}")
+            continue
         volumes = f" with {', '.join(lost.volumes)}" if lost.volumes else ""
         parts.append(f"forgotten on {lost.hostname}: the reservation of {lost.pod}{volumes}")
     for item in record.left:

@@ -15,6 +15,7 @@ from holdfast.core.records.moves import Evacuation, Move, MoveWait
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Plan
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
+from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.runs import AllResults, RunLog
 from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.uninstall import Uninstalling
@@ -165,6 +166,7 @@ class View:
     move_waits: Mapping[str, MoveWait] = field(default_factory=dict)
     evacuations: Mapping[str, Evacuation] = field(default_factory=dict)
     home_region: str | None = None
+    replicas: Replicas = field(default_factory=Replicas)
 
     @property
     def backup_faults(self) -> dict[BackupOf, str]:

@@ -315,7 +315,13 @@ class Engine:
                     future = self._answers.pop(effect.id, None)
                     if future is not None:
                         future.set_result(effect)
-                case ef.InspectAgent() | ef.AskDisruption() | ef.AskQuotas() | ef.ReadFetchError():
+                case (
+                    ef.InspectAgent()
+                    | ef.AskDisruption()
+                    | ef.AskStorage()
+                    | ef.AskQuotas()
+                    | ef.ReadFetchError()
+                ):
                     self._ask(effect)
                 case _:
                     self._call(effect)

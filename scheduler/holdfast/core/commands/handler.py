@@ -28,8 +28,9 @@ from holdfast.core.disruption.gate import (
 )
 from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
 from holdfast.core.errors import CannotRestore, CommandRefused, Conflict, NotYet, Outcome
+from holdfast.core.instances.availability import away_since
 from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
-from holdfast.core.instances.replace import ORDERED, replace_pod, restart_pod
+from holdfast.core.instances.replace import ORDERED, known_pod, replace_pod, restart_pod
 from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, stop_emptying
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
@@ -38,8 +39,11 @@ from holdfast.core.plans.derive import RECOVERY, all_plans
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.recovery.policy import RecoveryPolicy
-from holdfast.core.recovery.proposal import CONTINUE_PLAN, REPLACE_POD, proposal
+from holdfast.core.recovery.proposal import CONTINUE_PLAN, FAIL_OVER, REPLACE_POD, proposal
 from holdfast.core.recovery.recover import chosen, recover
+from holdfast.core.replicated import orders as replicated
+from holdfast.core.replicated.failover import fail_over
+from holdfast.core.replicated.near_copy import NearCopies
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.destroy import destroy_volume, forget_retired
 from holdfast.core.volumes.grow import grow_volumes
@@ -56,6 +60,8 @@ NOT_STOPPED = "{name} was not stopped: {why}"
 DENIED = {
     **dict.fromkeys(CAN_START, "{name} was not stopped, because it could not start again: {why}"),
     Rule.ACTIVE: "{name} was not stopped, because it could not start again: {why}. To stop it all"
+    " the same, repeat the command with --force",
+    Rule.STORAGE: "{name} was left as it is, because it could not start again: {why}. To go on all"
     " the same, repeat the command with --force",
     Rule.BUDGET: "{why}. Nothing was changed. Wait until it is up, or repeat the command with"
     " --force",
@@ -102,6 +108,7 @@ class CommandHandler:
         kill: Callable[[str, str | None, float], bool],
         sweep: Callable[[float], None],
         growth: GrowthRules,
+        near: NearCopies,
         errors: tuple[str, ...],
     ) -> None:
         """`kill` has a task killed, `sweep` looks for what is left behind; both at a time."""
@@ -118,6 +125,7 @@ class CommandHandler:
         self._kill = kill
         self._sweep = sweep
         self._growth = growth
+        self._near = near
         self._errors = errors
         self._handlers = dict(self._table())
 
@@ -129,6 +137,10 @@ class CommandHandler:
             _on(ev.ReplacePod, self._disrupt),
             _on(ev.MovePod, lambda c, now: move_pod(ledger, c, self._new_id, now)),
             _on(ev.CancelMove, lambda c, now: cancel_move(ledger, c.target, now)),
+            _on(ev.FailOverPod, self._fail_over),
+            _on(
+                ev.SnapshotVolume, lambda c, now: replicated.snapshot(ledger, c.target, c.name, now)
+            ),
             _on(ev.RestorePod, self._restore_backup),
             _on(ev.Recover, self._recover),
             _on(ev.PausePod, self._pause),
@@ -214,12 +226,16 @@ class CommandHandler:
         return "; ".join(told)
 
     def _destroy_volume(self, command: ev.DestroyVolume, now: float) -> str:
+        if replicated.is_replicated(self._ledger, command.target):
+            return replicated.destroy(self._ledger, command.target, command.owner, now)
         quarantined = self._unexpected.quarantined
         text = destroy_volume(self._ledger, command.target, command.owner, quarantined, now)
         self._sweep(now)
         return text
 
     def _forget_volume(self, command: ev.ForgetVolume, now: float) -> str:
+        if replicated.is_replicated(self._ledger, command.target):
+            return replicated.forget(self._ledger, command.target, now)
         return forget_retired(self._ledger, command.target, self._unexpected.quarantined)
 
     def _kill_orphan(self, command: ev.KillOrphan, now: float) -> str:
@@ -265,6 +281,29 @@ class CommandHandler:
             text = replace_pod(self._ledger, name, self._new_id, now)
             self._sweep(now)
         self._gate.checks.done(name)
+        return text + self._waits_for_writers(name)
+
+    def _fail_over(self, command: ev.FailOverPod, now: float) -> str:
+        """Have an instance start on another agent, without a word of its own."""
+        name, pod = command.target, known_pod(self._ledger, command.target)
+        if not pod.replicated:
+            raise Conflict(
+                f"{name} has no replicated volume, so its data cannot follow it. Nothing was"
+                " changed. `holdfast recover` tells what can be done"
+            )
+        if pod.reservation is None or self._ledger.rank(name) is None:
+            raise Conflict(f"{name} has no agent to leave. `holdfast explain {name}` tells why")
+        serves = pod.has_live_tasks and away_since(pod, self._unreachable.away) is None
+        if serves and not command.force:
+            raise Conflict(
+                f"{name} runs on {pod.reservation.hostname}, as far as Mesos knows. Nothing was"
+                f" changed. `holdfast pod move {name}` stops it cleanly first. If that machine"
+                " hangs, repeat the command with --force: writes that it has not synced are lost"
+            )
+        self._pass_gate(Action.FAILOVER, name, now, skip=FORCE_SKIPS if command.force else ())
+        self._near.pass_over(pod.reservation.agent_id, f"{name} has just failed over from it", now)
+        text = fail_over(self._ledger, name, ORDERED.text, self._new_id, now)
+        self._sweep(now)
         return text + self._waits_for_writers(name)
 
     def _writers(self, name: str) -> list[Writer]:
@@ -383,6 +422,8 @@ class CommandHandler:
             self._pass_gate(Action.RECOVER, name, now, skip=(Rule.RECOVERY,) if resumes else ())
             refuse_unconfirmed(self._ledger, name, found, _stopped(command))
             refuse_unnamed(self._loss(name), command.empty, now)
+        for name in (action.target for action in actions if action.order == FAIL_OVER):
+            self._pass_gate(Action.FAILOVER, name, now, skip=(Rule.RECOVERY,) if resumes else ())
         told = [confirm_stopped(self._ledger, name, w) for name, w in writers.items() if w]
         # An instance that has left its agent already needs only the confirmation.
         rest = [a for a in actions if a.order != REPLACE_POD or self._has_reservation(a.target)]
@@ -403,6 +444,8 @@ class CommandHandler:
         return together all stop: neither budget nor checks apply, as when a backup was restored.
         """
         insists = command.force
+        if replicated.is_replicated(self._ledger, command.target):
+            return self._restore_replicated(command, now)
         returning = self._restores.find(command.target, alone=insists)
         action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
         pod = self._ledger.pods.get(returning[0].pod)
@@ -422,6 +465,16 @@ class CommandHandler:
         for left in returning:
             self._gate.checks.done(left.pod)
             text += self._waits_for_writers(left.pod)
+        self._sweep(now)
+        return text
+
+    def _restore_replicated(self, command: ev.RestoreVolume, now: float) -> str:
+        name = replicated.instance_of(self._ledger, command.target, now)
+        pod = self._ledger.pods.get(name)
+        runs = pod is not None and not all(task.dead for task in pod.tasks)
+        self._pass_gate(Action.RESTORE, name, now, FORCE_SKIPS if command.force or not runs else ())
+        text = replicated.restore(self._ledger, command.target, self._new_id, now)
+        self._gate.checks.done(name)
         self._sweep(now)
         return text
 

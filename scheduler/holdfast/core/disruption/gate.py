@@ -14,6 +14,7 @@ from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import Writer, possible_writers, unreachable_writers, what_to_do
+from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.reports import no_longer_ready
 from holdfast.service.instance_names import type_of
@@ -26,6 +27,7 @@ class Rule(Enum):
     REACHABLE = auto()  # no unreachable task may write to its external volumes
     RECOVERY = auto()  # its recovery is not paused, so it would start again
     SECRETS = auto()  # the secrets and certificates of its next launch can be had
+    STORAGE = auto()  # its replicated volumes can be attached again
     ACTIVE = auto()  # its agent is not deactivated, so it would start there again
     BUDGET = auto()  # max-unavailable, as of this moment; the reason names all that are down
     QUEUE = auto()  # max-unavailable, as plans last noted it; the reason has the limit to wait for
@@ -41,9 +43,9 @@ class Rule(Enum):
 CAN_START = (Rule.RECOVERY, Rule.SECRETS)
 AT_ONCE = (Rule.BUDGET, Rule.READY)
 IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
-CAN_RESTART = (*CAN_START, Rule.ACTIVE)
-PLANNED = (Rule.SECRETS, Rule.ACTIVE, *IN_TURN)
-FORCE_SKIPS = frozenset({Rule.ACTIVE, *AT_ONCE, Rule.CHECK})
+CAN_RESTART = (*CAN_START, Rule.STORAGE, Rule.ACTIVE)
+PLANNED = (Rule.SECRETS, Rule.STORAGE, Rule.ACTIVE, *IN_TURN)
+FORCE_SKIPS = frozenset({Rule.STORAGE, Rule.ACTIVE, *AT_ONCE, Rule.CHECK})
 
 
 class Row:
@@ -85,6 +87,8 @@ class Action(Enum):
     RESTORE = Row(Kind.REPLACE, *CAN_START, *AT_ONCE, Rule.CHECK, urgent=True)
     RESTORE_ALL = Row(Kind.REPLACE, *CAN_START)
     RECOVER = Row(Kind.REPLACE, *CAN_START)
+    # By a timer or a command. The instance is down, and loses nothing.
+    FAILOVER = Row(Kind.RESTART, *CAN_START, Rule.STORAGE)
 
 
 @dataclass(slots=True)
@@ -171,6 +175,10 @@ class Gate:
                 new = row.kind is Kind.REPLACE
                 spec = ledger.service.pod(pod.type) if new else ledger.spec_of(pod)
                 return self.shortage.of(spec, (task.name for task in (spec if new else pod).tasks))
+            case Rule.STORAGE if self._starts_again(pod) or request.action is Action.FAILOVER:
+                return why_unusable(ledger.replicated.now, pod)
+            case Rule.STORAGE:
+                return None
             case Rule.ACTIVE:
                 return deactivated(pod, self.deactivated)
             case Rule.BUDGET:

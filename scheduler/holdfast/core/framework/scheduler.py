@@ -289,7 +289,7 @@ class FrameworkScheduler:
                 if (asked := self._services.get(event.service)) is not None:
                     self._carry_out(asked, asked.role_answered(event, now))
                 return
-            case ev.DisruptionAnswered() | ev.RepositoriesChecked():
+            case ev.DisruptionAnswered() | ev.StorageAnswered() | ev.RepositoriesChecked():
                 if event.service in inboxes:
                     inboxes[event.service].append(event)
                 return

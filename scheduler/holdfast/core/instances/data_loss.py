@@ -32,14 +32,22 @@ class DataLoss:
     volumes: tuple[str, ...]
     away_since: float | None
     only_copy: str | None
+    replicated: bool = False
 
     @property
     def must_be_named(self) -> bool:
         """Whether the order must say that it means this instance's data."""
-        return self.away_since is not None and self.only_copy is not None
+        return self.replicated or (self.away_since is not None and self.only_copy is not None)
 
     def words(self, now: float) -> str:
         """All that an operator should know before he agrees."""
+        if self.replicated:
+            verb = "move" if self.away_since is None else "failover"
+            return (
+                f"{self.pod} starts with an EMPTY volume. Its data, {', '.join(self.volumes)},"
+                " stays in its storage. To start it elsewhere WITH that data, type `holdfast pod"
+                f" {verb} {self.pod}` instead."
+            )
         kept = f"Its data, {', '.join(self.volumes)}, stays on agent {self.hostname}"
         text = f"{self.pod} starts with an EMPTY volume. {kept}"
         if self.away_since is not None:
@@ -65,6 +73,9 @@ def loss_of(
     """
     pod = pods.get(name)
     held = pod.reservation if pod is not None else None
+    if pod is not None and pod.replicated and not _has_only_a_part(pod):
+        host, since = held.hostname if held else "", away_since(pod, away)
+        return DataLoss(name, host, pod.replicated, since, "its volume is replicated", True)
     if pod is None or held is None or not held.volumes:
         return None
     if (not held.confirmed and never_started(pod)) or _has_only_a_part(pod):
@@ -91,6 +102,8 @@ def put_off(ledger: Ledger, loss: DataLoss | None, now: float) -> str | None:
 
     None when it may be replaced now.
     """
+    if loss is not None and loss.replicated:
+        refuse_unnamed(loss, (), now)
     if loss is None or loss.away_since is None or not loss.must_be_named:
         return None
     at = loss.away_since + PATIENCE_SECONDS
@@ -115,9 +128,8 @@ def refuse_unnamed(loss: DataLoss | None, named: Collection[str], now: float) ->
     """Refuse to give up what may be the only copy, and is out of reach, unless it is named."""
     if loss is None or not loss.must_be_named or loss.pod in named:
         return
-    raise Conflict(
-        f"{loss.words(now)} Nothing was changed. Wait for the agent. {_at_once(loss.pod)}",
-    )
+    wait = "" if loss.replicated else " Wait for the agent."
+    raise Conflict(f"{loss.words(now)} Nothing was changed.{wait} {_at_once(loss.pod)}")
 
 
 def duration(seconds: float) -> str:

@@ -18,6 +18,9 @@ from holdfast.core.records.pods import (
     Task,
 )
 
+CREATE = "create"
+"""The hook a first instance owes."""
+
 REPLACE = "replace"
 """The hook an instance owes that takes over from one that has run."""
 
@@ -68,7 +71,7 @@ def replace_pod(
     no task of the old one is known to run. One that is being restored is restored elsewhere.
     """
     pod = known_pod(ledger, name)
-    if pod.reservation is None:
+    if pod.reservation is None and not pod.replicated:
         raise Conflict(f"{name} has no reservation yet; there is nothing to replace")
     if pod.replaced is not None and pod.replaced.home is not None:
         anywhere = replace(pod.replaced.home, preferred=False)
@@ -76,7 +79,8 @@ def replace_pod(
     if pod.source is not None and pod.source.snapshot:
         return begin_with(ledger, pod, pod.source, new_id, now)
     retired = Retired(new_id(), replace(pod, replace_at=None), reason, now)
-    ledger.put_retired(retired)
+    if pod.reservation is not None:
+        ledger.put_retired(retired)
     ledger.keep_sizes(pod)
     before = predecessor(pod)
     ledger.put_pod(
@@ -87,9 +91,10 @@ def replace_pod(
             deployed=pod.deployed,
             replaced=replace(before, source=None) if before else None,
             spared=spared_tasks(ledger.service, pod, {**pod.spared, **ledger.finished(pod)}),
-        )
+        ),
+        leaves=reason,
     )
-    if not retired.reservation.volumes:
+    if not pod.replicated and not retired.reservation.volumes:
         return f"{name} is being replaced"
     text = f"{name} is being replaced and starts with an EMPTY volume. {what_is_kept(retired)}"
     return text + before_last_move(ledger, name)
@@ -118,10 +123,10 @@ def predecessor(pod: Pod) -> Predecessor | None:
 
     While a hook is still owed nothing has run yet, and there is nothing to take over from.
     """
-    if pod.replaced is not None or pod.hook not in (None, REPLACE) or pod.reservation is None:
+    if pod.replaced is not None or pod.hook not in (None, REPLACE):
         return pod.replaced
-    known = origin_of(pod)
-    return Predecessor(known.ip, known.hostname)
+    known = origin_of(pod) if pod.reservation is not None else pod.moved
+    return Predecessor(known.ip, known.hostname) if known is not None else None
 
 
 def origin_of(pod: Pod) -> Origin:
@@ -148,10 +153,9 @@ def begin_with(
 
     The old volumes are kept, as those of an instance that is replaced.
     """
-    place = ("", "")
+    place, reason = ("", ""), reason or from_backup(source)
     if pod.reservation is not None:
         place = (pod.reservation.ip, pod.reservation.hostname)
-        reason = reason or from_backup(source)
         ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), reason, now))
         ledger.keep_sizes(pod)
     ledger.put_pod(
@@ -161,9 +165,11 @@ def begin_with(
             deployed=pod.deployed,
             replaced=Predecessor(*place, source, home_of(pod)),
             spared={**pod.spared, **ledger.finished(pod)},
-        )
+        ),
+        leaves=reason,
     )
-    return being_restored(ledger, pod.name, source)
+    text = being_restored(ledger, pod.name, source)
+    return f"{text}. {replicated_are_kept(pod)}" if pod.replicated else text
 
 
 def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
@@ -177,6 +183,8 @@ def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
 def what_is_kept(left: Retired) -> str:
     """Return where the data is that an instance has left, and how it gets that back; nothing
     without."""
+    if left.former.replicated and left.reason.code not in (CauseCode.MOVED, CauseCode.FAILED_OVER):
+        return replicated_are_kept(left.former)
     volumes = [volume.id for volume in left.reservation.volumes]
     if not volumes:
         return ""
@@ -193,6 +201,15 @@ def what_is_kept(left: Retired) -> str:
     return (
         f"The former data of {left.pod} is kept on agent {left.reservation.hostname} as"
         f" {', '.join(volumes)}. To return to it, type `holdfast volumes restore {volumes[0]}`"
+    )
+
+
+def replicated_are_kept(former: Pod) -> str:
+    """Return how an instance gets the replicated volumes back that it has left."""
+    return (
+        f"The former data of {former.name} is kept in its storage as"
+        f" {', '.join(former.replicated)}. To return to it, type `holdfast volumes restore"
+        f" {former.replicated[0]}`"
     )
 
 

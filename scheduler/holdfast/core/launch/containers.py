@@ -28,15 +28,18 @@ MESOS = "MESOS"
 """The containerizer that is meant, not Docker's (ContainerInfo.Type)."""
 
 
-def executor_container(service: str, pod: PodSpec, index: int, ports: Sequence[Port]) -> Json:
+def executor_container(
+    service: str, pod: PodSpec, index: int, ports: Sequence[Port], replicated: Sequence[Json] = ()
+) -> Json:
     """ContainerInfo of the executor; empty when the agent's own surroundings will do.
 
-    `ports` are those of all tasks of the instance.
+    `ports` are those of all tasks of the instance. The executor watches its `replicated` volumes,
+    so it has them also under an image.
     """
     info: Json = {
         "network_infos": [_network(network, ports) for network in pod.networks],
         # What is under an image is the tasks' to see: their paths need not exist on the agent.
-        "volumes": [] if pod.image else foreign_volumes(service, pod, index),
+        "volumes": [*([] if pod.image else foreign_volumes(service, pod, index)), *replicated],
         "linux_info": _linux_info(*pod.ipc, SeccompSpec() if pod.image else pod.seccomp),
         "rlimit_info": _rlimit_info(raised_limits(pod)),
     }

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
+from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.backup_facts import backup_facts
 from holdfast.core.launch.secrets import certified
@@ -14,15 +15,13 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Mount, Pod, Task
 from holdfast.core.records.step_status import RESTART, vital_tasks
 from holdfast.core.records.turns import mode_of
+from holdfast.core.replicated.attachments import mounts_for
 from holdfast.core.repository.work import Mode
 from holdfast.core.shortage import Signer
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import executor_id, task_id
-
-CREATE = "create"
-"""The hook a first instance owes."""
 
 
 class Launcher:
@@ -48,16 +47,18 @@ class Launcher:
         finished = ledger.finished(old)
         executor = old.executor
         if not wanted.join:
+            id_ = executor_id(service.name, name, self._new_id())
             executor = executor_info(
                 service,
                 spec,
                 placement.reservation,
                 wanted.index,
-                executor_id(service.name, name, self._new_id()),
+                id_,
                 ledger.framework.current or "",
                 placement.holding,
                 self._settings,
                 cached=not any(task.failures for task in old.tasks),
+                replicated=mounts_for(ledger, old, placement.reservation, id_),
             )
         tasks = self._tasks(wanted, old, now)
         pod = replace(

@@ -2,7 +2,7 @@
 
 import hashlib
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from holdfast.core.launch import secrets as confidential
@@ -38,6 +38,7 @@ from holdfast.service.sandbox_files import fetched_name
 from holdfast.service.task_env import USUAL_DOMAINS, Domains, discovered_name, task_environment
 from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
+from holdfast_executor.contract.replicated import replicated_mounts
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
 from holdfast_executor.contract.start_command import start_command
 from holdfast_executor.contract.volume_use import ENV_VANISHED
@@ -146,12 +147,14 @@ def executor_info(
     holding: ReservedResources,
     settings: LaunchSettings,
     cached: bool = True,
+    replicated: Sequence[Json] = (),
 ) -> Json:
     """Return the ExecutorInfo of a pod instance; tasks that join it later must repeat it exactly.
 
     `cached` lets the agent take the executor from its cache, where a damaged copy would stay.
+    `replicated` are the mounts of its replicated volumes.
     """
-    container = executor_container(service.name, spec, index, held.ports)
+    container = executor_container(service.name, spec, index, held.ports, replicated)
     # The volumes belong to the executor, so that Mesos itself keeps a second one off them.
     share = holding.share(settings.executor.cpus, settings.executor.memory_mb)
     info = bare_executor_info(
@@ -307,6 +310,8 @@ def _data(
 ) -> TaskLaunch:
     environment = _environment(launch, spec, ports, settings)
     container = task_container(launch.service.name, launch.spec, launch.pod.index, spec)
+    if container and (replicated := replicated_mounts(launch.pod.executor or {})):
+        container["volumes"] = [*container.get("volumes", ()), *replicated]
     if container and confidential.has_references(launch.pod.executor or {}):
         # What the agent mounts in the executor's container is not seen in those nested in it.
         volumes = confidential.reference_volumes(launch.spec)

@@ -21,6 +21,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import RECEIVER, SENDER, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
+from holdfast.core.replicated.near_copy import NearCopies
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
 
@@ -52,9 +53,10 @@ class MoveOffers:
         settings: LaunchSettings,
         new_id: Callable[[], str],
         inspections: Inspections,
+        near: NearCopies,
     ) -> None:
         self._ledger, self._out, self._new_id = ledger, out, new_id
-        self._inspections = inspections
+        self._inspections, self._near = inspections, near
         self._launches = launch.TransferLaunches(ledger, settings, new_id)
         self._wants: dict[str, _Want] = {}
         self._former: dict[str, _Want] = {}
@@ -145,6 +147,7 @@ class MoveOffers:
             found = (
                 closed(ledger, pool.hostname, pool.unavailability, now)
                 or self._inspections.refusal(spec, pool, now)
+                or self._near.refusal(spec, pool, now)
                 or place(owner, spec, pod.name, pool, peers, region, self._new_id, held.ports)
             )
             if isinstance(found, Refusal):
@@ -161,7 +164,10 @@ class MoveOffers:
 
         without = {pool.agent_id for pool in agents.by_key.values() if is_out(pool)}
         role = role_for(ledger.service, spec.pre_reserved_role)
-        found = agents.place(spec, role, peers, ask, without)
+        for farther in (*self._near.farther(spec, agents.by_key.values()), set[str]()):
+            found = agents.place(spec, role, peers, ask, without | farther)
+            if isinstance(found, Placement):
+                break
         if not isinstance(found, Placement):
             want.refusals.update(found or {})
             return None

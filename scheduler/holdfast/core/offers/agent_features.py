@@ -96,6 +96,11 @@ _EXTERNAL_VOLUMES = _isolators(
     *("filesystem/linux", "docker/volume"),
     further=" and dvdcli in its PATH",
 )
+_REPLICATED_VOLUMES = _isolators(
+    "replicated volumes",
+    *("filesystem/linux", "docker/volume"),
+    further=" after `holdfast storage install`",
+)
 _SECCOMP = _isolators("seccomp", "linux/seccomp")
 _IPC = _isolators("ipc-mode and shm-size", "filesystem/linux", "namespaces/ipc")
 
@@ -116,6 +121,8 @@ def _needs(pod: PodSpec) -> Iterator[Need]:
         yield _HOST_VOLUMES
     if pod.external_volumes:
         yield _EXTERNAL_VOLUMES
+    if pod.replicated_volumes:
+        yield _REPLICATED_VOLUMES
     if pod.seccomp != SeccompSpec():
         yield _SECCOMP
     if pod.ipc != (None, None) or any(task.has_own_ipc for task in pod.tasks):

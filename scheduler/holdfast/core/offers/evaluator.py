@@ -26,6 +26,8 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.move_doubt import why_held
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.writers import possible_writers
+from holdfast.core.replicated.near_copy import NearCopies
+from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.volumes.grow import wait_to_grow
 from holdfast.core.volumes.shrink import Shrinking
 from holdfast.mesos.messages import Offer
@@ -111,7 +113,9 @@ class OfferEvaluator:
         new_id: Callable[[], str],
         inspections: Inspections,
         headroom: Headroom,
+        near: NearCopies,
     ) -> None:
+        self._near = near
         self._ledger = ledger
         self._settings = settings
         self._new_id = new_id
@@ -371,7 +375,7 @@ class OfferEvaluator:
         if doubt := why_held(self._ledger, wanted.name):
             result.refuse(wanted.name, self._ledger.moves[wanted.name].source_host, doubt)
             return None, ""
-        if self._waits_for_writer(wanted, agents, result):
+        if self._waits_for_writer(wanted, agents, result) or self._lacks_storage(wanted):
             return None, ""
         pod = self._ledger.pods.get(wanted.name)
         if pod is not None and pod.reservation is not None:
@@ -401,6 +405,13 @@ class OfferEvaluator:
             result.decisions.append(f"{pod.name}: {why}")
             agents.left(pod.reservation)
         return self._place(owner, wanted, agents, home_region, result, now), ANEW
+
+    def _lacks_storage(self, wanted: Requirement) -> bool:
+        """Return whether a replicated volume has become unusable since this start was decided."""
+        if why_unusable(self._ledger.replicated.now, self._ledger.pods.get(wanted.name)) is None:
+            return False
+        self._ledger.look_again(wanted.name)
+        return True
 
     def _waits_for_writer(
         self, wanted: Requirement, agents: OfferedAgents, result: Evaluation
@@ -445,6 +456,7 @@ class OfferEvaluator:
             return (
                 closed(self._ledger, pool.hostname, pool.unavailability, now)
                 or self._inspections.refusal(spec, pool, now)
+                or self._near.refusal(spec, pool, now)
                 or place(owner, spec, name, pool, peers, home_region, self._new_id, ports)
             )
 
@@ -462,6 +474,10 @@ class OfferEvaluator:
                 elsewhere = agents.place(spec, role, peers, ask, spared)
                 if isinstance(elsewhere, Placement):
                     return elsewhere
+        for farther in self._near.farther(spec, agents.by_key.values()):
+            nearer = agents.place(spec, role, peers, ask, farther.union(refusing))
+            if isinstance(nearer, Placement):
+                return nearer
         found = agents.place(spec, role, peers, ask, None if alike else refusing)
         if found is None or isinstance(found, Placement):
             return found

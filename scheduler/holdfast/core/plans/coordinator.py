@@ -44,6 +44,7 @@ from holdfast.core.records.plan import Plan, Status, Step
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
 from holdfast.core.records.writers import possible_writers, what_to_do
+from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.cause import how_failed
 from holdfast.core.tasks.readiness import Readiness
@@ -77,7 +78,9 @@ class PlanCoordinator:
         stopper: TaskStopper,
         unreachable: UnreachableAgents,
         readiness: Readiness,
+        storage: StorageRunner,
     ) -> None:
+        self._storage = storage
         self._ledger = ledger
         self._headroom = headroom
         self._gate = gate
@@ -332,7 +335,7 @@ class PlanCoordinator:
                         return WorkResult(Reason(f"it is being stopped: {reason}"))
                     first = first or denied
                 case Start():
-                    result = self._start(job, name, pod, move)
+                    result = self._start(job, name, pod, move, now)
                     if (wanted := result.wanted) is None:
                         first = first or result.reason
                     elif pod and not move.join and self._headroom.grows(pod, wanted.spec):
@@ -343,7 +346,7 @@ class PlanCoordinator:
         first = first or self._stopper.held_up(name) or self._readiness.reason(pod)
         return WorkResult(first or paused_by(shares))
 
-    def _start(self, job: Job, name: str, pod: Pod | None, move: Start) -> WorkResult:
+    def _start(self, job: Job, name: str, pod: Pod | None, move: Start, now: float) -> WorkResult:
         """Return the tasks to launch when an offer fits, or only why they must not start yet."""
         if short := self._gate.shortage.of(job.work.spec, move.tasks):
             return WorkResult(Reason(short))
@@ -355,6 +358,8 @@ class PlanCoordinator:
         if reason := blocked_by(self._ledger, name, writers):
             self._for_writers.add(name)
             return WorkResult(reason)
+        if not move.join and (why := self._storage.supply(name, job.work.spec, now)):
+            return WorkResult(Reason(why))
         waits_for = self._unreachable.waits_for(name) or move.waits_for
         if away := deactivated(pod, self._gate.deactivated):
             waits_for += f"; {away}"
@@ -377,6 +382,8 @@ class PlanCoordinator:
             self._held.add(rank, pod.name, pod.type, denial.reason.most)
         elif denial.rule is Rule.WRITERS:
             self._for_writers.add(pod.name)
+        elif denial.rule is Rule.STORAGE:
+            self._storage.waiting.add(pod.name)
         elif denial.rule is Rule.READY:
             self._for_ready.add(pod.name)
             self._ready_by = (self._gate.doubtful(now), self.down.names, self.down.serviced)
@@ -391,7 +398,7 @@ class PlanCoordinator:
         for job in jobs:
             move = next_move(job.work, pod, former, now) if job.work.recovers else None
             if isinstance(move, Start) and not move.join:
-                return self._start(job, pod.name, pod, move).wanted
+                return self._start(job, pod.name, pod, move, now).wanted
         return None
 
     def _rest(self, rank: Rank, pod: Pod, now: float) -> WorkResult | None:

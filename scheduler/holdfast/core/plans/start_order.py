@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_of
@@ -58,7 +59,11 @@ class StartOrder:
     def _predecessor(self, name: str, called: str = "its former instance") -> Reason | None:
         """A task of an earlier incarnation that may not have stopped yet."""
         for id_ in self._ledger.index.alive_of(name):
-            held = self._ledger.retired[id_].reservation
+            left = self._ledger.retired[id_]
+            fails_over = left.reason.code is CauseCode.FAILED_OVER
+            if fails_over and not self._ledger.spec_of(left.former).external_volumes:
+                continue  # the next attach cuts it off
+            held = left.reservation
             former = f"{called} on {held.hostname}"
             if held.agent_id not in self._unreachable.silent:
                 return Reason(f"{former} is still being stopped")

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.pod_plans import LEAVE
-from holdfast.core.instances.replace import what_is_kept
+from holdfast.core.instances.replace import replicated_are_kept, what_is_kept
 from holdfast.core.instances.requirement import Reason
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.actions import Stop
@@ -127,12 +127,12 @@ class TaskStopper:
             self.stop(pod, stop)
             return False
         self._gate.checks.done(pod.name)
-        kept = ""
+        kept = replicated_are_kept(pod) if pod.replicated else ""
         if pod.reservation is not None:
             left = Retired(self._new_id(), pod, DECOMMISSIONED, now)
             self._ledger.put_retired(left)
             kept = what_is_kept(left)
-        self._ledger.drop_pod(pod.name)
+        self._ledger.drop_pod(pod.name, leaves=DECOMMISSIONED)
         orders = self._ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
         forced = frozenset(each for each in orders.forced if each[0] != pod.name)
         if forced != orders.forced:

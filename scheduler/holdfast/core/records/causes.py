@@ -56,6 +56,8 @@ class CauseCode(StrEnum):
     REBUILT = "rebuilt"
     MOVED = "moved"
     HALF_COPY = "half_copy"
+    FAILED_OVER = "failed_over"
+    """Also the message of the tasks that the instance has left behind."""
 
     # Trial.fault.
     TRIAL_FAILED = "trial_failed"

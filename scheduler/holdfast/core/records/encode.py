@@ -9,7 +9,14 @@ from typing import Any
 from urllib.parse import quote
 
 from holdfast.codec import Codec
-from holdfast.core.records.causes import NO_MESSAGE, OF_MOVES, Cause, cause_from_json, cause_to_json
+from holdfast.core.records.causes import (
+    NO_MESSAGE,
+    OF_MOVES,
+    Cause,
+    CauseCode,
+    cause_from_json,
+    cause_to_json,
+)
 from holdfast.core.records.failures import FAILURE
 from holdfast.core.records.pods import (
     Certified,
@@ -25,6 +32,7 @@ from holdfast.core.records.pods import (
     Task,
     Volume,
 )
+from holdfast.core.records.replicated import FEATURE
 from holdfast.mesos.messages import TaskState
 from holdfast.releases import REQUIRES
 from holdfast.service.model import ANY_ROLE
@@ -212,8 +220,17 @@ def pod_to_json(pod: Pod) -> dict[str, Any]:
         "restart": cause_to_json(pod.restart) if pod.restart else None,
         "replace_at": pod.replace_at,
         **({"moved": _ORIGIN.to_json(pod.moved)} if pod.moved else {}),
-        **(REQUIRES_MOVES if _knows_moves(pod) else {}),
+        **({"replicated": list(pod.replicated)} if pod.replicated else {}),
+        **_requires(pod),
     }
+
+
+def _requires(pod: Pod, reason: Cause = NO_MESSAGE) -> Json:
+    """Return the features that a reader of the instance, or of what it left for `reason`, needs."""
+    features = ["moves"] if reason.code in OF_MOVES or _knows_moves(pod) else []
+    if pod.replicated or any(t.message.code is CauseCode.FAILED_OVER for t in pod.tasks):
+        features.append(FEATURE)
+    return {REQUIRES: features} if features else {}
 
 
 def _knows_moves(pod: Pod) -> bool:
@@ -238,6 +255,7 @@ def pod_from_json(data: Json) -> Pod:
         restart=_optional_cause(data["restart"]),
         replace_at=data["replace_at"],
         moved=_ORIGIN.from_json(data["moved"]) if "moved" in data else None,
+        replicated=tuple(data.get("replicated", ())),
     )
 
 
@@ -248,11 +266,7 @@ def retired_to_json(retired: Retired) -> dict[str, Any]:
         "former": pod_to_json(retired.former),
         "reason": cause_to_json(retired.reason),
         "at": retired.at,
-        **(
-            REQUIRES_MOVES
-            if retired.reason.code in OF_MOVES or _knows_moves(retired.former)
-            else {}
-        ),
+        **_requires(retired.former, retired.reason),
     }
 
 

@@ -1,7 +1,8 @@
 """All records of one service in memory, and which of them changed and must be stored."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from immutables import Map
@@ -11,12 +12,15 @@ from holdfast.core.evidence.known import Evidence
 from holdfast.core.records import encode as records
 from holdfast.core.records import maintenance, moves
 from holdfast.core.records.backups import BackupOf, BackupRecord, backup_path, backup_to_json
+from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.index import Index, PeerAddresses
 from holdfast.core.records.journal import ENTRY, Journal, journal_path
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
+from holdfast.core.records.replicated import Left, ReplicatedRecords
 from holdfast.core.records.restores import Restores
 from holdfast.core.records.runs import (
     INSTANCE_RESULTS,
@@ -64,6 +68,8 @@ GIVEN_UP_PATH = "given-up"
 
 HISTORY_PATH = "recovery"
 """What was replaced by policy, and when there was a disaster."""
+
+LEFT = Cause(CauseCode.OTHER, "its instance has left it")
 
 
 def config_path(config_id: str) -> str:
@@ -142,6 +148,7 @@ class Ledger:
         self.elsewhere: dict[BackupOf, float] = {}
         """When the last good backups began that only a former `to` has. It is not stored either."""
         self.evidence = Evidence()
+        self.replicated = ReplicatedRecords(self._write, self.look_again)
         self.index = Index()
         self._kept: Map[str, Pod] = Map()
         self._followers: list[dict[str, None]] = []
@@ -172,12 +179,26 @@ class Ledger:
 
     # -- changes ------------------------------------------------------------------------------
 
-    def put_pod(self, pod: Pod) -> None:
+    def put_pod(self, pod: Pod, leaves: Cause = LEFT) -> None:
+        """`leaves` is the reason if it no longer has one of its replicated volumes."""
+        before = self.pods.get(pod.name)
+        if before is not None and before.replicated != pod.replicated:
+            self._retire_replicated(before, pod.replicated, leaves)
         name = self._set_pod(pod)
         self._write(records.pod_path(name), records.pod_to_json(pod))
 
-    def drop_pod(self, name: str) -> None:
+    def _retire_replicated(self, pod: Pod, kept: Collection[str], reason: Cause) -> None:
+        """The runner of the storage adds the time."""
+        done = {**pod.spared, **self.finished(pod)}
+        left = Left(reason, 0.0, done, pod.hook, pod.replicated, is_half_restored(pod))
+        for id_ in pod.replicated:
+            if id_ not in kept and id_ in self.replicated.volumes:
+                self.replicated.put(replace(self.replicated.volumes[id_], left=left))
+
+    def drop_pod(self, name: str, leaves: Cause = LEFT) -> None:
         pod = self.pods.pop(name)
+        if pod.replicated:
+            self._retire_replicated(pod, (), leaves)
         self.index.remove_pod(pod, for_good=True)
         self._addresses[pod.type].put(pod, None)
         self._kept = self._kept.delete(name)
@@ -419,6 +440,8 @@ class Ledger:
                 used.update({task.config_id, task.reached or task.config_id})
             used.update({pod.deployed} if pod.deployed else ())
             used.update(pod.spared.values())
+        for volume in self.replicated.volumes.values():
+            used.update((volume.left.done or {}).values() if volume.left else ())
         for config_id in set(self.configs) - used:
             del self.configs[config_id]
             self._write(config_path(config_id), None)

@@ -21,6 +21,7 @@ from holdfast.core.records.maintenance import CORDON, WINDOW
 from holdfast.core.records.moves import EVACUATION, EVACUATIONS, MOVES, move_from_json
 from holdfast.core.records.overrides import OVERRIDES
 from holdfast.core.records.replacements import HISTORY
+from holdfast.core.records.replicated import REPLICATED, VOLUME
 from holdfast.core.records.runs import INSTANCE_RESULTS, RESULTS, RUN_LOG, RUNS
 from holdfast.core.records.sizes import SIZES_PATH, sizes_from_json
 from holdfast.core.records.starts import STARTS, start_from_json
@@ -78,6 +79,7 @@ def _fill(ledger: Ledger, stored: Stored) -> None:
 
     ledger.load_pods(each("pods/", pod_from_json), each("retired/", retired_from_json))
     ledger.load_moves(each(MOVES, move_from_json))
+    ledger.replicated.load(each(REPLICATED, VOLUME.from_json))
     ledger.evacuations = read_folder(stored, EVACUATIONS, EVACUATION.from_json)
     ledger.given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
     ledger.intents = {i.volume_id: i for i in each("intents/", INTENT.from_json)}

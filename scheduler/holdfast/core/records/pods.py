@@ -4,7 +4,7 @@ One record per pod instance holds its reservation, its volumes and its tasks. Ea
 before the call that acts on it is sent.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Annotated, Any
@@ -16,6 +16,7 @@ from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.failures import LastFailure
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec, VolumeKind, VolumeSpec
+from holdfast_executor.contract.replicated import replicated_ids
 
 Json = Mapping[str, Any]
 
@@ -357,7 +358,7 @@ class Pod:
     from, until all that was deployed in it has reached its goal again; `restart` says why its tasks
     are to be restarted when their turn comes. It was ordered replaced at `replace_at`, if it is not
     back before (seconds since the epoch). `moved` is where its peers know it, until it serves at
-    its new address.
+    its new address. `replicated` are the ids of its replicated volumes, which no agent holds.
 
     `spared` are tasks without a record that count as done, each with the configuration they were
     done under: the plan `replace` leaves them out, or svc.yml did not have them for a while.
@@ -375,6 +376,7 @@ class Pod:
     restart: Cause | None = None
     replace_at: float | None = None
     moved: Origin | None = None
+    replicated: tuple[str, ...] = ()
 
     @property
     def name(self) -> str:
@@ -383,6 +385,11 @@ class Pod:
     @property
     def executor_id(self) -> str | None:
         return self.executor["executor_id"]["value"] if self.executor else None
+
+    @property
+    def mounted(self) -> Collection[str]:
+        """The ids of the replicated volumes that its last executor was launched with."""
+        return replicated_ids(self.executor or {}).values()
 
     @property
     def source(self) -> BackupSource | None:

@@ -15,12 +15,16 @@ from holdfast.service.model import PodSpec
 EMPTY = "starts it elsewhere with an EMPTY volume"
 STARTS_AGAIN = "it restarts there, where its data is, when that agent's offer arrives"
 
+OFFER_SECONDS = 60
+"""An instance whose agent is in reach does not fail over before it has waited so long."""
+
 
 class Choice(StrEnum):
     """What is to become of a failed pod instance."""
 
     WAIT = "wait in place"
     REPLACE = "replace"
+    FAILOVER = "fail over"
     ASK = "ask the operator"
 
 
@@ -28,7 +32,7 @@ class Choice(StrEnum):
 class RecoveryDecision:
     """The decision about a pod instance that failed at `since`, and why.
 
-    It is replaced at `deadline`, if it has not come back by then; seconds since the epoch.
+    It is replaced or failed over at `deadline`, unless it is back; seconds since the epoch.
     """
 
     pod: str
@@ -37,6 +41,8 @@ class RecoveryDecision:
     since: float
     deadline: float | None = None
     cause: FailureCause = FailureCause.DOWN
+    keeps_data: bool = False
+    """Whether its volumes are replicated, so that it has them on any agent."""
 
     def __str__(self) -> str:
         return f"{self.pod}: {self.choice}: {self.reason}"
@@ -50,7 +56,8 @@ class RecoveryInputs:
     a predecessor and have not yet. `paused` are instances whose recovery an operator holds up,
     `back` those whose agent has come back without what they hold, under the id given. `serving` is
     how many instances serve, by pod type. `writers` says of instances who may still write to their
-    external volumes, and what to do about it.
+    external volumes, and what to do about it. `replicated` has those with replicated volumes, and
+    since when their storage can be used; `lost_agents` are ids.
     """
 
     failures: Mapping[str, Failure]
@@ -62,6 +69,8 @@ class RecoveryInputs:
     back: Mapping[str, str] = field(default_factory=dict)
     serving: Mapping[str, int] = field(default_factory=dict)
     writers: Mapping[str, str] = field(default_factory=dict)
+    replicated: Mapping[str, float] = field(default_factory=dict)
+    lost_agents: Container[str] = ()
 
 
 def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
@@ -70,7 +79,7 @@ def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
     if decision.choice is Choice.ASK:
         return True
     waits = decision.choice is Choice.WAIT and decision.cause is not FailureCause.DOWN
-    return waits and spec.replacement is None
+    return waits and spec.replacement is None and spec.failover is None
 
 
 def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
@@ -79,13 +88,56 @@ def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDeci
     cause = situation.failures[name].cause
     if cause is FailureCause.DOWN and name in situation.writers:
         cause = FailureCause.BLOCKED
-    return replace(_verdict(name, spec, situation), cause=cause)
+    if name in situation.replicated and name not in situation.writers:
+        return _with_replicas(name, spec, situation)
+    decision = _verdict(name, spec, situation)
+    return replace(decision, cause=cause, keeps_data=name in situation.replicated)
+
+
+def _with_replicas(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
+    """Its data is not on its agent, so another one can take over and nothing is lost."""
+    failure, policy = situation.failures[name], spec.failover
+    cause, host, since = failure.cause, failure.host, failure.since
+    if cause is FailureCause.DOWN and failure.agent_id in situation.lost_agents:
+        cause = FailureCause.UNREACHABLE
+    state = _STATES[cause].format(host=host)
+    command = f"`holdfast pod failover {name}` starts it on another agent, with its data"
+
+    def decided(choice: Choice, why: str, deadline: float | None = None) -> RecoveryDecision:
+        return RecoveryDecision(name, choice, why, since, deadline, cause, keeps_data=True)
+
+    if cause is FailureCause.MARKED_GONE:
+        return decided(Choice.FAILOVER, state, since)
+    if name in situation.paused:
+        return decided(Choice.WAIT, f"{state}. Its recovery is paused")
+    if cause is FailureCause.DOWN and (policy is None or situation.disaster):
+        return decided(Choice.WAIT, f"{state}; it restarts there when that agent's offer arrives")
+    if policy is None:
+        return decided(Choice.WAIT, f"{state}. It waits for that agent. {command}")
+    if situation.disaster:
+        why = f"There is no automatic failover during a disaster: {situation.disaster}"
+        return decided(Choice.ASK, f"{state}. {why}. {command}")
+    after = policy.after
+    if cause is FailureCause.DOWN:  # it may only wait for its storage, or for the next offer
+        since, after = max(since, situation.replicated[name]), max(after, OFFER_SECONDS)
+    return decided(Choice.FAILOVER, f"{state}; it will have been down for {after} s", since + after)
+
+
+_STATES = {
+    FailureCause.MARKED_GONE: "agent {host} was marked gone in Mesos",
+    FailureCause.DRAINED: "Mesos drained its agent {host}",
+    FailureCause.SERVICED: "its agent {host} is in maintenance, as scheduled in Mesos",
+    FailureCause.UNREACHABLE: "agent {host} is unreachable",
+    FailureCause.DOWN: "it is not running on {host}",
+}
 
 
 def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
     failure = situation.failures[name]
     host, since = failure.host, failure.since
     command = replace_command(name, spec.disruption_check is not None)
+    if name in situation.replicated:  # no policy gives it empty volumes
+        return RecoveryDecision(name, Choice.ASK, situation.writers[name], since)
     if failure.cause is FailureCause.MARKED_GONE:
         why = f"agent {host} and its volumes were marked gone in Mesos"
         return RecoveryDecision(name, Choice.REPLACE, why, since, since)

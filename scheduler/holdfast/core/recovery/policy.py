@@ -1,4 +1,4 @@
-"""Replaces failed pod instances automatically when their decision is due."""
+"""Replaces failed pod instances, or fails them over, when their decision is due."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -25,6 +25,7 @@ from holdfast.core.recovery.decision import (
 )
 from holdfast.core.recovery.disaster import disaster
 from holdfast.core.recovery.failure import Failure, FailureCause, failure_of, serviced, stage
+from holdfast.core.replicated.failover import fail_over
 from holdfast.service.instance_names import type_of
 
 SETTLE_SECONDS = 60.0
@@ -32,6 +33,8 @@ SETTLE_SECONDS = 60.0
 on record may only wait for that."""
 
 BY_POLICY = Cause(CauseCode.POLICY_REPLACE, "replaced by policy")
+
+_ACTIONS = {Choice.REPLACE: Action.POLICY, Choice.FAILOVER: Action.FAILOVER}
 
 
 class RecoveryPolicy:
@@ -95,10 +98,10 @@ class RecoveryPolicy:
                 (
                     each
                     for each in self._verdicts.values()
-                    if each.choice is Choice.REPLACE
+                    if each.choice in _ACTIONS
                     and self._earliest(each, subscribed) <= now
                     and not any(unanswered(task.id) for task in self._ledger.pods[each.pod].tasks)
-                    and self._may_stop(Action.POLICY, each.pod, BY_POLICY, now)
+                    and self._may_stop(_ACTIONS[each.choice], each.pod, BY_POLICY, now)
                 ),
                 None,
             )
@@ -134,6 +137,8 @@ class RecoveryPolicy:
         deadline = due.deadline or 0.0
         if self._failures[due.pod].cause is FailureCause.MARKED_GONE:
             return deadline
+        if due.choice is Choice.FAILOVER and due.cause is not FailureCause.DOWN:
+            return deadline  # Mesos has answered for its tasks, and nothing is given up
         policy = self._ledger.service.pod(type_of(due.pod)).replacement
         settle = SETTLE_SECONDS if policy is None else min(SETTLE_SECONDS, policy.timeout)
         return max(deadline, subscribed + settle)
@@ -147,6 +152,10 @@ class RecoveryPolicy:
 
     def _replace(self, due: RecoveryDecision, now: float) -> None:
         self._gate.checks.done(due.pod)
+        if due.choice is Choice.FAILOVER:
+            text = fail_over(self._ledger, due.pod, due.reason, self._new_id, now)
+            self._out.log(f"{text}: {due.reason}")
+            return
         marked = self._failures[due.pod].cause is FailureCause.MARKED_GONE
         held = self._ledger.pods[due.pod].reservation
         reason = replace(BY_POLICY, text=f"{BY_POLICY}: {due.reason}")
@@ -171,13 +180,15 @@ class RecoveryPolicy:
             self._note(name)
         orders = self._ledger.orders.get(RECOVERY, PlanOverrides(RECOVERY))
         windows = stage(self._ledger.windows.values(), now)
-        basis = orders, self._ledger.history, self._unreachable.back, windows
+        replicated = self._replicated()
+        lost = set(self._unreachable.away) - self._unreachable.silent if replicated else set()
+        basis = orders, self._ledger.history, self._unreachable.back, windows, replicated, lost
         if not changed and basis == self._basis:
             return
         failures = serviced(self._failures, self._ledger.windows, now)
         if failures or self.disaster:
             self._note_disaster(failures, now)
-        self._basis = orders, self._ledger.history, self._unreachable.back, windows
+        self._basis = (orders, self._ledger.history, *basis[2:])
         writers = {
             name: what_to_do(self._ledger, name, found)
             for name, found in waiting_instances(self._ledger)
@@ -194,6 +205,8 @@ class RecoveryPolicy:
             self._unreachable.back,
             {pod_type: self._serving(pod_type) for pod_type in map(type_of, failures)},
             writers,
+            replicated,
+            lost,
         )
         before = self._verdicts
         self._verdicts = {
@@ -210,6 +223,13 @@ class RecoveryPolicy:
                 text = f"{each} (in {left:.0f} s)" if each.deadline else str(each)
                 spec = self._ledger.service.pod(type_of(name))
                 self._out.log(text, warning=needs_operator(each, spec))
+
+    def _replicated(self) -> dict[str, float]:
+        """Return the failed instances with replicated volumes, and since when those answer."""
+        known = self._ledger.replicated.now
+        since = max((seen.since for seen in known.storages.values()), default=0.0)
+        pods = (self._ledger.pods[name] for name in self._failures)
+        return {pod.name: since for pod in pods if pod.replicated or pod.mounted}
 
     def _cannot_start(self, name: str, why: str, now: float) -> RecoveryDecision:
         """Return the decision about an instance that has not failed, but waits for a writer."""

@@ -10,6 +10,7 @@ from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.volumes.proposed import ProposedGrowth
 
 REPLACE_POD = "pod replace"
+FAIL_OVER = "pod failover"
 CONTINUE_PLAN = "plan continue"
 GROW_VOLUME = "volumes grow"
 
@@ -35,9 +36,9 @@ def proposal(
 ) -> tuple[ProposedCommand, ...]:
     """Return the orders that mend what is broken; `orders` are those on the recovery plan.
 
-    An unreachable instance is replaced. One that is down on a reachable agent is retried there by
-    itself: no order takes away why it fails, unless its volume is full. Agents marked gone need no
-    word.
+    An unreachable instance is replaced, or failed over if its volumes are replicated. One that is
+    down on a reachable agent is retried there by itself: no order takes away why it fails, unless
+    its volume is full. Agents marked gone need no word.
     """
     actions = []
     if orders is not None and (orders.interrupted or orders.phases):
@@ -45,7 +46,9 @@ def proposal(
             ProposedCommand(CONTINUE_PLAN, RECOVERY, "it is paused, in part or as a whole")
         )
     for verdict in verdicts:
-        if verdict.cause is FailureCause.UNREACHABLE:
+        if verdict.keeps_data and verdict.cause in (FailureCause.UNREACHABLE, FailureCause.DRAINED):
+            actions.append(ProposedCommand(FAIL_OVER, verdict.pod, verdict.reason))
+        elif verdict.cause is FailureCause.UNREACHABLE:
             actions.append(ProposedCommand(REPLACE_POD, verdict.pod, verdict.reason))
     actions += [ProposedCommand(GROW_VOLUME, each.pod, each.why, each) for each in growth]
     return tuple(actions)

@@ -8,7 +8,8 @@ from holdfast.core.instances.replace import replace_pod
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
-from holdfast.core.recovery.proposal import CONTINUE_PLAN, ProposedCommand
+from holdfast.core.recovery.proposal import CONTINUE_PLAN, FAIL_OVER, ProposedCommand
+from holdfast.core.replicated.failover import fail_over
 from holdfast.core.volumes.grow import grow_volumes
 
 
@@ -41,6 +42,8 @@ def recover(
             orders = ledger.orders.get(RECOVERY, PlanOverrides(RECOVERY))
             ledger.put_orders(replace(orders, interrupted=False, phases=frozenset()))
             texts.append(f"{RECOVERY} was resumed")
+        elif action.order == FAIL_OVER:
+            texts.append(fail_over(ledger, action.target, "ordered by an operator", new_id, now))
         elif action.growth is not None:
             growth = action.growth
             texts.append(grow_volumes(ledger, growth.pod, growth.path, growth.size_mb, now))

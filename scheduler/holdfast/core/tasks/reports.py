@@ -30,11 +30,15 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
     known = ledger.evidence.volumes
     for id_ in {*report.volumes, *report.states}:
         owner = ledger.index.volumes.get(id_)
+        use, state = report.volumes.get(id_), report.states.get(id_)
+        if (replicated := ledger.replicated.volumes.get(id_)) and replicated.left is None:
+            size_mb = replicated.size_mb
+            known = known.set(id_, measured_after(known.get(id_), size_mb, use, state, now))
+            ledger.used = ledger.used if use is None else ledger.used.set(id_, use)
         if owner is None:
             continue
         held = ledger.pods[owner].reservation
         volume = next(each for each in (held.volumes if held else ()) if each.id == id_)
-        use, state = report.volumes.get(id_), report.states.get(id_)
         if state is not None:
             volume = note_state(ledger, owner, volume, state, now)
         known = known.set(id_, measured_after(known.get(id_), volume.size_mb, use, state, now))

@@ -7,6 +7,7 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.replicated import orders as replicated
 from holdfast.core.volumes.named import find_volumes, held_by
 from holdfast.mesos.scalars import scalar_text
 
@@ -17,6 +18,8 @@ def grow_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: floa
     `target` is the id of a volume, a pod instance, or a pod type for all of its instances. The size
     holds for those that are replaced or added later, too.
     """
+    if volumes := replicated.resized(ledger, target, path):
+        return replicated.grow(ledger, target, volumes, size_mb, now)
     owner, path = find_volumes(ledger, target, path)
     held = held_by(ledger, owner, path)
     small = [name for name, volume in held.items() if volume.size_mb < size_mb]

@@ -8,6 +8,7 @@ from holdfast.core.outbox import Outbox
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.volumes.grow import have_grown
@@ -33,7 +34,7 @@ class GrowthRules:
         self._rules = {
             (spec.type, volume.path): volume.grow
             for spec in ledger.service.pods
-            for volume in spec.volumes
+            for volume in (*spec.volumes, *spec.replicated_volumes)
             if volume.grow is not None
         }
         self._next = 0.0
@@ -53,7 +54,8 @@ class GrowthRules:
             pod = self._ledger.pods[growth.pod]
             size = OrderedSize(growth.size_mb, now)
             self._ledger.put_sizes({size_key(growth.pod, growth.path): size})
-            have_grown(self._ledger, pod, growth.path, growth.size_mb)
+            if not pod.replicated:  # such a volume grows while it is in use
+                have_grown(self._ledger, pod, growth.path, growth.size_mb)
             self._out.log(f"{growth.why}. It grows to {growth.size_mb} MB, by the rule in svc.yml")
         for growth in proposed:
             if growth not in self.proposed:
@@ -63,9 +65,9 @@ class GrowthRules:
     def _due(self, now: float) -> Iterator[tuple[GrowthRule, ProposedGrowth]]:
         for name in self._ledger.instance_names():
             pod = self._ledger.pods.get(name)
-            for volume in pod.reservation.volumes if pod and pod.reservation else ():
+            for volume in self._growable(pod) if pod else ():
                 rule = self._rules.get((type_of(name), volume.path))
-                if pod is None or rule is None or pod.restart or volume.kind is VolumeKind.MOUNT:
+                if pod is None or rule is None or pod.restart:
                     continue
                 use = self._ledger.used.get(volume.id)
                 used = use.used if use else _told_full(pod, volume)
@@ -74,7 +76,14 @@ class GrowthRules:
                     why = f"volume {volume.path} of {name} uses {used:.0f} of {volume.size_mb:g} MB"
                     yield rule, ProposedGrowth(name, volume.path, size, why)
 
-    def _may_grow(self, pod: Pod, volume: Volume, rule: GrowthRule, now: float) -> bool:
+    def _growable(self, pod: Pod) -> Iterator[Volume | ReplicatedVolume]:
+        local = pod.reservation.volumes if pod.reservation else ()
+        yield from (volume for volume in local if volume.kind is not VolumeKind.MOUNT)
+        yield from filter(None, map(self._ledger.replicated.volumes.get, pod.replicated))
+
+    def _may_grow(
+        self, pod: Pod, volume: Volume | ReplicatedVolume, rule: GrowthRule, now: float
+    ) -> bool:
         """Return whether the last order is long enough ago. One that is down does not wait for
         that: more room may be all that it lacks.
         """
@@ -94,7 +103,7 @@ def next_size(rule: GrowthRule, size_mb: float, used_mb: float) -> int | None:
     return int(size) if size > size_mb else None
 
 
-def _told_full(pod: Pod, volume: Volume) -> float:
+def _told_full(pod: Pod, volume: Volume | ReplicatedVolume) -> float:
     """Return the use of a volume that was not measured: all of it if its server failed for that."""
     cause = instance_cause(pod)
     full = (

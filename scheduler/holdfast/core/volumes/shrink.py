@@ -10,6 +10,7 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.replicated import orders as replicated
 from holdfast.core.volumes.grow import stop_growing, take_back
 from holdfast.core.volumes.named import find_volumes, held_by, specs_of
 from holdfast.mesos import operations
@@ -26,6 +27,8 @@ def shrink_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: fl
     """Have the volume at `path` shrink to that size, and return the answer; `target` is as in
     `grow_volumes`.
     """
+    if replicated.resized(ledger, target, path):
+        raise Conflict(f"a replicated volume cannot shrink. Nothing was changed of {target}")
     owner, path = find_volumes(ledger, target, path)
     held = held_by(ledger, owner, path)
     large = {name: volume for name, volume in held.items() if volume.size_mb > size_mb}

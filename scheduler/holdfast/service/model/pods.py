@@ -8,6 +8,7 @@ from typing import Final
 
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import ReplacementPolicy
+from holdfast.service.model.replicated import FailoverPolicy, ReplicatedVolumeSpec
 from holdfast.service.model.resources import (
     ResourceSetSpec,
     VolumeKind,
@@ -201,7 +202,8 @@ class PodSpec:
     one may start with an empty volume while that many others serve. Without `replacement` failed
     instances wait for an operator. `disruption_check` is asked before the scheduler stops an
     instance on purpose. Clients are not led to it any more `shutdown_delay` seconds before it is
-    stopped. `read_by` is set if the pod is as an earlier release read it.
+    stopped. `read_by` is set if the pod is as an earlier release read it. A pod has either
+    `volumes` or `replicated_volumes`; `failover` is only for the latter.
     """
 
     type: str
@@ -232,6 +234,8 @@ class PodSpec:
     min_ready_secs: int = MIN_READY_SECS
     shutdown_delay: int = 0
     read_by: ReadBy | None = None
+    replicated_volumes: tuple[ReplicatedVolumeSpec, ...] = ()
+    failover: FailoverPolicy | None = None
 
     @property
     def uses_host_ports(self) -> bool:
@@ -270,7 +274,8 @@ class PodSpec:
     @property
     def keeps_data(self) -> bool:
         """Return True if data of the tasks can remain after they stop."""
-        return bool(self.volumes or self.external_volumes or self.host_volumes)
+        others = self.replicated_volumes or self.external_volumes or self.host_volumes
+        return bool(self.volumes or others)
 
     @cached_property
     def reserved_sets(self) -> tuple[ResourceSetSpec, ...]:

@@ -1,0 +1,39 @@
+"""How replicated volumes appear in an ExecutorInfo: as Docker volumes of Holdfast's own driver."""
+
+from __future__ import annotations
+
+from typing import Any, Mapping
+
+DRIVER = "holdfast-rbd"
+
+FENCED = "the storage no longer takes writes to volume"
+"""What the message of a task begins with that its executor has ended for that; the path follows."""
+
+
+def mount_name(volume_id: str, epoch: int) -> str:
+    """Each launch has a name of its own, so that Mesos never gives it the mount of a former one."""
+    return f"{volume_id}.{epoch}"
+
+
+def parse_mount_name(name: str) -> tuple[str, int]:
+    """Return the id of the volume and the epoch. Raises ValueError."""
+    volume_id, _, epoch = name.rpartition(".")
+    if not volume_id or not all(each.isalnum() or each == "-" for each in volume_id):
+        raise ValueError(f"{name!r} is not the name of a replicated volume")
+    return volume_id, int(epoch)
+
+
+def replicated_mounts(executor: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Return the replicated volumes of an ExecutorInfo, as mesos.v1.Volume."""
+    volumes = executor.get("container", {}).get("volumes", ())
+    return [
+        v for v in volumes if v.get("source", {}).get("docker_volume", {}).get("driver") == DRIVER
+    ]
+
+
+def replicated_ids(executor: Mapping[str, Any]) -> dict[str, str]:
+    """Return their ids by their paths in the sandbox."""
+    return {
+        each["container_path"]: parse_mount_name(each["source"]["docker_volume"]["name"])[0]
+        for each in replicated_mounts(executor)
+    }

@@ -1,0 +1,189 @@
+"""The records of replicated volumes, and what was last seen of their storage."""
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from immutables import Map
+
+from holdfast.codec import Codec
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.storage.faults import Fault
+from holdfast.core.storage.requests import Source
+from holdfast.core.storage.state import ImageState, PoolState
+from holdfast.releases import REQUIRES
+
+REPLICATED = "replicated/"
+FEATURE = "replicated-volumes"
+
+FOUND = Cause(CauseCode.REBUILT, "the storage knows of a later use than the records")
+
+
+@dataclass(frozen=True, slots=True)
+class Left:
+    """Why and when a volume lost its instance, and what that needs in order to return to it.
+
+    `done` are the tasks whose work is on it, with their configurations; None if that is not known.
+    `hook` was still owed. `together` are all volumes that the instance had. A `partial` one was
+    being filled from a backup.
+    """
+
+    reason: Cause
+    at: float
+    done: Mapping[str, str] | None = None
+    hook: str | None = None
+    together: tuple[str, ...] = ()
+    partial: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class ReplicatedVolume:
+    """A volume of the instance `pod` in the class `storage`, ordered `at` that time.
+
+    It is in use until it is `left`. `epoch` is that of its last launch. Once it is `created`, a
+    missing image is an error; once it is `used`, it is never formatted. `size_mb` is the size that
+    it has, or gets at its creation. It begins with the data of `source`, if any.
+
+    `destroy` is the operator's order. A `foreign` one is of another installation, and is ignored.
+    `take` and `drop` are the snapshots that are still to be taken and removed, and `scheduled` is
+    when the schedule last ordered one.
+    """
+
+    id: str
+    pod: str
+    path: str
+    storage: str
+    size_mb: int
+    at: float
+    epoch: int = 0
+    source: Source | None = None
+    created: bool = False
+    used: bool = False
+    left: Left | None = None
+    destroy: bool = False
+    foreign: bool = False
+    take: tuple[str, ...] = ()
+    drop: tuple[str, ...] = ()
+    scheduled: float = 0.0
+
+    @property
+    def is_found(self) -> bool:
+        """Whether it was used later than the records knew, and has not been judged yet."""
+        return self.left is not None and self.left.reason.code is FOUND.code
+
+
+@dataclass(frozen=True, slots=True)
+class Trouble:
+    """A request has failed `since` then, the last time in this way."""
+
+    fault: Fault
+    text: str
+    since: float
+
+
+@dataclass(frozen=True, slots=True)
+class StorageSeen:
+    """What this scheduler knows of one class. It is not stored.
+
+    `pool` is as of `at`. `images` are by volume id; None until the pool has answered once.
+    `trouble` is why it cannot be used now, and without that it can be `since` then.
+    """
+
+    pool: PoolState | None = None
+    images: Map[str, ImageState] | None = None
+    at: float = 0.0
+    trouble: Trouble | None = None
+    since: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class Replicas:
+    """All that is known of a service's replicated volumes at one moment.
+
+    `volumes` and their `troubles` are by id, `storages` by class.
+    """
+
+    volumes: Map[str, ReplicatedVolume] = field(default_factory=Map)
+    storages: Map[str, StorageSeen] = field(default_factory=Map)
+    troubles: Map[str, Trouble] = field(default_factory=Map)
+
+    def image_of(self, volume: ReplicatedVolume) -> ImageState | None:
+        """Return None if that is not known."""
+        images = self.storages.get(volume.storage, StorageSeen()).images
+        return images.get(volume.id) if images is not None else None
+
+    def why_away(self, storage: str) -> str:
+        """Return why nothing can be attached in that class now; "" if it can."""
+        seen = self.storages.get(storage, StorageSeen())
+        if seen.trouble is not None:
+            return f"storage {storage} cannot be used: {seen.trouble.text}"
+        return "" if seen.images is not None else f"storage {storage} has not answered yet"
+
+    def foreign(self) -> dict[str, tuple[str, ImageState]]:
+        """Return by id the class and the image of what has the service's name, and no record."""
+        return {
+            id_: (storage, image)
+            for storage, seen in self.storages.items()
+            for id_, image in (seen.images or {}).items()
+            if id_ not in self.volumes and image.claim is not None and not image.claim.removed
+        }
+
+
+class ReplicatedRecords:
+    """The part of the ledger for replicated volumes. `now` is what it has, and never changes."""
+
+    def __init__(
+        self, write: Callable[[str, dict[str, Any] | None], None], changed: Callable[[str], None]
+    ) -> None:
+        """`changed` is told the instances whose volumes change."""
+        self._write, self._changed = write, changed
+        self.now = Replicas()
+        self._of_pod: dict[str, dict[str, None]] = {}
+
+    @property
+    def volumes(self) -> Mapping[str, ReplicatedVolume]:
+        return self.now.volumes
+
+    def load(self, stored: Iterable[ReplicatedVolume]) -> None:
+        for volume in stored:
+            self.now = replace(self.now, volumes=self.now.volumes.set(volume.id, volume))
+            self._of_pod.setdefault(volume.pod, {})[volume.id] = None
+
+    def put(self, volume: ReplicatedVolume) -> None:
+        if volume != self.volumes.get(volume.id):
+            self.load([volume])
+            self._write(REPLICATED + volume.id, volume_to_json(volume))
+            self._changed(volume.pod)
+
+    def drop(self, id_: str) -> None:
+        pod = self.volumes[id_].pod
+        self.now = replace(self.now, volumes=self.now.volumes.delete(id_))
+        self.note_trouble(id_, None)
+        del self._of_pod[pod][id_]
+        self._write(REPLICATED + id_, None)
+        self._changed(pod)
+
+    def of_pod(self, name: str) -> list[ReplicatedVolume]:
+        """Return the volumes that the instance uses, and those that it has left."""
+        return [self.volumes[id_] for id_ in self._of_pod.get(name, ())]
+
+    def next_epoch(self, name: str) -> int:
+        """Epochs count across the volumes of an instance, so they tell which was used last."""
+        return 1 + max((each.epoch for each in self.of_pod(name) if not each.foreign), default=0)
+
+    def note_storage(self, storage: str, seen: StorageSeen) -> None:
+        self.now = replace(self.now, storages=self.now.storages.set(storage, seen))
+
+    def note_trouble(self, id_: str, trouble: Trouble | None) -> None:
+        if trouble is not None:
+            self.now = replace(self.now, troubles=self.now.troubles.set(id_, trouble))
+        elif id_ in self.now.troubles:
+            self.now = replace(self.now, troubles=self.now.troubles.delete(id_))
+
+
+VOLUME = Codec(ReplicatedVolume)
+
+
+def volume_to_json(volume: ReplicatedVolume) -> dict[str, Any]:
+    """Return the record, which `VOLUME` reads."""
+    return {**VOLUME.to_json(volume), REQUIRES: [FEATURE]}

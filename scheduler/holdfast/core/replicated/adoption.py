@@ -1,0 +1,68 @@
+"""Corrects the records by the claims, which know more if the records are old or were lost."""
+
+from dataclasses import replace
+
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.replicated import FOUND, Left, ReplicatedVolume
+from holdfast.core.storage.state import ImageState
+from holdfast_executor.contract.replicated import replicated_ids
+
+NEVER_COMPLETE = Cause(CauseCode.NEVER_STARTED, "its creation was not finished")
+
+
+def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: float) -> str:
+    """Bring the record of a volume up to date. Return what an operator should know of that."""
+    claim, known = image.claim, ledger.replicated.volumes.get(id_)
+    if claim is None or (known is not None and known.foreign):
+        return ""
+    told = ""
+    if known is None:
+        ours = (ledger.framework.current, *ledger.framework.former)
+        if claim.owner.framework_id not in ours or ledger.uninstalling is not None:
+            return ""
+        known = found_volume(storage, id_, image, now)
+        told = f"volume {id_} of {known.pod} had no record, and was found in storage {storage}"
+    elif claim.epoch > known.epoch and known.left is not None and ledger.uninstalling is None:
+        known = replace(known, left=Left(FOUND, now), destroy=False)
+        told = f"volume {id_} of {known.pod} was used later than the records knew, and is kept"
+    volume = replace(
+        known,
+        epoch=max(known.epoch, claim.epoch),
+        created=known.created or claim.complete,
+        used=known.used or claim.formatted,
+        size_mb=image.size_mb if image.usable and image.size_mb else known.size_mb,
+        destroy=known.destroy or (claim.removed and known.left is not None),
+    )
+    ledger.replicated.put(volume)
+    if volume.is_found:
+        _give_to_its_executor(ledger, volume)
+    return told
+
+
+def found_volume(storage: str, id_: str, image: ImageState, now: float) -> ReplicatedVolume:
+    """Return the record that the claim of an image tells."""
+    claim = image.claim
+    assert claim is not None
+    return ReplicatedVolume(
+        id=id_,
+        pod=claim.owner.pod,
+        path=claim.owner.path,
+        storage=storage,
+        size_mb=image.size_mb or 0,
+        at=now,
+        epoch=claim.epoch,
+        created=True,
+        used=claim.formatted,
+        left=Left(FOUND, now) if claim.complete else Left(NEVER_COMPLETE, now, partial=True),
+    )
+
+
+def _give_to_its_executor(ledger: Ledger, volume: ReplicatedVolume) -> None:
+    """After `--rebuild`, an instance that runs has its ExecutorInfo, which names its volumes."""
+    pod = ledger.pods.get(volume.pod)
+    if pod is None or not pod.has_live_tasks:
+        return
+    if volume.id in replicated_ids(pod.executor or {}).values():
+        ledger.put_pod(replace(pod, replicated=tuple(dict.fromkeys((*pod.replicated, volume.id)))))
+        ledger.replicated.put(replace(volume, left=None))

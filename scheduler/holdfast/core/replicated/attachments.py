@@ -1,0 +1,71 @@
+"""Gives each new executor an epoch of its own, and the mounts that carry it to the agent."""
+
+from dataclasses import replace
+from typing import Any
+
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.replicated.near_copy import host_of, zone_of
+from holdfast.core.storage.attachment import Attachment
+from holdfast.core.storage.claim import image_name
+from holdfast.mesos.messages import TaskState
+from holdfast_executor.contract.replicated import DRIVER
+
+PATIENCE_SECONDS = 20
+"""An agent gives a new executor a minute to register, and that includes the mount."""
+
+
+def mounts_for(ledger: Ledger, pod: Pod, place: Reservation, launch: str) -> list[dict[str, Any]]:
+    """Raise the epoch in the records, and return that executor's volumes as mesos.v1.Volume."""
+    if not pod.replicated:
+        return []
+    records, mounts = ledger.replicated, []
+    epoch = records.next_epoch(pod.name)
+    for volume in [records.volumes[id_] for id_ in pod.replicated]:
+        records.put(replace(volume, epoch=epoch))
+        pool = records.now.storages[volume.storage].pool
+        assert pool is not None, "nothing is launched before its storage has answered"
+        host = host_of(pool, place)
+        attachment = Attachment(
+            volume_id=volume.id,
+            epoch=epoch,
+            image=image_name(ledger.service.name, volume.id),
+            launch=launch,
+            storage=volume.storage,
+            cluster=pool.cluster,
+            monitors=" ".join(pool.monitors),
+            pool=pool.pool,
+            user=pool.user,
+            host=host.name if host is not None else "",
+            zone=zone_of(pool, place),
+            owner=ledger.service.user,
+            may_format=not volume.used,
+            patience=PATIENCE_SECONDS if _is_being_unmounted(ledger, pod, volume.id) else 0,
+        )
+        mounts.append(_mount(volume.path, attachment))
+    return mounts
+
+
+def _is_being_unmounted(ledger: Ledger, pod: Pod, volume_id: str) -> bool:
+    """Return whether the instance has just left the volume on an agent that is in reach."""
+    launched = max((task.launched for task in pod.tasks), default=0.0)
+    places = (ledger.retired[id_] for id_ in ledger.index.left_by(pod.name))
+    return any(
+        volume_id in left.former.mounted
+        and left.at >= launched
+        and all(task.dead and task.state not in _WITH_THE_AGENT for task in left.tasks)
+        for left in places
+    )
+
+
+_WITH_THE_AGENT = (TaskState.GONE, TaskState.GONE_BY_OPERATOR)
+
+
+def _mount(path: str, attachment: Attachment) -> dict[str, Any]:
+    options = [{"key": key, "value": value} for key, value in attachment.options().items()]
+    docker = {"driver": DRIVER, "name": attachment.name, "driver_options": {"parameter": options}}
+    return {
+        "container_path": path,
+        "mode": "RW",
+        "source": {"type": "DOCKER_VOLUME", "docker_volume": docker},
+    }

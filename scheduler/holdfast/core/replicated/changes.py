@@ -1,0 +1,107 @@
+"""Finds the next change that a volume needs in its storage, and notes that it was made."""
+
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.replicated.supply import wanted_size
+from holdfast.core.storage import requests as ask
+from holdfast.core.storage.claim import Owner
+from holdfast.core.storage.state import ImageState
+from holdfast.mesos.messages import TaskState
+from holdfast.service.instance_names import type_of
+from holdfast.service.model import ReplicatedVolumeSpec, ServiceSpec
+from holdfast.service.schedule import next_time
+
+SCHEDULED = "auto-"
+"""What the names of scheduled snapshots begin with. No other snapshot is removed by `keep`."""
+
+
+def spec_of(service: ServiceSpec, volume: ReplicatedVolume) -> ReplicatedVolumeSpec | None:
+    """Return what svc.yml asks of a volume that is in use."""
+    pods = (pod for pod in service.pods if pod.type == type_of(volume.pod) and not volume.left)
+    return next((v for pod in pods for v in pod.replicated_volumes if v.path == volume.path), None)
+
+
+def stamp(now: float) -> str:
+    """Return the time as the names of snapshots have it."""
+    return f"{datetime.fromtimestamp(now, UTC):%Y%m%d-%H%M%S}"
+
+
+def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ReplicatedVolume:
+    """Return the record with what follows from its instance and from its schedule."""
+    if volume.left is not None:
+        return volume if volume.left.at else replace(volume, left=replace(volume.left, at=now))
+    pod = ledger.pods.get(volume.pod)
+    if not volume.used and volume.created and pod is not None and volume.id in pod.mounted:
+        volume = replace(volume, used=any(t.state is TaskState.RUNNING for t in pod.tasks))
+    spec, image = spec_of(ledger.service, volume), ledger.replicated.now.image_of(volume)
+    if spec is None or spec.snapshots is None or image is None or not volume.used:
+        return volume
+    if any(name.startswith(SCHEDULED) for name in volume.take):
+        return volume
+    last = max(volume.scheduled, volume.at)
+    if last > now:  # a clock was ahead
+        return replace(volume, scheduled=now, at=min(volume.at, now))
+    if now >= next_time(spec.snapshots.schedule, last):
+        return replace(volume, take=(*volume.take, SCHEDULED + stamp(now)), scheduled=now)
+    taken = [each.name for each in sorted(image.snapshots, key=lambda each: (each.at, each.name))]
+    old = [name for name in taken if name.startswith(SCHEDULED)][: -spec.snapshots.keep]
+    return replace(volume, drop=tuple(dict.fromkeys((*volume.drop, *old))))
+
+
+def next_change(ledger: Ledger, volume: ReplicatedVolume) -> ask.Change | None:
+    """Return None while the volume is as it should be, or nothing can be done for it."""
+    framework_id, image = ledger.framework_id, ledger.replicated.now.image_of(volume)
+    if volume.destroy:
+        waits = _may_be_in_use(ledger, volume) or _cloned(ledger, volume)
+        return None if waits else ask.Remove(volume.id, volume.epoch)
+    if volume.foreign or framework_id is None:
+        return None
+    if not volume.created:
+        owner = Owner(ledger.service.name, framework_id, volume.pod, volume.path)
+        create = ask.Create(volume.id, owner, volume.size_mb, volume.epoch, volume.source)
+        return None if volume.left else create
+    if image is None or image.claim is None or not image.usable:
+        return None
+    if image.claim.owner.framework_id != framework_id:
+        return ask.Adopt(volume.id, framework_id)
+    return _upkeep(ledger, volume, image)
+
+
+def _upkeep(ledger: Ledger, volume: ReplicatedVolume, image: ImageState) -> ask.Change | None:
+    spec = spec_of(ledger.service, volume)
+    if spec is not None and (size := wanted_size(ledger, volume.pod, spec)) > volume.size_mb:
+        return ask.Grow(volume.id, size)
+    if volume.take:
+        return ask.TakeSnapshot(volume.id, volume.take[0])
+    needed = _cloned(ledger, volume)
+    if name := next((each for each in volume.drop if each not in needed), None):
+        return ask.RemoveSnapshot(volume.id, name)
+    return ask.Flatten(volume.id) if image.has_parent else None
+
+
+def after_change(volume: ReplicatedVolume, made: ask.Request) -> ReplicatedVolume:
+    """Return the record without the order that was carried out."""
+    if isinstance(made, ask.TakeSnapshot):
+        return replace(volume, take=tuple(each for each in volume.take if each != made.name))
+    if isinstance(made, ask.RemoveSnapshot):
+        return replace(volume, drop=tuple(each for each in volume.drop if each != made.name))
+    return volume
+
+
+def _cloned(ledger: Ledger, volume: ReplicatedVolume) -> set[str]:
+    """Return the snapshots of the volume from which another one is yet to be made."""
+    return {
+        each.source.snapshot
+        for each in ledger.replicated.of_pod(volume.pod)
+        if each.source is not None and each.source.volume_id == volume.id
+        if not each.created and each.left is None
+    }
+
+
+def _may_be_in_use(ledger: Ledger, volume: ReplicatedVolume) -> bool:
+    """A task in reach is stopped first. One out of reach is cut off by the removal."""
+    alive = (ledger.retired[id_].former for id_ in ledger.index.alive_of(volume.pod))
+    return any(volume.id in pod.replicated for pod in alive)

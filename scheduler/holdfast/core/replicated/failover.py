@@ -1,0 +1,111 @@
+"""Takes an instance off its agent, so that it starts on another one with the same volumes."""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from holdfast.core.instances.replace import origin_of
+from holdfast.core.outbox import Outbox
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.failures import FailureKind
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod, Retired, Task
+from holdfast.core.replicated.near_copy import NearCopies
+from holdfast.core.storage.faults import Fault, StorageError, error_in
+from holdfast.mesos.messages import TaskState
+from holdfast.service.instance_names import task_id
+
+_OF_THE_VOLUME = (Fault.STALE, Fault.MISSING, Fault.DAMAGED)
+"""Another agent would fail in the same way."""
+
+
+def fail_over(ledger: Ledger, name: str, why: str, new_id: Callable[[], str], now: float) -> str:
+    """Retire the place of the instance, and return what that means.
+
+    Its tasks there may still run. The next agent cuts them off before it mounts the volumes.
+    """
+    pod = ledger.pods[name]
+    assert pod.reservation is not None
+    cause = Cause(CauseCode.FAILED_OVER, why)
+    ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), cause, now))
+    has_served = any(task.reached for task in pod.tasks)
+    ledger.put_pod(
+        replace(
+            pod,
+            reservation=None,
+            tasks=tuple(_carried_over(ledger, pod, task, cause, new_id, now) for task in pod.tasks),
+            moved=origin_of(pod) if has_served else pod.moved,
+            restart=None,
+            replace_at=None,
+        )
+    )
+    return f"{name} leaves {pod.reservation.hostname}, and starts on another agent with its data"
+
+
+def _carried_over(
+    ledger: Ledger, pod: Pod, task: Task, cause: Cause, new_id: Callable[[], str], now: float
+) -> Task:
+    """Return what the instance keeps of a task: its goal. The id stays with the former agent."""
+    has_ended = task.dead and task.state is not TaskState.GONE_BY_OPERATOR
+    if not has_ended:
+        task = replace(task, state=TaskState.GONE, message=cause, since=now, last_status="")
+    id_ = task_id(ledger.service.name, pod.name, task.name, new_id())
+    return replace(
+        task, id=id_, ready=False, failures=0, not_before=0.0, mount=None, fenced=(), ip=None
+    )
+
+
+def attach_error(pod: Pod) -> StorageError | None:
+    """Return why the agent could not attach a volume, if the last launch has failed for that."""
+    if not pod.replicated or pod.reservation is None or not all(t.dead for t in pod.tasks):
+        return None
+    for task in pod.tasks:
+        failed = task.failed
+        if failed and failed.kind is FailureKind.NOT_STARTED and failed.at >= task.launched:
+            if (error := error_in(failed.text)) is not None:
+                return error
+            if _NOT_OURS in failed.text:
+                return StorageError(Fault.AGENT, f"{failed.text}. {_INSTALL}")
+    return None
+
+
+_NOT_OURS = "Failed to prepare isolator"
+_INSTALL = "Type `holdfast storage install` there"
+
+
+class FailedAttaches:
+    """Has another agent tried when one could not attach a volume."""
+
+    def __init__(
+        self,
+        ledger: Ledger,
+        out: Outbox,
+        near: NearCopies,
+        new_id: Callable[[], str],
+        inspect: Callable[[], None],
+    ) -> None:
+        self._ledger, self._out, self._near = ledger, out, near
+        self._new_id, self._inspect = new_id, inspect
+        self._changes = ledger.follow()
+        self._judged: dict[str, str | None] = {}
+        """By instance, the executor whose failure was last acted on."""
+
+    def step(self, now: float) -> bool:
+        """Return whether a place was given up."""
+        pods = [self._ledger.pods.get(n) for n in self._changes if self._ledger.replicated.volumes]
+        self._changes.clear()
+        left = False
+        for pod in filter(None, pods):
+            error = attach_error(pod)
+            if error is None or self._judged.get(pod.name) == pod.executor_id:
+                continue
+            assert pod.reservation is not None
+            self._judged[pod.name] = pod.executor_id
+            self._inspect()
+            if error.fault in _OF_THE_VOLUME or self._ledger.rank(pod.name) is None:
+                continue
+            unfit = f"it could not attach a volume: {error.text}"
+            self._near.pass_over(pod.reservation.agent_id, unfit, now)
+            why = f"{pod.reservation.hostname} could not attach its volume: {error.text}"
+            self._out.log(f"{fail_over(self._ledger, pod.name, why, self._new_id, now)}. {why}")
+            left = True
+        return left

@@ -1,0 +1,259 @@
+"""Operators' commands for replicated volumes. Each returns the answer, or raises CommandRefused."""
+
+import re
+from collections.abc import Callable
+from dataclasses import replace
+
+from holdfast.core.errors import Conflict, Invalid, NotFound
+from holdfast.core.instances.replace import CREATE, origin_of
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.replicated import Left, ReplicatedVolume
+from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.replicated.adoption import found_volume
+from holdfast.core.replicated.changes import SCHEDULED, spec_of, stamp
+from holdfast.core.replicated.supply import new_volume, on_data, volume_at, why_missing
+from holdfast.core.storage.manage import FOR_CLONE
+from holdfast.core.storage.requests import Source
+from holdfast.core.storage.state import ImageState
+from holdfast.service.instance_names import type_of
+from holdfast.service.model import ReplicatedVolumeSpec
+
+_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
+_UNCHANGED = "Nothing was changed"
+IGNORED = Cause(CauseCode.OTHER, "it is from another installation with this name")
+
+
+def is_replicated(ledger: Ledger, target: str) -> bool:
+    """Return whether it names a replicated volume, or a snapshot of one as `ID@NAME`."""
+    id_ = target.partition("@")[0]
+    return id_ in ledger.replicated.volumes or id_ in ledger.replicated.now.foreign()
+
+
+def _named(ledger: Ledger, id_: str, now: float) -> ReplicatedVolume:
+    """Return the record of a volume; for one of another installation the one that it would get."""
+    if id_ in ledger.replicated.volumes:
+        return ledger.replicated.volumes[id_]
+    if id_ not in ledger.replicated.now.foreign():
+        raise NotFound(f"there is no replicated volume {id_}; `holdfast volumes list` shows all")
+    storage, image = ledger.replicated.now.foreign()[id_]
+    volume = found_volume(storage, id_, image, now)
+    assert volume.left is not None
+    return replace(volume, foreign=True, left=replace(volume.left, reason=IGNORED))
+
+
+def _image(ledger: Ledger, volume: ReplicatedVolume) -> ImageState:
+    known = ledger.replicated.now
+    if why := known.why_away(volume.storage) or why_missing(known, volume):
+        raise Conflict(f"{why}. {_UNCHANGED}")
+    image = known.image_of(volume)
+    if image is None or not image.usable or volume.destroy:
+        state = "is being destroyed" if volume.destroy else "is not created"
+        raise Conflict(f"volume {volume.id} {state}. {_UNCHANGED}")
+    return image
+
+
+# -- giving up --------------------------------------------------------------------------------
+
+
+def destroy(ledger: Ledger, target: str, owner: str | None, now: float) -> str:
+    """Have a volume destroyed that no instance uses, with its snapshots; or one snapshot."""
+    id_, at, snapshot = target.partition("@")
+    volume = _named(ledger, id_, now)
+    if at:
+        _require_snapshot(ledger, volume, snapshot)
+        _require_own(volume)
+        ledger.replicated.put(replace(volume, drop=tuple(dict.fromkeys((*volume.drop, snapshot)))))
+        return f"snapshot {snapshot} of volume {id_} will be destroyed"
+    _require_left(volume)
+    if volume.foreign:
+        claim = _image(ledger, volume).claim
+        assert claim is not None
+        if owner != claim.owner.framework_id:
+            raise Conflict(
+                f"{id_} belongs to framework {claim.owner.framework_id} (by its claim), which may"
+                f" still use it. {_UNCHANGED}. If nobody needs it, repeat the command with `--owner"
+                f" {claim.owner.framework_id}`"
+            )
+        volume = replace(volume, epoch=claim.epoch)
+    elif owner is not None:
+        raise Conflict(f"{id_} belongs to {ledger.service.name} itself. {_UNCHANGED}")
+    ledger.replicated.put(replace(volume, destroy=True))
+    away = ledger.replicated.now.why_away(volume.storage)
+    return f"volume {id_} will be destroyed with its snapshots{away and f'. For now, {away}'}"
+
+
+def forget(ledger: Ledger, id_: str, now: float) -> str:
+    """Leave a volume to whoever else may want it: it is never used or destroyed by itself."""
+    volume = _named(ledger, id_, now)
+    _require_left(volume)
+    if why_missing(ledger.replicated.now, volume) or not volume.created:
+        ledger.replicated.drop(id_)
+        return f"volume {id_}, which the storage does not have, was forgotten"
+    ledger.replicated.put(replace(volume, foreign=True, destroy=False))
+    return (
+        f"volume {id_} was forgotten, but not destroyed: it stays in storage {volume.storage}, also"
+        " after an uninstall"
+    )
+
+
+def _require_left(volume: ReplicatedVolume) -> None:
+    if volume.left is None:
+        raise Conflict(
+            f"{volume.pod} uses volume {volume.id}. {_UNCHANGED}. To release it first, type"
+            f" `holdfast pod replace {volume.pod}`"
+        )
+
+
+def _require_own(volume: ReplicatedVolume) -> None:
+    if volume.foreign:
+        raise Conflict(
+            f"volume {volume.id} is not this service's. {_UNCHANGED}. `holdfast volumes restore"
+            f" {volume.id}` takes it over"
+        )
+
+
+# -- snapshots --------------------------------------------------------------------------------
+
+
+def snapshot(ledger: Ledger, target: str, name: str, now: float) -> str:
+    """Order a snapshot of a volume, or of each volume of an instance or of a pod type."""
+    name = name or f"manual-{stamp(now)}"
+    if not _NAME.fullmatch(name) or name.startswith((SCHEDULED, FOR_CLONE)):
+        raise Invalid(
+            f"{name!r} is no name for a snapshot: use up to 63 letters, digits and `_.-`, and do"
+            f" not begin with {SCHEDULED} or {FOR_CLONE}. {_UNCHANGED}"
+        )
+    volumes = _in_use(ledger, target) or [_named(ledger, target, now)]
+    for volume in volumes:
+        _require_own(volume)
+        if name in (*volume.take, *(each.name for each in _image(ledger, volume).snapshots)):
+            raise Conflict(f"volume {volume.id} has a snapshot {name} already. {_UNCHANGED}")
+        if not volume.used:
+            raise Conflict(f"{volume.pod} has not started on its volume yet. {_UNCHANGED}")
+    for volume in volumes:
+        ledger.replicated.put(replace(volume, take=(*volume.take, name)))
+    return f"taking {', '.join(f'{volume.id}@{name}' for volume in volumes)}"
+
+
+def _require_snapshot(ledger: Ledger, volume: ReplicatedVolume, name: str) -> None:
+    names = [s.name for s in _image(ledger, volume).snapshots if s.name not in volume.drop]
+    if name not in names:
+        there = f"it has {', '.join(names)}" if names else "it has none"
+        raise NotFound(f"volume {volume.id} has no snapshot {name}; {there}. {_UNCHANGED}")
+
+
+def _in_use(ledger: Ledger, target: str) -> list[ReplicatedVolume]:
+    """Return the volumes in use that an id, an instance or a pod type names."""
+    used = (each for each in ledger.replicated.volumes.values() if each.left is None)
+    found = [each for each in used if target in (each.id, each.pod, type_of(each.pod))]
+    return sorted(found, key=lambda each: (len(each.pod), each.pod, each.path))
+
+
+# -- returning --------------------------------------------------------------------------------
+
+
+def instance_of(ledger: Ledger, target: str, now: float) -> str:
+    """Return the instance that would get this data. Raises CommandRefused if none can."""
+    id_, at, name = target.partition("@")
+    volume = _named(ledger, id_, now)
+    _image(ledger, volume)
+    _spec_for(ledger, volume)
+    if at:
+        _require_snapshot(ledger, volume, name)
+    elif volume.left is None:
+        raise Conflict(f"{volume.pod} uses volume {id_} already. {_UNCHANGED}")
+    elif volume.left.partial:
+        raise Conflict(f"volume {id_} was never filled completely. {_UNCHANGED}")
+    return volume.pod
+
+
+def restore(ledger: Ledger, target: str, new_id: Callable[[], str], now: float) -> str:
+    """Have an instance start on a volume that it has left, or on a copy of a snapshot."""
+    id_, at, name = target.partition("@")
+    volume = _named(ledger, id_, now)
+    left: Left | None = volume.left
+    if at:
+        wanted = replace(_spec_for(ledger, volume), storage=volume.storage)
+        source = Source(ledger.service.name, id_, name)
+        returning = [new_volume(ledger, volume.pod, wanted, new_id(), now, source)]
+    else:
+        others = (ledger.replicated.volumes.get(each) for each in (left.together if left else ()))
+        returning = [volume, *(v for v in others if v and v.id != id_ and v.left and not v.destroy)]
+    given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
+    _begin_on(ledger, volume.pod, [each.id for each in returning], given_up, left, new_id, now)
+    for each in returning:
+        ledger.replicated.put(replace(each, left=None, foreign=False))
+    text = f"{volume.pod} starts on {f'a copy of {target}' if at else f'volume {id_}'}"
+    if not given_up:
+        return text
+    return (
+        f"{text}. This gives up all that was written to {', '.join(given_up)} since, which is kept."
+        f" To return to it, type `holdfast volumes restore {given_up[0]}`"
+    )
+
+
+def _begin_on(
+    ledger: Ledger,
+    name: str,
+    ids: list[str],
+    given_up: list[str],
+    left: Left | None,
+    new_id: Callable[[], str],
+    now: float,
+) -> None:
+    cause = Cause(CauseCode.VOLUME_RESTORED, f"{name} got the data of {ids[0]}", ids[0])
+    old = ledger.pods.get(name) or Pod(*ledger.instance(name), hook=CREATE)
+    if old.reservation is not None:
+        ledger.put_retired(Retired(new_id(), replace(old, replace_at=None), cause, now))
+    pod = Pod(
+        old.type,
+        old.index,
+        deployed=old.deployed,
+        moved=origin_of(old) if old.reservation and old.deployed else old.moved,
+        replicated=(*(each for each in old.replicated if each not in given_up), *ids),
+    )
+    ledger.put_pod(on_data(ledger, pod, left), leaves=cause)
+
+
+def _spec_for(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolumeSpec:
+    spec = spec_of(ledger.service, replace(volume, left=None))
+    if spec is None or ledger.rank(volume.pod) is None:
+        raise Conflict(
+            f"svc.yml does not ask for {volume.pod} with a replicated volume {volume.path}."
+            f" {_UNCHANGED}. Update the service first"
+        )
+    return spec
+
+
+# -- sizes ------------------------------------------------------------------------------------
+
+
+def resized(ledger: Ledger, target: str, path: str) -> list[ReplicatedVolume]:
+    """Return the replicated volumes that an order about a size is for; none if it is for others."""
+    found = [each for each in _in_use(ledger, target) if path in ("", each.path)]
+    if len(paths := sorted({each.path for each in found})) > 1:
+        raise Conflict(
+            f"{target} has several volumes: name one of {', '.join(paths)} with --path."
+            f" {_UNCHANGED}"
+        )
+    return found
+
+
+def grow(
+    ledger: Ledger, target: str, volumes: list[ReplicatedVolume], size: int, now: float
+) -> str:
+    """The size also holds for the later volumes of that instance or type."""
+    path, small = volumes[0].path, [each for each in volumes if each.size_mb < size]
+    owner = volumes[0].pod if target == volumes[0].id else target
+    waiting = [each for each in volumes if ledger.ordered_size(each.pod, path) > each.size_mb]
+    if not small and not waiting:
+        least = min(each.size_mb for each in volumes)
+        raise Conflict(f"volume {path} of {owner} has {least} MB already. {_UNCHANGED}")
+    own = {size_key(each.pod, path): None for each in volumes}
+    ledger.put_sizes({**own, size_key(owner, path): OrderedSize(size, now)})
+    names = ", ".join(each.pod for each in small or waiting)
+    if not small:
+        return f"volume {path} of {names} no longer waits to grow"
+    return f"volume {path} of {names} grows to {size} MB with its data, without a restart"

@@ -1,0 +1,201 @@
+"""Asks the storage how it is, has the changes made that volumes need, and takes in the answers."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, replace
+
+from immutables import Map
+
+from holdfast.core.effects import AskStorage
+from holdfast.core.events import StorageAnswered
+from holdfast.core.outbox import Outbox
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.replicated import StorageSeen, Trouble
+from holdfast.core.replicated.adoption import take_in
+from holdfast.core.replicated.changes import after_change, brought_up_to_date, next_change
+from holdfast.core.replicated.supply import supply
+from holdfast.core.storage import requests as ask
+from holdfast.core.storage.faults import Fault
+from holdfast.core.storage.state import ImageState, StorageState
+from holdfast.service.model import PodSpec
+
+INSPECT_SECONDS = 20.0
+AGAIN_SECONDS = 5.0
+"""Between two looks at a storage, and after a request has failed."""
+
+INSPECTION_LOST_SECONDS = 120.0
+CHANGE_LOST_SECONDS = 3600.0
+"""By then an answer is not waited for any more. To copy or remove a large image takes long."""
+
+MOST_CHANGES = 3
+"""So many are under way at a time, and of those only one that may take long."""
+
+_LONG = (ask.Flatten, ask.Remove)
+_INACTIVE = "parts of its pool take no reads or writes. `ceph health detail` tells why"
+
+
+@dataclass(slots=True)
+class _Asked:
+    """A request under way. The answer to an inspection is `outdated` for volumes changed since."""
+
+    storage: str
+    request: ask.Request
+    at: float
+    outdated: set[str]
+
+
+class StorageRunner:
+    """Keeps the replicated volumes of one ledger as their records ask."""
+
+    def __init__(self, ledger: Ledger, out: Outbox, new_id: Callable[[], str]) -> None:
+        self._ledger, self._out, self._new_id = ledger, out, new_id
+        self._records = ledger.replicated
+        self._in_use = {v.storage for pod in ledger.service.pods for v in pod.replicated_volumes}
+        self._in_use.update(volume.storage for volume in self._records.volumes.values())
+        self._changes = ledger.follow() if self._in_use else {}
+        self._asked: dict[str, _Asked] = {}
+        self._inspect_at: dict[str, float] = {}
+        self._retry_at: dict[str, float] = {}
+        self._all_at = 0.0
+        self.waiting: set[str] = set()
+        """The instances that are looked at again with each answer."""
+
+    def supply(self, name: str, spec: PodSpec, now: float) -> str | None:
+        """Order the volumes that the instance lacks. Return why it cannot start yet."""
+        if not spec.replicated_volumes:
+            return None
+        before = self._ledger.pods.get(name)
+        why = supply(self._ledger, name, spec, self._new_id, now)
+        self.waiting.add(name)
+        if why is None and self._ledger.pods.get(name) is not before:
+            return "it continues with a volume that was found in its storage"  # so with other tasks
+        return why
+
+    def inspect_now(self) -> None:
+        """Something has failed that the storage may explain."""
+        self._inspect_at.clear()
+
+    def step(self, now: float) -> None:
+        if not self._in_use:
+            return
+        for id_, asked in list(self._asked.items()):
+            inspects = isinstance(asked.request, ask.Inspect)
+            if now - asked.at > (INSPECTION_LOST_SECONDS if inspects else CHANGE_LOST_SECONDS):
+                self.answered(StorageAnswered(id_, "", None, Fault.UNREACHABLE, "no answer"), now)
+        self._inspect(now)
+        ids = [volume.id for name in self._changes for volume in self._records.of_pod(name)]
+        if now >= self._all_at:
+            ids, self._all_at = sorted(self._records.volumes), now + AGAIN_SECONDS
+        self._changes.clear()
+        self._change(ids, now)
+
+    def _inspect(self, now: float) -> None:
+        busy = {a.storage for a in self._asked.values() if isinstance(a.request, ask.Inspect)}
+        for storage in sorted(self._in_use - busy):
+            if now >= self._inspect_at.get(storage, 0.0):
+                own = self._records.volumes.values()
+                known = sorted(v.id for v in own if v.storage == storage and not v.foreign)
+                self._ask(storage, ask.Inspect(tuple(known)), now)
+
+    def _change(self, ids: Iterable[str], now: float) -> None:
+        for id_ in ids:
+            volume = brought_up_to_date(self._ledger, self._records.volumes[id_], now)
+            self._records.put(volume)
+            if self._records.now.why_away(volume.storage) or now < self._retry_at.get(id_, 0.0):
+                continue
+            change = next_change(self._ledger, volume)
+            if change is not None and self._has_room(change):
+                self._ask(volume.storage, change, now)
+
+    def _has_room(self, change: ask.Change) -> bool:
+        """A copy may take hours, and must not hold up the growth of its volume."""
+        asked = [a.request for a in self._asked.values() if not isinstance(a.request, ask.Inspect)]
+        if isinstance(change, _LONG) and any(isinstance(each, _LONG) for each in asked):
+            return False
+        own = (each for each in asked if each.volume_id == change.volume_id)
+        return len(asked) < MOST_CHANGES and all(isinstance(each, ask.Flatten) for each in own)
+
+    def _ask(self, storage: str, request: ask.Request, now: float) -> None:
+        id_ = self._new_id()
+        self._asked[id_] = _Asked(storage, request, now, set())
+        self._out.send(AskStorage(id_, self._ledger.service.name, storage, request))
+
+    def answered(self, event: StorageAnswered, now: float) -> None:
+        """Take in the answer to a request of this core."""
+        asked = self._asked.pop(event.id, None)
+        if asked is None:
+            return
+        if isinstance(asked.request, ask.Inspect):
+            self._inspected(asked, event, now)
+        elif isinstance(event.state, ImageState):
+            self._changed(asked.storage, asked.request, event.state, now)
+        else:
+            self._failed(asked.request.volume_id, event, now)
+        self._all_at = 0.0
+        for name in sorted(self.waiting):
+            self._ledger.look_again(name)
+        self.waiting.clear()
+
+    def _inspected(self, asked: _Asked, event: StorageAnswered, now: float) -> None:
+        storage, state = asked.storage, event.state
+        before = seen = self._records.now.storages.get(storage, StorageSeen())
+        if isinstance(state, StorageState):
+            seen = replace(seen, pool=state.pool, at=now)
+        if not isinstance(state, StorageState) or state.images is None:
+            since = before.trouble.since if before.trouble else now
+            trouble = Trouble(event.fault or Fault.UNREACHABLE, event.text or _INACTIVE, since)
+            self._records.note_storage(storage, replace(seen, trouble=trouble))
+            self._inspect_at[storage] = now + AGAIN_SECONDS
+            if before.trouble is None:
+                self._out.log(self._records.now.why_away(storage), warning=True)
+            return
+        fresh = {id_: each for id_, each in state.images.items() if id_ not in asked.outdated}
+        kept = {id_: each for id_, each in (before.images or {}).items() if id_ in asked.outdated}
+        since = now if before.trouble or before.images is None else before.since
+        seen = replace(seen, images=Map({**fresh, **kept}), trouble=None, since=since)
+        self._records.note_storage(storage, seen)
+        self._inspect_at[storage] = now + INSPECT_SECONDS
+        if before.trouble is not None:
+            self._out.log(f"storage {storage} can be used again")
+        for id_, image in sorted(fresh.items()):
+            if told := take_in(self._ledger, storage, id_, image, now):
+                self._out.log(told, warning=True)
+
+    def _changed(self, storage: str, made: ask.Change, image: ImageState, now: float) -> None:
+        id_, seen = made.volume_id, self._records.now.storages[storage]
+        for other in self._asked.values():
+            other.outdated.add(id_)
+        self._records.note_storage(
+            storage, replace(seen, images=(seen.images or Map()).set(id_, image))
+        )
+        self._records.note_trouble(id_, None)
+        self._retry_at.pop(id_, None)
+        volume = self._records.volumes.get(id_)
+        if volume is None:
+            return
+        if isinstance(made, ask.Remove) and image.size_mb is None:
+            self._records.drop(id_)
+            self._out.log(f"destroyed volume {id_} of {volume.pod} in storage {storage}")
+            return
+        # A claim that was destroyed answers a Create, too. Its volume is missing, and stays so.
+        created = volume.created or isinstance(made, ask.Create)
+        self._records.put(replace(after_change(volume, made), created=created))
+        take_in(self._ledger, storage, id_, image, now)
+        if isinstance(made, ask.Create):
+            self._out.log(f"created volume {id_} of {volume.pod} in storage {storage}")
+        elif isinstance(made, ask.Grow):
+            self._out.log(f"volume {volume.path} of {volume.pod} has {image.size_mb} MB now")
+        if next_change(self._ledger, self._records.volumes[id_]) == made:
+            self._retry_at[id_] = now + AGAIN_SECONDS
+
+    def _failed(self, id_: str, event: StorageAnswered, now: float) -> None:
+        volume, before = self._records.volumes.get(id_), self._records.now.troubles.get(id_)
+        if volume is None:
+            return
+        trouble = Trouble(
+            event.fault or Fault.UNREACHABLE, event.text, before.since if before else now
+        )
+        self._records.note_trouble(id_, trouble)
+        self._retry_at[id_] = now + AGAIN_SECONDS
+        self.inspect_now()
+        if before is None or before.text != trouble.text:
+            self._out.log(f"volume {id_} of {volume.pod}: {trouble.text}", warning=True)

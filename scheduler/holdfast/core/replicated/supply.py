@@ -1,0 +1,168 @@
+"""Gives an instance its replicated volumes before it starts, or says why it must wait."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from holdfast.core.instances.replace import CREATE
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume
+from holdfast.core.records.step_status import planned_tasks
+from holdfast.core.storage.requests import Source
+from holdfast.core.storage.state import why_unfit
+from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
+
+OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
+
+
+def supply(
+    ledger: Ledger, name: str, spec: PodSpec, new_id: Callable[[], str], now: float
+) -> str | None:
+    """Order the volumes that the instance lacks. Return why it cannot start yet; None if it can."""
+    for wanted in spec.replicated_volumes:
+        own = volume_at(ledger, name, wanted.path)
+        if why := ledger.replicated.now.why_away(own.storage if own else wanted.storage):
+            return why
+        if (later := _found_later(ledger, name, wanted.path, own)) is not None:
+            _continue_with(ledger, later)
+        elif own is None and (why := _order(ledger, name, wanted, new_id, now)):
+            return why
+    return why_unusable(ledger.replicated.now, ledger.pods.get(name))
+
+
+def volume_at(ledger: Ledger, name: str, path: str) -> ReplicatedVolume | None:
+    """Return the volume that the instance uses at that path."""
+    pod = ledger.pods.get(name)
+    used = (ledger.replicated.volumes.get(id_) for id_ in (pod.replicated if pod else ()))
+    return next((each for each in used if each is not None and each.path == path), None)
+
+
+def why_unusable(known: Replicas, pod: Pod | None) -> str | None:
+    """Return why a new executor of the instance would not get its volumes; None if it would."""
+    for id_ in pod.replicated if pod is not None else ():
+        volume = known.volumes.get(id_)
+        if volume is None:
+            return f"its volume {id_} has no record, and is not found in the storage"
+        if why := known.why_away(volume.storage) or why_missing(known, volume):
+            return why
+        if not volume.created:
+            trouble = known.troubles.get(id_)
+            state = f"cannot be created: {trouble.text}" if trouble else "is being created"
+            return f"its volume {volume.path} in storage {volume.storage} {state}"
+    return None
+
+
+def why_missing(known: Replicas, volume: ReplicatedVolume) -> str:
+    """Return what is wrong with the image of a volume that was created; "" if nothing is known."""
+    image = known.image_of(volume)
+    if image is None or image.usable or not volume.created or volume.destroy:
+        return ""
+    what = "has no claim" if image.size_mb is not None else "does not exist"
+    if image.unreadable:
+        what = f"has a claim that cannot be read ({image.unreadable})"
+    return f"volume {volume.id} of {volume.pod} {what} in storage {volume.storage}"
+
+
+def wanted_size(ledger: Ledger, name: str, wanted: ReplicatedVolumeSpec) -> int:
+    return max(wanted.size_mb, ledger.ordered_size(name, wanted.path))
+
+
+def _order(
+    ledger: Ledger, name: str, wanted: ReplicatedVolumeSpec, new_id: Callable[[], str], now: float
+) -> str | None:
+    """Store the record of a new volume; the runner has it created."""
+    known = ledger.replicated.now
+    pool = known.storages[wanted.storage].pool
+    if pool is not None and (why := why_unfit(pool)):
+        return f"storage {wanted.storage} is refused, because {why}"
+    if ledger.framework_id is None:
+        return "its volume is created when the scheduler has subscribed to Mesos"
+    for id_, (_, image) in known.foreign().items():
+        owner = image.claim.owner if image.claim else None
+        if owner is not None and (owner.pod, owner.path) == (name, wanted.path):
+            return _of_another(id_, name, owner.framework_id)
+    pod = _pod(ledger, name)
+    is_first = pod.replaced is None and not any(
+        each.path == wanted.path and not each.foreign for each in ledger.replicated.of_pod(name)
+    )
+    clone = wanted.clone if is_first else None
+    source = Source(clone.service, snapshot=clone.snapshot) if clone else None
+    volume = new_volume(ledger, name, wanted, new_id(), now, source)
+    pod = replace(pod, replicated=(*pod.replicated, volume.id))
+    ledger.put_pod(on_data(ledger, pod, None) if source else pod)
+    return None
+
+
+def new_volume(
+    ledger: Ledger,
+    name: str,
+    wanted: ReplicatedVolumeSpec,
+    id_: str,
+    now: float,
+    source: Source | None = None,
+) -> ReplicatedVolume:
+    """Store and return the record of a volume that is yet to be created."""
+    volume = ReplicatedVolume(
+        id=id_,
+        pod=name,
+        path=wanted.path,
+        storage=wanted.storage,
+        size_mb=wanted_size(ledger, name, wanted),
+        at=now,
+        epoch=ledger.replicated.next_epoch(name),
+        source=source,
+        used=source is not None,
+    )
+    ledger.replicated.put(volume)
+    return volume
+
+
+def _of_another(id_: str, name: str, framework_id: str) -> str:
+    return (
+        f"the storage has volume {id_} for {name}, from another installation with this name"
+        f" (framework {framework_id}). If that is gone for good, `holdfast volumes restore {id_}`"
+        f" continues with its data. `holdfast volumes forget {id_}` leaves it alone, and {name}"
+        " starts EMPTY"
+    )
+
+
+def _pod(ledger: Ledger, name: str) -> Pod:
+    return ledger.pods.get(name) or Pod(*ledger.instance(name), hook=CREATE)
+
+
+def _found_later(
+    ledger: Ledger, name: str, path: str, own: ReplicatedVolume | None
+) -> ReplicatedVolume | None:
+    """Return the volume that the instance has really used last, if its records are old or lost."""
+    pod = ledger.pods.get(name)
+    if own is None and pod is not None and pod.source is not None:
+        return None  # the backup goes onto a new one
+    there = [v for v in ledger.replicated.of_pod(name) if v.path == path and not v.foreign]
+    last = max(there, key=lambda each: (each.epoch, each is own), default=None)
+    return last if last is not None and last.is_found and not last.destroy else None
+
+
+def _continue_with(ledger: Ledger, volume: ReplicatedVolume) -> None:
+    pod, known = _pod(ledger, volume.pod), ledger.replicated.volumes
+    others = (id_ for id_ in pod.replicated if id_ in known and known[id_].path != volume.path)
+    pod = replace(pod, replicated=(*others, volume.id))
+    ledger.put_pod(on_data(ledger, pod, None) if volume.used else pod, leaves=OLDER)
+    ledger.replicated.put(replace(volume, left=None))
+
+
+def on_data(ledger: Ledger, pod: Pod, left: Left | None) -> Pod:
+    """Return the instance as it starts on volumes with data: nothing prepares them again."""
+    done: Mapping[str, str] | None = left.done if left is not None else None
+    if done is None:
+        spec = ledger.service.pod(pod.type)
+        planned = planned_tasks(ledger.service, pod.type, pod.index)
+        done = {task: ledger.target_id for task in planned if spec.ends(task)}
+    unfinished = {task.name for task in pod.tasks if task.name in done and not task.reached}
+    return replace(
+        pod,
+        tasks=tuple(task for task in pod.tasks if task.name not in unfinished or not task.dead),
+        hook=left.hook if left is not None else None,
+        replaced=None,
+        spared={**done, **pod.spared},
+    )

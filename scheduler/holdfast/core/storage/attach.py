@@ -1,0 +1,117 @@
+"""The steps of an agent: it takes a volume over, and gives it back.
+
+A client is named in the claim before it writes, and is named there only while its epoch is the
+latest. So a later attach either finds it there and blocks it, or has made its entry fail. That
+needs no clock and no answer of the former machine.
+
+The steps are generators. Each yields the seconds to wait before the next step, mostly 0; the
+simulation lets other things happen there.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Iterator
+
+from holdfast.core.storage.attachment import Attachment
+from holdfast.core.storage.claim import Claim
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.fence import change_claim, existing_claim, fence
+from holdfast.core.storage.ports import Host, Pool
+
+LOOK_SECONDS = 0.1
+
+
+def attach(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
+    """Mount the volume. Raises StorageError, and leaves nothing mounted then.
+
+    Calls for one attachment must not overlap. A further one, as for each container of a pod with
+    an image, finds the first one's mount.
+    """
+    if host.is_mounted(wanted):
+        require_own(existing_claim(pool, wanted.image)[0], wanted)
+        return
+    host.release(wanted)  # what an interrupted call has left
+    try:
+        yield from _take_over(wanted, pool, host)
+    except StorageError:
+        host.release(wanted)
+        raise
+
+
+def _take_over(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
+    image = wanted.image
+    yield from _await_release(wanted, pool)
+    if not pool.has_image(image):
+        raise StorageError(
+            Fault.MISSING, f"the image {wanted.pool}/{image} does not exist, so nothing starts"
+        )
+    former = change_claim(pool, image, lambda claim: with_epoch(claim, wanted, host.name)).clients
+    yield 0
+    fence(pool, image, former)
+    yield 0
+    address = host.map(wanted)
+    yield 0
+    claim = change_claim(pool, image, lambda claim: with_client(claim, wanted, address))
+    yield 0
+    if needs_format(claim, wanted):
+        host.format(wanted)
+        yield 0
+        change_claim(pool, image, lambda claim: replace(require_own(claim, wanted), formatted=True))
+        yield 0
+    host.mount(wanted)
+
+
+def _await_release(wanted: Attachment, pool: Pool) -> Iterator[float]:
+    for _ in range(int(wanted.patience / LOOK_SECONDS)):
+        claim, _version = existing_claim(pool, wanted.image)
+        if not claim.clients or claim.epoch >= wanted.epoch:
+            return
+        yield LOOK_SECONDS
+
+
+def with_epoch(claim: Claim, wanted: Attachment, host: str) -> Claim:
+    """Return the claim of this launch. Two launches never share an epoch, whatever the records."""
+    if claim.removed or not claim.complete:
+        state = "was destroyed" if claim.removed else "is not created yet"
+        raise StorageError(Fault.MISSING, f"the volume {wanted.volume_id} {state}")
+    if claim.epoch >= wanted.epoch:
+        return require_own(claim, wanted)
+    return replace(claim, epoch=wanted.epoch, launch=wanted.launch, host=host)
+
+
+def with_client(claim: Claim, wanted: Attachment, address: str) -> Claim:
+    """Return the claim with this client. Those that it named at the same epoch are blocked."""
+    return replace(require_own(claim, wanted), clients=(address,))
+
+
+def require_own(claim: Claim, wanted: Attachment) -> Claim:
+    """Return the claim if it is that of this launch."""
+    if claim.removed or (claim.epoch, claim.launch) != (wanted.epoch, wanted.launch):
+        where = f" on {claim.host}" if claim.host else ""
+        raise StorageError(
+            Fault.STALE,
+            f"the volume {wanted.volume_id} has epoch {claim.epoch}{where}, so this launch with"
+            f" epoch {wanted.epoch} does not get it",
+        )
+    return claim
+
+
+def needs_format(claim: Claim, wanted: Attachment) -> bool:
+    """Both records must say that there is no data. How the device looks says nothing."""
+    if not claim.formatted and not wanted.may_format:
+        raise StorageError(
+            Fault.DAMAGED,
+            f"the volume {wanted.volume_id} has had data, but its claim says that it was never"
+            " formatted. It is left as it is",
+        )
+    return not claim.formatted
+
+
+def leave_claim(image: str, address: str, pool: Pool) -> None:
+    """Take a client that has ended out of the claim, so that the next launch need not block it."""
+
+    def without(claim: Claim) -> Claim:
+        return replace(claim, clients=tuple(each for each in claim.clients if each != address))
+
+    change_claim(pool, image, without)

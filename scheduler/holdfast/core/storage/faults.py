@@ -1,0 +1,48 @@
+"""Why a step in a pool has failed: a code for programs, and a text for people."""
+
+from __future__ import annotations
+
+import re
+from enum import Enum
+
+from holdfast_executor.contract.replicated import DRIVER
+
+
+class Fault(str, Enum):
+    """The values pass between releases: none is ever changed."""
+
+    AGENT = "agent"
+    """This agent cannot attach the volume, but another one may."""
+    UNREACHABLE = "unreachable"
+    """The storage does not answer."""
+    REFUSED = "refused"
+    """The storage, or the operator's file, does not allow it."""
+    NOT_FENCED = "not-fenced"
+    """It is not confirmed that the former client is cut off."""
+    STALE = "stale"
+    """A later launch has the volume."""
+    MISSING = "missing"
+    """The image, its claim or a snapshot does not exist."""
+    DAMAGED = "damaged"
+    """The claim cannot be read, or the file system cannot be mounted."""
+
+
+class StorageError(Exception):
+    """`text` has the cause and the remedy."""
+
+    def __init__(self, fault: Fault, text: str) -> None:
+        super().__init__(text)
+        self.fault, self.text = fault, text
+
+    def line(self) -> str:
+        """Return what the driver prints. Mesos puts it into the status of the task."""
+        return f"{DRIVER}: {self.fault.value}: {' '.join(self.text.split())}"
+
+
+_LINE = re.compile(rf"{DRIVER}: ({'|'.join(each.value for each in Fault)}): (.*)")
+
+
+def error_in(message: str) -> StorageError | None:
+    """Return the error of the driver that a message quotes."""
+    found = _LINE.search(message)
+    return StorageError(Fault(found[1]), found[2].strip()) if found else None

@@ -1,0 +1,128 @@
+"""The steps of a scheduler in a pool. Each raises StorageError, and may be repeated after that."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from holdfast.core.storage import requests as ask
+from holdfast.core.storage.claim import Claim, Owner, image_name, image_prefix
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.fence import change_claim, existing_claim, fence
+from holdfast.core.storage.ports import ManagedPool
+from holdfast.core.storage.state import ImageState, StorageState, why_unfit
+
+FOR_CLONE = "clone-"
+"""What the name of a snapshot begins with that is taken only to be cloned."""
+
+
+def inspect(pool: ManagedPool, service: str, request: ask.Inspect) -> StorageState:
+    """A pool with inactive groups would not answer: only its cluster is asked then."""
+    state = pool.state()
+    return StorageState(state, None if state.inactive else _images(pool, service, request.known))
+
+
+def _images(pool: ManagedPool, service: str, known: tuple[str, ...] = ()) -> dict[str, ImageState]:
+    prefix = image_prefix(service)
+    ids = {name[len(prefix) :] for name in pool.names(prefix)}
+    found = {id_: pool.image(prefix + id_) for id_ in sorted(ids.union(known)) if "." not in id_}
+    return {
+        id_: image
+        for id_, image in found.items()
+        if id_ in known or (image.claim is not None and image.claim.owner.service == service)
+    }
+
+
+def change(pool: ManagedPool, service: str, request: ask.Change) -> ImageState:
+    """Carry out the request, and return the image as it is afterwards."""
+    image = image_name(service, request.volume_id)
+    if isinstance(request, ask.Create):
+        _create(pool, image, request)
+    elif isinstance(request, ask.Remove):
+        _remove(pool, image, request)
+    elif isinstance(request, ask.Adopt):
+        framework = request.framework_id
+        change_claim(
+            pool, image, lambda c: replace(c, owner=replace(c.owner, framework_id=framework))
+        )
+    elif isinstance(request, ask.Grow):
+        pool.grow(image, request.size_mb)
+    elif isinstance(request, ask.Flatten):
+        pool.flatten(image)
+    elif isinstance(request, ask.TakeSnapshot):
+        _take_snapshot(pool, image, request.name)
+    else:
+        pool.remove_snapshot(image, request.name)
+    return pool.image(image)
+
+
+def _create(pool: ManagedPool, image: str, request: ask.Create) -> None:
+    """An image is made only under an incomplete claim, so a lost one never comes back empty."""
+    claim, _ = pool.read_claim(image)
+    source = request.source
+    if claim is not None and (claim.complete or claim.removed):
+        return
+    if why := why_unfit(pool.state()):
+        raise StorageError(Fault.REFUSED, f"its pool is not safe: {why}")
+    if claim is None:
+        if pool.has_image(image):
+            raise StorageError(Fault.DAMAGED, f"the image {image} exists, but has no claim")
+        copied = source is not None
+        pool.write_claim(
+            image, Claim(request.owner, request.epoch, formatted=copied, copied=copied), 0
+        )
+    if source is None:
+        pool.create(image, request.size_mb)
+    else:
+        _clone(pool, image, request, source)
+    change_claim(pool, image, lambda claim: replace(claim, complete=True))
+
+
+def _clone(pool: ManagedPool, image: str, request: ask.Create, source: ask.Source) -> None:
+    parent = image_name(source.service, source.volume_id or _latest(pool, source, request.owner))
+    snapshot = source.snapshot or FOR_CLONE + request.volume_id
+    if not pool.has_image(image):
+        if not source.snapshot:
+            _take_snapshot(pool, parent, snapshot)
+        pool.clone(image, parent, snapshot)
+    if not source.snapshot:
+        pool.remove_snapshot(parent, snapshot)
+    pool.grow(image, request.size_mb)
+
+
+def _latest(pool: ManagedPool, source: ask.Source, like: Owner) -> str:
+    """Return the volume that the same instance of the other service has used last."""
+    found = [
+        (image.claim.epoch, id_)
+        for id_, image in _images(pool, source.service).items()
+        if image.usable and image.claim is not None and image.claim.formatted
+        if (image.claim.owner.pod, image.claim.owner.path) == (like.pod, like.path)
+        if not source.snapshot or any(each.name == source.snapshot for each in image.snapshots)
+    ]
+    if not found:
+        named = f" with the snapshot {source.snapshot}" if source.snapshot else ""
+        raise StorageError(
+            Fault.MISSING,
+            f"{source.service} has no volume {like.path} of {like.pod}{named} in this pool. Correct"
+            " `clone` in svc.yml",
+        )
+    return max(found)[1]
+
+
+def _take_snapshot(pool: ManagedPool, image: str, name: str) -> None:
+    if not existing_claim(pool, image)[0].formatted:
+        raise StorageError(Fault.REFUSED, f"{image} has no file system yet")
+    pool.take_snapshot(image, name)
+
+
+def _remove(pool: ManagedPool, image: str, request: ask.Remove) -> None:
+    def removed(claim: Claim) -> Claim:
+        if claim.epoch > request.epoch and not claim.removed:
+            raise StorageError(
+                Fault.STALE, f"{claim.host} has used {image} since the order, so it is kept"
+            )
+        return replace(claim, removed=True)
+
+    if pool.read_claim(image)[0] is None:  # the claim also stops a Create that is still under way
+        pool.write_claim(image, Claim(Owner("", "", "", ""), request.epoch, removed=True), 0)
+    fence(pool, image, change_claim(pool, image, removed).clients)
+    pool.remove(image)

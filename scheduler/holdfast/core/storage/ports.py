@@ -1,0 +1,79 @@
+"""What the steps need of a pool and of an agent. Every method may raise StorageError."""
+
+from __future__ import annotations
+
+from typing import Protocol, Sequence
+
+from holdfast.core.storage.attachment import Attachment
+from holdfast.core.storage.claim import Claim
+from holdfast.core.storage.state import ImageState, PoolState
+
+
+class Pool(Protocol):
+    """Images and their claims, by the name of the image."""
+
+    def read_claim(self, image: str) -> tuple[Claim | None, int]:
+        """Return the claim and its version; None and 0 without one. Raises DAMAGED."""
+
+    def write_claim(self, image: str, claim: Claim, version: int) -> bool:
+        """Store it if it still has that version. Return False if it has another one."""
+
+    def has_image(self, image: str) -> bool: ...
+
+    def block(self, address: str, seconds: float) -> None:
+        """Cut off that client for so long, whatever an earlier entry said."""
+
+    def blocked_for(self, address: str) -> float:
+        """Ask the cluster for how many more seconds it cuts off that client, by its own clock."""
+
+    def after_fence(self, image: str, addresses: Sequence[str]) -> None:
+        """Drop what these blocked clients hold, and return when the block is in force."""
+
+
+class ManagedPool(Pool, Protocol):
+    """What a scheduler needs in addition. A change that is made already is no error."""
+
+    def state(self) -> PoolState: ...
+
+    def names(self, prefix: str) -> list[str]:
+        """Return the images whose names begin so."""
+
+    def image(self, image: str) -> ImageState: ...
+
+    def create(self, image: str, size_mb: int) -> None: ...
+
+    def clone(self, image: str, parent: str, snapshot: str) -> None: ...
+
+    def flatten(self, image: str) -> None:
+        """Give a clone its own copy of all data."""
+
+    def grow(self, image: str, size_mb: int) -> None:
+        """An image never shrinks."""
+
+    def take_snapshot(self, image: str, name: str) -> None: ...
+
+    def remove_snapshot(self, image: str, name: str) -> None:
+        """Its clones keep their data."""
+
+    def remove(self, image: str) -> None:
+        """Remove the image with its snapshots. Raises REFUSED while a clone needs it."""
+
+
+class Host(Protocol):
+    """The agent. Each attachment has its own client, device and folder."""
+
+    name: str
+
+    def is_mounted(self, attachment: Attachment) -> bool: ...
+
+    def map(self, attachment: Attachment) -> str:
+        """Start a new client, which writes nothing yet. Return its address in the cluster."""
+
+    def format(self, attachment: Attachment) -> None: ...
+
+    def mount(self, attachment: Attachment) -> None:
+        """Mount the file system, and let it fill its image."""
+
+    def release(self, attachment: Attachment) -> str | None:
+        """Undo `mount` and `map`, as far as they were done. Return the client's address if it is
+        known to have ended, with no write left under way."""
