@@ -22,7 +22,7 @@ def advice(spec: ServiceSpec, locate: Locate = nowhere) -> tuple[Problem, ...]:
     remarks: list[Remarks] = []
     for pod in spec.pods:
         at = ("pods", pod.type)
-        if pod.volumes and pod.count:
+        if pod.volume_paths and pod.count:
             remarks += [check(at, pod) for check in CHECKS]
             remarks.append(_runs_again(at, pod, spec))
         remarks.append(_not_fenced(at, pod, spec))
@@ -86,7 +86,7 @@ def _several_writers(service: ServiceSpec) -> Remarks:
 
 
 def _one_replica(at: Path, pod: PodSpec) -> Remarks:
-    if pod.count == 1:
+    if pod.count == 1 and not pod.replicated_volumes:
         yield (
             (*at, "count"),
             "one instance is the only copy of its data: the service is down while it restarts, "
@@ -99,9 +99,10 @@ def _spread(at: Path, pod: PodSpec) -> Remarks:
         return
     per_host = [c.limit for c in pod.placement if (c.field, c.operator) == _MAX_PER_HOST]
     how = f"up to {min(per_host)} instances" if per_host else "all instances"
+    fate = "are down" if pod.replicated_volumes else "are lost"
     yield (
         (*at, "placement"),
-        f"{how} can land on one agent, and are lost together if it fails; to spread them, write "
+        f"{how} can land on one agent, and {fate} together if it fails; to spread them, write "
         '[["hostname", "UNIQUE"]]',
     )
 
@@ -157,7 +158,7 @@ def _no_readiness_check(at: Path, pod: PodSpec) -> Remarks:
 
 
 def _config_over_data(at: Path, pod: PodSpec) -> Remarks:
-    volumes = {volume.path for volume in pod.volumes}
+    volumes = set(pod.volume_paths)
     for task in pod.tasks:
         for config in task.configs:
             if posixpath.normpath(config.dest).split("/")[0] in volumes:
@@ -195,8 +196,9 @@ def _runs_again(at: Path, pod: PodSpec, service: ServiceSpec) -> Remarks:
 
 def _serving(pod: PodSpec) -> Iterator[TaskSpec]:
     """Yield the tasks that keep data: long-running, with a volume."""
+    of_all = pod.shared_volumes or pod.replicated_volumes
     for task in pod.tasks:
-        if task.goal is Goal.RUNNING and (pod.shared_volumes or pod.resources(task).volumes):
+        if task.goal is Goal.RUNNING and (of_all or pod.resources(task).volumes):
             yield task
 
 

@@ -21,7 +21,7 @@ from holdfast.service.model import (
     trial_plan,
 )
 from holdfast.service.pod_section import check_name
-from holdfast.service.schedule import BadSchedule, as_cron, next_time, surprise_in
+from holdfast.service.schedule import BadSchedule, checked_cron, surprise_in
 
 ROOT = "root"
 CPUS = 0.1
@@ -66,7 +66,7 @@ def read_backups(
         of_sets = [each.volumes for each in pod.resource_sets]
         has_volumes = any((pod.shared_volumes, *of_sets, *(each.volumes for each in pod.tasks)))
         reads_volumes = task.backup is not None and task.backup.snapshot is not SnapshotMode.COMMAND
-        if reads_volumes and not has_volumes:
+        if reads_volumes and not (has_volumes or pod.replicated_volumes):
             backup.error("snapshot", f"{type_!r} has no volume; use a `command`")
         elif reads_volumes:
             _check_mounts(backup, pod)
@@ -116,7 +116,7 @@ def writable_mounts(pod: PodSpec, but: Sequence[str] = ()) -> list[str]:
 
 def _mounts_in_volumes(pod: PodSpec) -> list[str]:
     """Return the paths of the host volumes and external volumes that are in a volume."""
-    tops = tuple(f"{normpath(volume.path)}/" for volume in pod.volumes)
+    tops = tuple(f"{normpath(path)}/" for path in pod.volume_paths)
     paths = [each.container_path for each in pod.host_volumes]
     paths += [each.container_path for each in pod.external_volumes]
     return [path for path in paths if normpath(path).startswith(tops)]
@@ -132,15 +132,9 @@ def backup_plans(type_: str, name: str) -> tuple[PlanSpec, PlanSpec]:
 def _schedule(backup: Section) -> str:
     schedule = backup.text("schedule", "").strip()
     try:
-        if schedule:
-            schedule = as_cron(schedule)
-            next_time(schedule, 0.0)
+        schedule = schedule and checked_cron(schedule)
     except BadSchedule as error:
-        backup.error(
-            "schedule",
-            f'expected a time in the format of cron, such as "17 2 * * *" for 02:17 UTC each day,'
-            f" or a name such as @daily, found {schedule!r}: {error}",
-        )
+        backup.error("schedule", str(error))
         return ""
     if not schedule and "schedule" in backup.node.entries:
         backup.warn(

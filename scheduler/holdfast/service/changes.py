@@ -15,6 +15,7 @@ from holdfast.service.model import (
     REFUSED,
     HooksSpec,
     PodSpec,
+    ReplicatedVolumeSpec,
     ServiceSpec,
     TaskSpec,
     VolumeKind,
@@ -40,8 +41,11 @@ def refusals(
     `formers` are earlier definitions. The service can always go back to one of them.
     """
     by_rules = forbidden_changes(old, new, formers) if old.pods else ()
+    converted = dict(_conversions(old, new))
     old = replace(old, pods=tuple(_as_it_was(pod, new, formers) for pod in old.pods))
-    by_pod = (_pod(pod, new) for pod in old.pods)
+    by_pod = (
+        [converted[pod.type]] if pod.type in converted else _pod(pod, new) for pod in old.pods
+    )
     for_good = list(chain(_identity(old, new), _another(old, new), *by_pod, by_rules))
     known = {path for path, _ in for_good}
     for_now = [(path, why) for path, why in _resource_sets(old, new) if path not in known]
@@ -53,6 +57,24 @@ def resources_path(pod: PodSpec, task: TaskSpec) -> str:
     if task.resource_set is not None:
         return f"pods.{pod.type}.resource-sets.{task.resource_set}"
     return f"pods.{pod.type}.tasks.{task.name}"
+
+
+def _conversions(old: ServiceSpec, new: ServiceSpec) -> Iterator[tuple[str, Refusal]]:
+    """Refuse a change between local and replicated volumes. Yield the pod type with each."""
+    wanted = {pod.type: pod for pod in new.pods}
+    for pod in old.pods:
+        now = wanted.get(pod.type, pod)
+        if pod.volumes and now.replicated_volumes:
+            change = f"{pod.volumes[0]} to {now.replicated_volumes[0]}"
+        elif pod.replicated_volumes and now.volumes:
+            change = f"{pod.replicated_volumes[0]} to {now.volumes[0]}"
+        else:
+            continue
+        why = (
+            f"cannot change from {change}: the instances would start EMPTY. To take the data along,"
+            " restore a backup into a new service"
+        )
+        yield pod.type, (f"pods.{pod.type}.volumes", why)
 
 
 def _resource_sets(old: ServiceSpec, new: ServiceSpec) -> Iterator[Refusal]:
@@ -79,15 +101,18 @@ def _as_it_was(pod: PodSpec, new: ServiceSpec, formers: Iterable[ServiceSpec]) -
                     tasks=was.tasks,
                     shared_volumes=was.shared_volumes,
                     resource_sets=was.resource_sets,
+                    replicated_volumes=was.replicated_volumes,
                 )
     return pod
 
 
 def _layout(pod: PodSpec) -> tuple[object, ...]:
     """Return the volumes of a pod, and the tasks that use each."""
+    replicated = {volume.path: volume.storage for volume in pod.replicated_volumes}
     pod = running_part(pod)
     sets = {task.name: pod.resources(task) for task in pod.tasks}
-    return pod.shared_volumes, {name: (of.id, of.volumes) for name, of in sets.items()}
+    of_tasks = {name: (of.id, of.volumes) for name, of in sets.items()}
+    return pod.shared_volumes, of_tasks, replicated
 
 
 def pod_changed(old: PodSpec, new: PodSpec) -> bool:
@@ -95,7 +120,8 @@ def pod_changed(old: PodSpec, new: PodSpec) -> bool:
 
     Not for `count`, placement and the like, which matter for new instances or for how updates
     proceed; not for hooks, which run in new instances only; not for resource sets that no task
-    uses; not for the FREE and BY_MOVE fields of volumes; not for `fenced`.
+    uses; not for the FREE and BY_MOVE fields of volumes; not for `fenced`. Of replicated volumes
+    they notice only the paths.
     """
     return running_part(old) != running_part(_as_kept(old, new))
 
@@ -153,6 +179,10 @@ def running_part(pod: PodSpec) -> PodSpec:
         after_replace=(),
         replacement=None,
         disruption_check=None,
+        failover=None,
+        replicated_volumes=tuple(
+            ReplicatedVolumeSpec(each.path, 0, "") for each in pod.replicated_volumes
+        ),
         external_volumes=tuple(replace(each, fenced=False) for each in pod.external_volumes),
         tasks=tuple(
             replace(task, cmd="", kill_grace_period=0, backup=None) if task.backup else task
@@ -194,7 +224,7 @@ def _another(old: ServiceSpec, new: ServiceSpec) -> Iterator[Refusal]:
     """A file of another service, given by mistake, would remove all instances of this one."""
     if not {pod.type for pod in old.pods}.isdisjoint(pod.type for pod in new.pods):
         return
-    data = sorted(pod.type for pod in old.pods if pod.volumes and pod.allow_decommission)
+    data = sorted(pod.type for pod in old.pods if pod.volume_paths and pod.allow_decommission)
     if data:
         yield (
             "pods",
@@ -244,6 +274,7 @@ def _pod(old: PodSpec, service: ServiceSpec) -> Iterator[Refusal]:
             "they have",
         )
     yield from _volumes(f"{path}.volumes", old.shared_volumes, new.shared_volumes)
+    yield from _replicated_volumes(f"{path}.volumes", old, new)
     kept = {task.name: task for task in new.tasks}
     seen = set[str]()
     for task in old.tasks:
@@ -265,6 +296,23 @@ def _lacking_to_leave(old: PodSpec, new: PodSpec, service: ServiceSpec) -> list[
         for name in step
     }
     return sorted(wanted - has)
+
+
+def _replicated_volumes(path: str, old: PodSpec, new: PodSpec) -> Iterator[Refusal]:
+    now = {volume.path: volume for volume in new.replicated_volumes}
+    for volume in old.replicated_volumes:
+        kept = now.get(volume.path)
+        if kept is None:
+            yield (
+                path,
+                f"cannot change from {volume} to none: the data on this volume would be lost",
+            )
+        elif kept.storage != volume.storage:
+            yield (
+                path,
+                f"cannot change from {volume} to {kept}: the data is in storage {volume.storage}."
+                " To take it along, restore a backup into a new service",
+            )
 
 
 def _volumes(path: str, old: Iterable[VolumeSpec], new: Iterable[VolumeSpec]) -> Iterator[Refusal]:

@@ -17,6 +17,7 @@ from holdfast.service.model import (
     SecretSpec,
 )
 from holdfast.service.resource_section import HIGHEST_PORT, empty_as_mapping, env_key
+from holdfast_executor.contract.replicated import DRIVER
 
 _RLIMIT_UNITS = {"RLIMIT_CPU": SECONDS} | {
     f"RLIMIT_{name}": BYTES
@@ -132,13 +133,20 @@ def read_external_volumes(section: Section) -> tuple[ExternalVolumeSpec, ...]:
         options = volume.pairs("driver-options", ";", "=", strict=True)
         if "name" in options:
             volume.error("driver-options", "must not contain `name`; use `volume-name` instead")
+        driver = volume.words("driver-name")
+        if driver.strip() == DRIVER:
+            volume.error(
+                "driver-name",
+                f"{DRIVER} mounts only what the scheduler has created and fenced; use a `volume`"
+                " with `type: REPLICATED`",
+            )
         inside = volume.words("container-path")
         if ".." in re.split(r"[/\\]", inside):
             volume.error("container-path", f"must not contain '..', found {inside!r}")
         volumes.append(
             ExternalVolumeSpec(
                 name=entry.name,
-                driver_name=volume.words("driver-name"),
+                driver_name=driver,
                 container_path=inside,
                 volume_name=volume.words("volume-name") if volume.has("volume-name") else None,
                 mode=volume.member("volume-mode", AccessMode),

@@ -64,7 +64,7 @@ def task_differences(old: PodSpec, new: PodSpec) -> Iterator[str]:
 def field_name(field: str) -> str:
     """Return the key of svc.yml for a field of the model."""
     plain = field.removesuffix("_mb").replace("_", "-")
-    return "volumes" if plain == "shared-volumes" else plain
+    return "volumes" if plain in ("shared-volumes", "replicated-volumes") else plain
 
 
 def _differs(field: str, old: Any, new: Any) -> bool:

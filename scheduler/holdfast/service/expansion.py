@@ -75,7 +75,7 @@ def _of_pod(pod: PodSpec) -> Iterator[Part]:
     hooks = sum(hook is not None for hook in pod.hooks.by_name.values())
     yield FILES, at, pod.count * (len(pod.secrets) + len(pod.uris) + hooks)
     volumes = len(pod.shared_volumes) + len(pod.host_volumes) + len(pod.external_volumes)
-    yield RESERVED, at, pod.count * volumes
+    yield RESERVED, at, pod.count * (volumes + len(pod.replicated_volumes))
     for each in pod.resource_sets:
         reserved = 1 + len(each.ports) + len(each.volumes)
         yield RESERVED, (*at, "resource-sets", each.id), pod.count * reserved

@@ -45,8 +45,8 @@ def too_long(spec: ServiceSpec) -> Findings:
         for secret in pod.secrets:
             file = secret.file or ("" if secret.env_key else secret.secret)
             yield from _files((*at, "secrets", secret.name), file)
-        for volume in pod.volumes:
-            yield from _files((*at, "volumes"), volume.path)
+        for path in pod.volume_paths:
+            yield from _files((*at, "volumes"), path)
         for host in pod.host_volumes:
             place = (*at, "host-volumes", host.name, "container-path")
             yield from _files(place, host.container_path)

@@ -33,6 +33,12 @@ from holdfast.service.model import (
     implicit_set_id,
 )
 from holdfast.service.placement_rule import read_placement
+from holdfast.service.replicated_section import (
+    check_replicated,
+    of_the_pod,
+    read_failover,
+    read_replicated,
+)
 from holdfast.service.resource_section import read_resources, read_volumes
 from holdfast.service.sandbox_files import check_files, read_uris
 from holdfast.service.size import MOST_INSTANCES, MOST_TASKS
@@ -58,17 +64,19 @@ def read_pod(
     read_template: Callable[[str], str],
     settings: Mapping[str, str],
     replacement: ReplacementPolicy | None = None,
+    service: str = "",
 ) -> PodSpec:
     """Return the pod type in `section`; errors go to the section's report.
 
     `settings` are variables of the scheduler that matter to pods. `replacement` is the policy of
-    the service, for pods without their own.
+    the `service`, for pods without their own and without replicated volumes.
     """
     check_name(section, type_)
     sets = _resource_sets(section)
     sources = TaskSources(read_template, routed_settings(settings, type_), tuple(sets))
     owners = {spec.id: (f"resource set {spec.id!r}", where) for spec, where in sets.values()}
     tasks: list[TaskSpec] = []
+    replicated = list(read_replicated(section, service))
     entries = section.named("tasks", what="task", required=True)
     if len(entries) > MOST_TASKS:
         text = f"has {len(entries)} tasks; at most {MOST_TASKS} are allowed"
@@ -79,6 +87,8 @@ def read_pod(
             continue
         check_name(task, entry.name)
         tasks.append(read_task(task, entry.name, sources))
+        if tasks[-1].resource_set is None:
+            replicated += read_replicated(task, service)
         implicit = implicit_set_id(entry.name)
         if implicit in sets and tasks[-1].resource_set is None:
             sets[implicit][1].error(
@@ -86,6 +96,9 @@ def read_pod(
                 f"this name is reserved for the resources of task {entry.name!r}; choose another",
             )
         owners.setdefault(implicit, (f"task {entry.name!r}", task))
+    for id_, (_, where) in sets.items():
+        found = list(read_replicated(where, service))
+        replicated += found if any(task.resource_set == id_ for task in tasks) else ()
     uris = read_uris(section, settings)
     count = section.whole("count", least=0, most=MOST_INSTANCES)
     pod = PodSpec(
@@ -116,12 +129,16 @@ def read_pod(
         ipc_mode=_ipc_mode(section),
         shm_size_mb=read_shm_size(section),
         after_replace=_after_replace(section, type_),
-        replacement=read_replacement(section, replacement),
+        replacement=None if replicated else read_replacement(section, replacement),
         disruption_check=read_disruption_check(section),
+        replicated_volumes=of_the_pod(replicated),
+        failover=read_failover(section, bool(replicated)),
     )
     _check_together(section, pod, owners)
     _check_own_containers(section, pod, owners)
-    if not pod.shared_volumes and not any(spec.volumes for spec in _sets_of(pod)):
+    if replicated:
+        check_replicated(section, replicated, list(_local_paths(pod)))
+    elif not list(_local_paths(pod)):
         warn_of_missing_volume(section)
     check_files(section, pod, uris, _mounted(pod))
     return pod
@@ -190,10 +207,15 @@ def _sets_of(pod: PodSpec) -> Iterator[ResourceSetSpec]:
     yield from sets.values()
 
 
-def _mounted(pod: PodSpec) -> Iterator[str]:
-    """Return the paths of all volumes in the sandbox."""
+def _local_paths(pod: PodSpec) -> Iterator[str]:
     yield from (v.path for v in pod.shared_volumes)
     yield from (v.path for spec in _sets_of(pod) for v in spec.volumes)
+
+
+def _mounted(pod: PodSpec) -> Iterator[str]:
+    """Return the paths of all volumes in the sandbox."""
+    yield from _local_paths(pod)
+    yield from (v.path for v in pod.replicated_volumes)
     yield from (v.container_path for v in pod.host_volumes)
     yield from (v.container_path for v in pod.external_volumes)
 
@@ -233,6 +255,7 @@ def _check_mounts(section: Section, pod: PodSpec) -> None:
     """Check that nothing is mounted over a volume of the pod."""
     taken = {v.path: "a volume" for spec in _sets_of(pod) for v in spec.volumes}
     taken |= {v.path: "a volume of the pod" for v in pod.shared_volumes}
+    taken |= {v.path: "a replicated volume" for v in pod.replicated_volumes}
     mounts = [(f"host-volumes.{v.name}", v.container_path) for v in pod.host_volumes]
     mounts += [(f"external-volumes.{v.name}", v.container_path) for v in pod.external_volumes]
     for key, path in mounts:

@@ -3,7 +3,7 @@
 import re
 from typing import Literal, TypeVar
 
-from holdfast.inputs.document import MapNode, Node, Null, Scalar
+from holdfast.inputs.document import MapNode, Null, Scalar
 from holdfast.inputs.section import Entry, Section, open_section
 from holdfast.inputs.units import MEGABYTES, PERCENT, SECONDS
 from holdfast.service import vocabulary
@@ -21,6 +21,7 @@ from holdfast.service.model import (
 from holdfast.service.sandbox_files import TAKEN
 
 HIGHEST_PORT = 65535
+REPLICATED = "REPLICATED"
 # Mesos silently mounts nothing if the path of a volume has a slash (dcos-commons VolumeSpec).
 _VOLUME_PATH = re.compile(r"[a-zA-Z0-9]+[a-zA-Z0-9_-]*\Z")
 _PROFILE = re.compile(r"[a-zA-Z0-9_.-]{1,128}\Z")
@@ -142,46 +143,71 @@ def _ranges(port: Section) -> tuple[PortRange, ...]:
     return tuple(ranges)
 
 
-def read_volumes(section: Section) -> tuple[VolumeSpec, ...]:
+def volume_entries(section: Section) -> list[Entry]:
     """Return `volume` and `volumes` of `section`. The names in `volumes` have no meaning."""
-    entries = section.named("volumes", what="volume")
+    is_mapping = isinstance(section.node.entries.get("volumes"), MapNode)
+    entries = section.named("volumes", what="volume") if is_mapping else []
     if section.has("volume"):
         node, line = section.node.entries["volume"], section.node.lines["volume"]
         entries.insert(0, Entry("volume", node, line, section.at("volume")))
+    return entries
+
+
+def type_of_volume(entry: Entry) -> str:
+    """Return the `type` as it is written; "" if there is none."""
+    kind = entry.node.entries.get("type") if isinstance(entry.node, MapNode) else None
+    return kind.text if isinstance(kind, Scalar) else ""
+
+
+def read_volumes(section: Section) -> tuple[VolumeSpec, ...]:
+    """Return the local volumes of `section`; `replicated_section` reads the others."""
+    section.named("volumes", what="volume")  # reports one that is no mapping
     volumes: list[VolumeSpec] = []
-    for entry in entries:
-        if _is_of_docker(entry.node):
+    for entry in volume_entries(section):
+        if type_of_volume(entry) == REPLICATED:
+            continue
+        if type_of_volume(entry) == "DOCKER":  # as in the Portworx fork of dcos-commons
             section.report.error(entry.line, f"{entry.path}.type", _DOCKER)
             continue
         volume = open_section(entry, vocabulary.VOLUME, section.report)
         if volume is None:
             continue
-        path = volume.text("path")
-        if isinstance(volume.node.entries.get("path"), Scalar) and not _VOLUME_PATH.match(path):
-            volume.error(
-                "path",
-                f"expected letters, digits, _ and - starting with a letter or digit, and no "
-                f"slash, found {path!r}",
-            )
-        if path in TAKEN:
-            volume.error(
-                "path", f"{path!r} is a file or folder that every sandbox has; choose another"
-            )
+        path = read_volume_path(volume)
         if path and any(path == other.path for other in volumes):
             volume.error("path", f"{path!r} is already the path of another volume; choose another")
-        kind = volume.member("type", VolumeKind, required=True) or VolumeKind.ROOT
+        written = volume.choice("type", [*map(str, VolumeKind), REPLICATED])
+        kind = VolumeKind(written or VolumeKind.ROOT)
+        for key in filter(volume.has, vocabulary.OF_REPLICATED if written else ()):
+            why = f"is only allowed for volumes of type REPLICATED; this one is {kind}"
+            volume.error(key, f"{why}. Remove it, or change `type`")
         size = volume.whole("size", least=1, unit=MEGABYTES)
-        grow = _growth_rule(volume, kind, size)
+        grow = None
+        if kind is not VolumeKind.MOUNT:
+            grow = read_growth_rule(volume, size)
+        elif volume.child("grow", vocabulary.GROW) is not None:
+            volume.error("grow", "is not possible for a volume of type MOUNT: it has a whole disk")
         volumes.append(VolumeSpec(path, size, kind, _profiles(volume, kind), grow))
     return tuple(volumes)
 
 
-def _growth_rule(volume: Section, kind: VolumeKind, size: int) -> GrowthRule | None:
+def read_volume_path(volume: Section) -> str:
+    """Return the name of a volume's folder in the sandbox."""
+    path = volume.text("path")
+    if isinstance(volume.node.entries.get("path"), Scalar) and not _VOLUME_PATH.match(path):
+        volume.error(
+            "path",
+            f"expected letters, digits, _ and - starting with a letter or digit, and no "
+            f"slash, found {path!r}",
+        )
+    if path in TAKEN:
+        volume.error("path", f"{path!r} is a file or folder that every sandbox has; choose another")
+    return path
+
+
+def read_growth_rule(volume: Section, size: int) -> GrowthRule | None:
+    """Return `grow` of a volume with that size in MB."""
     grow = volume.child("grow", vocabulary.GROW)
     if grow is None:
-        return None
-    if kind is VolumeKind.MOUNT:
-        volume.error("grow", "is not possible for a volume of type MOUNT: it has a whole disk")
         return None
     usual = GrowthRule(0)
     most = grow.whole("up-to", least=1, unit=MEGABYTES)
@@ -194,12 +220,6 @@ def _growth_rule(volume: Section, kind: VolumeKind, size: int) -> GrowthRule | N
         wait=grow.whole("wait", usual.wait, least=0, unit=SECONDS),
         approve=grow.boolean("approve", usual.approve),
     )
-
-
-def _is_of_docker(node: Node) -> bool:
-    """Return True if the volume has the form that the Portworx fork of dcos-commons uses."""
-    kind = node.entries.get("type") if isinstance(node, MapNode) else None
-    return isinstance(kind, Scalar) and kind.text == "DOCKER"
 
 
 def _profiles(volume: Section, kind: VolumeKind) -> tuple[str, ...]:

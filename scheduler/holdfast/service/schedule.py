@@ -58,6 +58,19 @@ def as_cron(schedule: str) -> str:
     return schedule
 
 
+def checked_cron(schedule: str) -> str:
+    """Return a schedule of svc.yml as `as_cron` does. Raises BadSchedule, with a whole message."""
+    try:
+        schedule = as_cron(schedule)
+        next_time(schedule, 0.0)
+    except BadSchedule as error:
+        raise BadSchedule(
+            f'expected a time in the format of cron, such as "17 2 * * *" for 02:17 UTC each day,'
+            f" or a name such as @daily, found {schedule!r}: {error}"
+        ) from None
+    return schedule
+
+
 @lru_cache(maxsize=10_000)
 def next_time(schedule: str, after: float) -> float:
     """Return the first time after that one, both in seconds since the epoch.

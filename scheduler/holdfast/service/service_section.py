@@ -16,12 +16,11 @@ from holdfast.service.plan_section import read_plans
 from holdfast.service.pod_section import read_pod
 from holdfast.service.pods_together import PodsTogether
 from holdfast.service.redact import has_login
+from holdfast.service.service_name import why_no_service_name
 
 DEFAULT_ZOOKEEPER = "master.mesos:2181"
 DEFAULT_USER = "root"
 SHOWN = "must not contain a user or password, because it is stored and shown"
-_LONGEST_NAME = 63  # a DNS label that contains the name
-_NAME_PART = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?\Z")
 _ZOOKEEPER_HOST = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[^\s:,/\[\]]+):([0-9]{1,5})\Z")
 _ZOOKEEPER_PATH = re.compile(r"([^\s,/]+/)*[^\s,/]*\Z")
 
@@ -34,7 +33,8 @@ def read_service(
     `settings` are variables of the scheduler that change the service.
     """
     name = section.words("name")
-    _check_service_name(section, name)
+    if name.strip() and (why := why_no_service_name(name)):
+        section.error("name", why)
     pods: list[PodSpec] = []
     together = PodsTogether()
     replacement = read_replacement(section, replacement_set(settings, section.report))
@@ -47,6 +47,7 @@ def read_service(
                 read_template=read_template,
                 settings=settings,
                 replacement=replacement,
+                service=name,
             )
             together.add(pod, spec)
             pods.append(spec)
@@ -92,26 +93,6 @@ def _check_restarts(section: Section, pods: Sequence[PodSpec]) -> None:
                 known = ", ".join(types)
                 message = f"there is no pod {each.restart!r}; use one of {known}"
                 section.report.error(line, shown, message)
-
-
-def _check_service_name(section: Section, name: str) -> None:
-    parts = name.removeprefix("/").split("/")
-    if not name.strip():
-        return  # already reported
-    if "__" in name:
-        section.error("name", f"must not contain '__', found {name!r}")
-    elif not all(_NAME_PART.match(part) for part in parts):
-        section.error(
-            "name",
-            "expected letters, digits, '.', '_' and '-', in folders separated by '/', each "
-            f"starting and ending with a letter or digit; found {name!r}",
-        )
-    elif len("".join(parts)) > _LONGEST_NAME:
-        section.error(
-            "name",
-            f"is too long: it becomes part of DNS names, so at most {_LONGEST_NAME} characters "
-            f"without slashes are allowed, found {len(''.join(parts))}",
-        )
 
 
 def _check_zookeeper(section: Section, zookeeper: str) -> None:

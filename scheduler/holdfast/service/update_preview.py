@@ -68,7 +68,7 @@ def _change(old: PodSpec, new: PodSpec) -> tuple[str, str]:
         pod_changed(old, new) if task.backup else task_changed(old, new, task.name)
         for task in new.tasks
     ):
-        return NOTHING, OTHER_DISK if _needs_other_disk(old, new) else ""
+        return NOTHING, OTHER_DISK if _needs_other_disk(old, new) else _growth(old, new)
     changed = ", ".join(_changes(old, new))
     if _size(old) != _size(new):
         return RESIZE, f"stopped, resized on its agent, started with its data: {changed}"
@@ -85,6 +85,16 @@ def _needs_other_disk(old: PodSpec, new: PodSpec) -> bool:
         (had.kind, had.profiles) != (volume.kind, volume.profiles)
         or (volume.kind is VolumeKind.MOUNT and volume.size_mb > had.size_mb)
         for had, volume in pairs
+    )
+
+
+def _growth(old: PodSpec, new: PodSpec) -> str:
+    """Return which replicated volumes get a larger `size`; "" if none."""
+    before = {volume.path: volume.size_mb for volume in old.replicated_volumes}
+    return ", ".join(
+        f"volume {volume.path} gets at least {volume.size_mb} MB without a restart"
+        for volume in new.replicated_volumes
+        if volume.size_mb > before.get(volume.path, volume.size_mb)
     )
 
 

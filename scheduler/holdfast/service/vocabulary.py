@@ -3,8 +3,8 @@
 The format is that of dcos-commons (its `Raw*Spec` classes), with `endpoints`, `clients`,
 `validation`, `hooks`, `after-replace`, `max-unavailable`, `min-ready-secs`, `min-serving-copies`,
 `shutdown-delay`, `disruption-check`, `replacement-failure-policy`, `disaster`, `backups`, `render`
-of configs, `kill-signal` of tasks, the `order` of phases, `parameters` of plans, `grow` of volumes
-and their type PATH added beside it.
+of configs, `kill-signal` of tasks, the `order` of phases, `parameters` of plans, `failover`, `grow`
+of volumes and their types PATH and REPLICATED added beside it.
 """
 
 from holdfast.inputs.keys import Keys
@@ -48,6 +48,7 @@ POD = Keys(
         *("secrets", "resource-sets", "pre-reserved-role", "share-pid-namespace"),
         *("seccomp-unconfined", "seccomp-profile-name", "ipc-mode", "shm-size"),
         *("tasks", "hooks", "after-replace", "replacement-failure-policy", "disruption-check"),
+        "failover",
     ),
     ignored={
         "user": "is ignored: all pods run as `scheduler.user`; set that and remove this key",
@@ -63,6 +64,7 @@ POD = Keys(
 REPLACEMENT = Keys(
     ("permanent-failure-timeout-secs", "min-replace-delay-secs", "max-replacements-per-hour")
 )
+FAILOVER = Keys(("after-secs",))
 DISASTER = Keys(("lost-pods-percent", "lost-agents", "window-secs"))
 DISRUPTION_CHECK = Keys(("url", "command"))
 HOOKS = Keys(("create", "replace", "move"))
@@ -106,7 +108,13 @@ VIP = Keys(
     },
 )
 RANGE = Keys(("begin", "end"))
-VOLUME = Keys(("path", "type", "size", "profiles", "grow"))
+OF_REPLICATED = ("storage", "near-replica", "snapshots", "clone")
+VOLUME = Keys(
+    ("path", "type", "size", "profiles", "grow", *OF_REPLICATED),
+    synonyms=dict.fromkeys(("class", "storage-class", "storageclassname", "pool"), "storage"),
+)
+SNAPSHOTS = Keys(("schedule", "keep"))
+CLONE = Keys(("service", "snapshot"))
 GROW = Keys(("above", "by", "up-to", "wait", "approve"))
 LIMITS = Keys(("cpus", "memory"))
 CONFIG = Keys(("template", "dest", "render"))
@@ -152,6 +160,9 @@ PLACES = {
     "under `disruption-check`": DISRUPTION_CHECK,
     "under `replacement-failure-policy`": REPLACEMENT,
     "under `after-replace`": AFTER_REPLACE,
+    "under `failover`": FAILOVER,
+    "under `snapshots`": SNAPSHOTS,
+    "under `clone`": CLONE,
 }
 """Where a misplaced key may belong, the most likely first."""
 
@@ -159,6 +170,7 @@ UNITS = {
     "cpus": CPUS,
     **dict.fromkeys(("memory", "size", "shm-size"), MEGABYTES),
     **dict.fromkeys(("kill-grace-period", "min-ready-secs", "shutdown-delay"), SECONDS),
+    "after-secs": SECONDS,
     **dict.fromkeys(("interval", "grace-period", "delay", "timeout"), SECONDS),
 }
 """For the bounds in a rule of `validation`, by the last key of its path."""

@@ -21,6 +21,7 @@ _ALIASES = {
     "volumes": ("volumes", "shared_volumes"),
     "volume": ("volumes", "shared_volumes"),
     "resource_limits": ("limits",),
+    "after_secs": ("after",),
 }
 _NAMES = ("name", "type", "id", "path")
 """Keys that identify the members of a list in svc.yml; volumes have a path."""
@@ -42,8 +43,13 @@ def value_at(document: Mapping[str, Any], path: str) -> Value:
     set, NOWHERE if the path does not exist.
     """
     node: Any = document
+    replicated: list[Any] = []  # of the pod, wherever they stand in svc.yml
     for key in path.removeprefix("scheduler.").split("."):
+        if isinstance(node, dict) and "tasks" in node and "count" in node:
+            replicated = node.get("replicated_volumes", [])
         node = _child(node, key)
+        if key in ("volume", "volumes") and isinstance(node, list):
+            node = [*node, *replicated]
         if isinstance(node, _Nowhere):
             return NOWHERE
     return _text(node)

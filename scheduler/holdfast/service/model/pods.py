@@ -260,11 +260,17 @@ class PodSpec:
 
     @cached_property
     def volumes(self) -> tuple[VolumeSpec, ...]:
-        """Return all volumes of the pod and its tasks, each path once."""
+        """Return all local volumes of the pod and its tasks, each path once."""
         found = {volume.path: volume for volume in self.shared_volumes}
         for resources in self.reserved_sets:
             found |= {volume.path: volume for volume in resources.volumes}
         return tuple(found.values())
+
+    @property
+    def volume_paths(self) -> tuple[str, ...]:
+        """Return the paths of the pod's own volumes, local or replicated."""
+        local = (volume.path for volume in self.volumes)
+        return (*local, *(volume.path for volume in self.replicated_volumes))
 
     @cached_property
     def volumes_with_settings(self) -> tuple[VolumeSpec, ...]:
@@ -274,8 +280,7 @@ class PodSpec:
     @property
     def keeps_data(self) -> bool:
         """Return True if data of the tasks can remain after they stop."""
-        others = self.replicated_volumes or self.external_volumes or self.host_volumes
-        return bool(self.volumes or others)
+        return bool(self.volume_paths or self.external_volumes or self.host_volumes)
 
     @cached_property
     def reserved_sets(self) -> tuple[ResourceSetSpec, ...]:

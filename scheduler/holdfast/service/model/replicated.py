@@ -43,6 +43,9 @@ class ReplicatedVolumeSpec:
     snapshots: SnapshotRule | None = None
     clone: CloneSpec | None = None
 
+    def __str__(self) -> str:
+        return f"{self.path} {self.size_mb} MB REPLICATED ({self.storage})"
+
 
 @dataclass(frozen=True, slots=True)
 class FailoverPolicy:
