@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from holdfast.core.records.addresses import place
 from holdfast.core.records.pods import Task
 from holdfast.core.view import View
+from holdfast.core.work.replicated import is_fenced
 from holdfast.discovery.leader_watch import Leaders, NotAsked, waits_for_permission
 from holdfast.netloc import netloc
 from holdfast.service.extra_model import EndpointSpec
@@ -19,7 +20,8 @@ class Listener:
 
     `ip` is None while its container has no address yet; `port` is None for an endpoint without one.
     `host` is its name in DC/OS's DNS. `task` is the task that listens, if it was ever launched.
-    `spec` is the advertised port.
+    `spec` is the advertised port. It is `fenced` if a later launch has taken its replicated volume:
+    it may still answer, but cannot write.
     """
 
     instance: str
@@ -28,6 +30,7 @@ class Listener:
     host: str
     task: Task | None
     spec: PortSpec | None = None
+    fenced: bool = False
 
     @property
     def address(self) -> str | None:
@@ -44,13 +47,14 @@ class Listener:
     @property
     def ready(self) -> bool:
         """Return whether it serves clients, and nobody is stopping it."""
-        return self.task is not None and self.task.running and self.ip is not None
+        runs = self.task is not None and self.task.running and not self.fenced
+        return runs and self.ip is not None
 
     @property
     def lost(self) -> bool:
         """Return whether it was ready when Mesos lost contact to its agent. It may still serve."""
         task = self.task
-        if task is None or self.ip is None or task.stopping is not None:
+        if task is None or self.ip is None or task.stopping is not None or self.fenced:
             return False
         return task.uncertain and task.ready
 
@@ -79,7 +83,9 @@ def _advertised(view: View, name: str, also_down: bool) -> Iterator[Listener]:
             )
             own = runs.ip if runs else None
             ip = record.reservation.ip if pod.uses_host_ports else own
-            yield Listener(record.name, ip, number, host, runs, port)
+            fenced = is_fenced(view, record)
+            if also_down or not fenced:
+                yield Listener(record.name, ip, number, host, runs, port, fenced)
 
 
 def _of_endpoint(view: View, spec: EndpointSpec, also_down: bool) -> Iterator[Listener]:
@@ -99,7 +105,10 @@ def _of_endpoint(view: View, spec: EndpointSpec, also_down: bool) -> Iterator[Li
         task = _task(pod, port.task if port else None)
         host = task_host(view.service, pod, index, task, view.domains)
         number = port.number if port else None
-        yield Listener(name, ip, number, host, view.pods[name].task(task.name))
+        record = view.pods[name]
+        yield Listener(
+            name, ip, number, host, record.task(task.name), fenced=is_fenced(view, record)
+        )
 
 
 def _task(pod: PodSpec, name: str | None) -> TaskSpec:

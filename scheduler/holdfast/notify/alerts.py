@@ -14,6 +14,7 @@ from holdfast.core.conditions.summary import in_order, of_service
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.view import View
+from holdfast.core.work.replicated import fresh_pool, storages
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
 
 Alerts = Mapping[Subject, Sequence[Condition]]
@@ -69,6 +70,21 @@ _TOGETHER = {
 }
 """Conditions that turn into each other are one subject, so that their incident stays open."""
 
+_ALIKE = {
+    Code.STORAGE_REFUSES: Code.STORAGE_UNREACHABLE,
+    Code.STORAGE_INACTIVE: Code.STORAGE_UNREACHABLE,
+    Code.STORAGE_UNCHECKED: Code.STORAGE_UNREACHABLE,
+    Code.STORAGE_FULL: Code.STORAGE_FILLING,
+}
+"""These turn into each other, too. Their subject has the name of one of them."""
+
+_OF_A_STORAGE = (
+    *(Code.STORAGE_UNSAFE, Code.STORAGE_DEGRADED, Code.STORAGE_FILLING, Code.NEAR_COPY_MISSING),
+    *(Code.VOLUME_MISSING, Code.CLAIM_DAMAGED, Code.CLAIM_MISMATCH, Code.VOLUME_FOREIGN),
+    Code.VOLUME_CHANGE_FAILS,
+)
+"""Only an answer of the storage shows that these are over."""
+
 _LOOKED_AT = (Code.REPOSITORY_FAILS, Code.REPOSITORY_SETTINGS, Code.REPOSITORY_FILLING)
 
 _KINDS = {code: kind for kind, codes in _TOGETHER.items() for code in codes}
@@ -123,10 +139,14 @@ def is_unknown(view: FrameworkView, subject: Subject) -> bool:
     if of_it is None or of_it.uninstalling is not None:
         return False
     code = subject.code
-    if subject.kind is SubjectKind.VOLUME or code == Code.INODES_LOW:
+    if subject.kind is SubjectKind.VOLUME or code in (Code.INODES_LOW, Code.VOLUME_NOT_GROWN):
         pod = of_it.pods.get(subject.owner)
         volumes = pod.reservation.volumes if pod and pod.reservation else ()
-        return any(each.id not in of_it.evidence.volumes for each in volumes)
+        ids = (*(each.id for each in volumes), *(pod.replicated if pod else ()))
+        return any(each not in of_it.evidence.volumes for each in ids)
+    if code in _OF_A_STORAGE:
+        away = of_it.replicas.why_away
+        return any(away(name) or not fresh_pool(of_it, name) for name in storages(of_it))
     if code == Code.SERVICE_WARNS:
         return awaits_report(of_it, subject.owner)
     if subject.kind is SubjectKind.BACKUP or code in _LOOKED_AT:
@@ -148,6 +168,6 @@ def _subject(service: str, condition: Condition) -> Subject:
         return Subject(service, condition.instances[0])
     if kind is None or kind is SubjectKind.INSTANCE or about is About.REPOSITORY:
         label = "" if about is About.SERVICE else str(condition.subject)
-        named = f"{condition.code} {label}"
+        named = f"{_ALIKE.get(condition.code, condition.code)} {label}"
         return Subject(service, named, SubjectKind.CONDITION, condition.instance or "")
     return Subject(service, name, kind, owner)

@@ -11,6 +11,7 @@ from holdfast.core.framework.view import FrameworkView
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Retired
+from holdfast.core.view import View
 from holdfast.notify.alerts import Alerts
 from holdfast.notify.incidents import Change, Incident
 from holdfast.notify.message import LONGEST, SHOWN, Kind, Status
@@ -135,6 +136,23 @@ def _left_behind(incident: Incident, view: FrameworkView) -> Iterator[str]:
                 and old.reason.code is not CauseCode.HALF_COPY
             ):
                 yield f"{_name(subject)} {_left(old)}"
+        yield from _left_replicated(incident, each)
+
+
+def _left_replicated(incident: Incident, view: View) -> Iterator[str]:
+    """Say who has failed over with its data, and who has left a replicated volume."""
+    for old in view.retired.values():
+        subject, host = Subject(view.service.name, old.pod), old.reservation.hostname
+        is_meant = subject in incident.subjects and old.at >= incident.since
+        if is_meant and old.reason.code is CauseCode.FAILED_OVER:
+            yield f"{_name(subject)} has failed over from {host}, with its data."
+    for id_, volume in sorted(view.replicas.volumes.items()):
+        subject, left = Subject(view.service.name, volume.pod), volume.left
+        if left and left.at >= incident.since and subject in incident.subjects:
+            yield (
+                f"{_name(subject)} has left its volume {id_}: {left.reason}. `holdfast volumes"
+                " list` shows it."
+            )
 
 
 def _removed(incident: Incident, view: FrameworkView) -> Iterator[str]:

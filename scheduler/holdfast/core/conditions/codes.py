@@ -32,6 +32,10 @@ _OLDER = "If the data is lost now, only an older backup brings it back, if there
 _UNKNOWN = "Nobody knows whether the backups can be restored."
 _AT_THE_SOURCE = "The data is where it was, and only there. That machine must stay."
 _NO_WRITES = "Writes fail once there is no room, and some servers then damage their files."
+_NO_ATTACH = (
+    "The data is kept, but no instance starts or fails over. Reads and writes of those that run"
+    " may hang."
+)
 
 
 class Code(StrEnum):
@@ -326,6 +330,89 @@ class Code(StrEnum):
         WARNING,
         "has resources without a record",
         "They are kept, and may hold data that no instance uses.",
+    )
+
+    # Replicated volumes.
+    STORAGE_UNREACHABLE = "storage-unreachable", ERROR, "is not available", _NO_ATTACH
+    STORAGE_REFUSES = (
+        "storage-refuses",
+        CRITICAL,
+        "refuses the scheduler",
+        "The data is kept, but no instance starts or fails over.",
+    )
+    STORAGE_INACTIVE = (
+        "storage-inactive",
+        ERROR,
+        "takes no reads or writes",
+        "Reads and writes hang. If all copies of a part are lost for good, only a backup helps.",
+    )
+    STORAGE_UNCHECKED = (
+        "storage-unchecked",
+        WARNING,
+        "does not answer",
+        "Nobody knows whether the volumes are there, and have all their copies.",
+    )
+    STORAGE_UNSAFE = (
+        "storage-unsafe",
+        WARNING,
+        "is not safe",
+        "One failure can lose acknowledged writes. No new volume is created there.",
+    )
+    STORAGE_DEGRADED = (
+        "storage-degraded",
+        WARNING,
+        "lacks copies",
+        "No data is lost, but some of it has fewer copies than it should.",
+    )
+    STORAGE_FILLING = (
+        "storage-filling",
+        WARNING,
+        "is nearly full",
+        "Once it is full, writes to all its volumes hang, however empty those are.",
+    )
+    STORAGE_FULL = (
+        "storage-full",
+        CRITICAL,
+        "is full",
+        "The data is kept, but writes to all its volumes hang or fail.",
+    )
+    VOLUME_MISSING = (
+        "volume-missing",
+        CRITICAL,
+        "is missing",
+        "Its data is out of reach or lost. No task starts on an empty volume in its place.",
+    )
+    CLAIM_DAMAGED = (
+        "claim-damaged",
+        CRITICAL,
+        "has a damaged claim",
+        "The image is kept, but no agent attaches it: nothing tells who else may write to it.",
+    )
+    CLAIM_MISMATCH = (
+        "claim-mismatch",
+        CRITICAL,
+        "is claimed by another launch",
+        "The instance can no longer write, or a failover would not cut it off.",
+    )
+    VOLUME_FOREIGN = (
+        "volume-foreign",
+        CRITICAL,
+        "is of another installation",
+        "That volume is not touched. It may have the data that this instance should have.",
+    )
+    VOLUME_CHANGE_FAILS = "volume-change-fails", WARNING, "cannot be changed", _UNTOUCHED
+    VOLUME_NOT_GROWN = "volume-not-grown", WARNING, "has not grown", _NO_WRITES
+    SNAPSHOT_LATE = (
+        "snapshot-late",
+        WARNING,
+        "lacks a snapshot",
+        "The data is not affected, but you can return only to an older snapshot, if there is one.",
+    )
+    NEAR_COPY_MISSING = (
+        "near-copy-missing",
+        WARNING,
+        "has no near copy",
+        "The data is not affected, but reads go to other zones.",
     )
 
     # Backups.

@@ -22,6 +22,7 @@ class About(StrEnum):
     BACKUP = "{name} of {owner}"
     REPOSITORY = "repository {name}"
     ROUTE = "route {name}"
+    STORAGE = "storage {name}"
 
 
 class Subject(NamedTuple):

@@ -5,6 +5,7 @@ An instance has at most one of them: the first that applies explains the others.
 
 from collections.abc import Collection, Iterator
 from dataclasses import replace
+from datetime import UTC, datetime
 
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.checks import waits_for_health_check
@@ -25,8 +26,9 @@ from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import is_stopped_for_backup, keeps_failing, planned_tasks
-from holdfast.core.recovery.decision import Choice, needs_operator
+from holdfast.core.recovery.decision import Choice, RecoveryDecision, needs_operator
 from holdfast.core.recovery.failure import FailureCause
+from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.tasks.backup_end import owing_after
 from holdfast.core.tasks.cause import how_failed, instance_cause, may_have_ended_agent
 from holdfast.core.view import STALLED_SECONDS, View
@@ -201,11 +203,13 @@ class _Instance:
             paused = (task.launched for task in (pod.tasks if pod else ()) if task.paused)
             since = min(since, *paused, view.at)
         elif decision and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
-            text, command = f"{name}: {decision.reason}", "holdfast maintenance show"
+            text = f"{name}: {decision.reason}{self._fails_over()}"
+            command = "holdfast maintenance show"
         elif pod is not None and any(task.uncertain for task in pod.tasks):
             return None  # nobody has confirmed a stop
         elif is_away and Hold.MOVE in why and move is not None:
-            text = f"{name} is stopped for the last pass of its move to {move.target_host}"
+            step = "" if pod and pod.replicated else "the last pass of "
+            text = f"{name} is stopped for {step}its move to {move.target_host}"
             command, since = "", move.since
         elif is_away and Hold.CORDONED in why and pod and held:
             how = "is being stopped" if pod.has_live_tasks else "is stopped"
@@ -230,12 +234,36 @@ class _Instance:
             return self._made(Code.UPDATE_FAILING, view.failing[name], "holdfast plan show deploy")
         if decision is None or decision.cause is FailureCause.DOWN:
             return None
+        if decision.keeps_data:
+            return self._may_fail_over(decision)
         waits = needs_operator(decision, view.service.pod(type_of(name)))
         text = f"{name}: {decision.reason}"
         cause = instance_cause(self._pod) if self._pod else None
         if cause is not None and may_have_ended_agent(cause.failed, decision.since):
             text = f"{name}: {cause.failed.text}. A full disk ends a Mesos agent: {decision.reason}"
         return self._made(Code.AGENT_UNREACHABLE, text, RECOVER, CRITICAL if waits else ERROR)
+
+    def _may_fail_over(self, decision: RecoveryDecision) -> Condition:
+        """Return the condition of a lost instance whose volumes any other agent can attach."""
+        text = f"{self._name}: {decision.reason}{self._fails_over()}"
+        severity = ERROR if decision.choice is Choice.FAILOVER else CRITICAL
+        command = f"holdfast pod failover {self._name}"
+        if why_unusable(self._view.replicas, self._pod):
+            command = "holdfast volumes list"
+        return self._made(Code.AGENT_UNREACHABLE, text, command, severity)
+
+    def _fails_over(self) -> str:
+        """Return the sentence on the automatic failover that is pending; "" without one."""
+        decision = self._decision
+        if decision is None or decision.choice is not Choice.FAILOVER:
+            return ""
+        if why := why_unusable(self._view.replicas, self._pod):
+            return f". Its failover has to wait: {why}"
+        left = (decision.deadline or 0.0) - self._view.at
+        if left <= 0:
+            return ". Its failover is due"
+        at = datetime.fromtimestamp(decision.deadline or 0.0, UTC)
+        return f". Unless it is back, it fails over in {duration(left)}, at {at:%T} UTC"
 
     def _restore_fails(self) -> Condition | None:
         restore = failing_restore(self._view, self._name)
@@ -305,7 +333,8 @@ class _Instance:
             why = self._waits()  # which has the failure, too, of a task that runs again
             if cause and not cause.over and not (why and _runs_again(pod, cause.task)):
                 why = f": {cause.task}: {cause.failed}"
-            return self._made(Code.INSTANCE_DOWN, f"{name} is down{why}", self._explain)
+            text = f"{name} is down{why}{self._fails_over()}"
+            return self._made(Code.INSTANCE_DOWN, text, self._explain)
         lasts = view.at - self._since()
         graces = (each.kill_grace_period for each in view.service.pod(pod.type).tasks)
         if lasts >= STALLED_SECONDS + (max(graces, default=0) if pod.stopping else 0):

@@ -18,8 +18,11 @@ from holdfast.core.conditions.guard import applied
 from holdfast.core.conditions.instances import of_instances, too_many_down
 from holdfast.core.conditions.moves import of_moves
 from holdfast.core.conditions.plans import of_definition, of_plans, of_uninstall
+from holdfast.core.conditions.replicated_data import with_replicated_data
+from holdfast.core.conditions.replicated_volumes import of_replicated_volumes
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.secret_values import with_changed_secrets
+from holdfast.core.conditions.storage import of_storages
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.conditions.volumes import beside_vanished, of_volumes
 from holdfast.core.view import View
@@ -84,7 +87,8 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     found += _applied(partial(of_endpoints, vitals=vitals, planned=planned), view)
     for rules in (of_definition, of_cluster, of_certificates, of_volumes, of_backups):
         found += _applied(rules, view)
-    return beside_vanished(list(with_changed_secrets(view, found)))
+    found += _applied(of_storages, view) + _applied(of_replicated_volumes, view)
+    return beside_vanished(with_replicated_data(view, list(with_changed_secrets(view, found))))
 
 
 def _applied(rules: Callable[[View], Iterable[Condition]], view: View) -> list[Condition]:

@@ -1,13 +1,19 @@
 """Conditions of volumes: short of room or inodes, faulty, or not measured."""
 
-import math
-import shlex
 from collections.abc import Iterator
 from dataclasses import replace
 
 from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
 from holdfast.core.conditions.condition import SERVICE, About, Condition, Subject, condition
 from holdfast.core.conditions.evidence_age import running_since, silence
+from holdfast.core.conditions.growth_advice import (
+    full_in,
+    grow_command,
+    grows_by_itself,
+    growth_rules,
+    larger_size,
+)
+from holdfast.core.conditions.replicated_use import of_its_use
 from holdfast.core.disruption.advice import has_check, replace_command
 from holdfast.core.evidence.volumes import (
     ENOUGH_MB,
@@ -22,7 +28,9 @@ from holdfast.core.evidence.volumes import (
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.executor_release import release_of, unmeasured
 from holdfast.core.records.pods import Pod, Volume
+from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.view import View
+from holdfast.core.work.replicated import replicated_of
 from holdfast.service.model import VolumeKind
 from holdfast_executor.contract import volume_use
 from holdfast_executor.contract.features import EVIDENCE, VOLUME_USE
@@ -31,9 +39,6 @@ LIST = "holdfast volumes list"
 
 NEW_EXECUTOR_SECONDS = 75.0
 """A new executor measures at once, and again after a minute. So long nobody waits for it."""
-
-GROWTH = 1.5
-"""The size that is proposed, as a multiple of the present one, or of the use if that is more."""
 
 DESTROY_SECONDS = 24 * 3600.0
 """A machine that is serviced is back by then."""
@@ -54,8 +59,13 @@ def of_volumes(view: View) -> Iterator[Condition]:
     for (name, path), growth in proposed.items():
         subject, command = Subject(About.VOLUME, path, name), f"holdfast {growth.command}"
         yield condition(Code.GROWTH_PROPOSED, subject, growth.since, str(growth), command)
-    awaited: list[Condition] = []
+    silent: list[Condition] = []
     for name, pod in view.pods.items():
+        for replicated in replicated_of(view, pod) if pod.replicated else ():
+            yield from of_its_use(view, pod, replicated, (name, replicated.path) in proposed)
+            known = view.evidence.volumes.get(replicated.id)
+            if replicated.id in pod.mounted and not (known and _is_fresh(known, view.at)):
+                silent += filter(None, [_unmeasured(view, pod, replicated, known)])
         for volume in pod.reservation.volumes if pod.reservation else ():
             known = view.evidence.volumes.get(volume.id)
             if volume.vanished is not None:
@@ -69,11 +79,9 @@ def of_volumes(view: View) -> Iterator[Condition]:
             if known is not None and _is_fresh(known, view.at):
                 continue
             if old := _unmeasured(view, pod, volume, known):
-                if old.severity is INFO:
-                    awaited.append(old)
-                else:
-                    yield old
-    yield from _as_one(awaited)
+                silent.append(old)
+    yield from (each for each in silent if each.severity is not INFO)
+    yield from _as_one([each for each in silent if each.severity is INFO])
     yield from _not_destroyed(view)
     for text in unmeasured(view.service, view.pods):
         since = view.evidence.listening or view.at
@@ -132,27 +140,24 @@ def _troubles(view: View, pod: Pod, volume: Volume, grows: bool) -> Iterator[Con
         yield told(Code.VOLUME_FILLING, Short.SIZE, text, _grow(view, pod, volume, used, known))
     elif Short.DISK in short:
         yield told(Code.DISK_FILLING, Short.DISK, f"its file system on {host} has {room}")
-    elif (rate := known.rates.get(Short.SIZE_SOON)) and not grows and not _grows(view, pod, volume):
-        text = f"{_full_in(size - used, rate)}; {used:.0f} of {size:g} MB are used"
+    elif (rate := known.rates.get(Short.SIZE_SOON)) and not (
+        grows or grows_by_itself(view, pod, volume.path, size)
+    ):
+        text = f"{full_in(size - used, rate)}; {used:.0f} of {size:g} MB are used"
         yield told(
             Code.VOLUME_FULL_SOON, Short.SIZE_SOON, text, _grow(view, pod, volume, used, known)
         )
     elif rate := known.rates.get(Short.DISK_SOON):
-        text = f"its file system on {host} is {_full_in(known.free, rate)}; it has {room}"
+        text = f"its file system on {host} is {full_in(known.free, rate)}; it has {room}"
         yield told(Code.VOLUME_FULL_SOON, Short.DISK_SOON, text)
 
 
 def _grow(view: View, pod: Pod, volume: Volume, used: float, known: Measured) -> str:
     """Return the command that makes the volume larger, if it can grow and its disk has room."""
-    specs = (each for spec in view.service.pods if spec.type == pod.type for each in spec.volumes)
-    paths = {each.path for each in specs}
-    wanted = GROWTH * max(volume.size_mb, used)
-    step = 10 ** max(int(math.log10(wanted)) - 1, 0)
-    size = math.ceil(wanted / step) * step
+    size, paths = larger_size(volume.size_mb, used), growth_rules(view, pod)
     if volume.kind is VolumeKind.MOUNT or volume.path not in paths or known.free < size - used:
         return LIST
-    path = ["--path", volume.path] if len(paths) > 1 else []
-    return shlex.join(["holdfast", "volumes", "grow", pod.name, str(size), *path])
+    return grow_command(view, pod, volume.path, size)
 
 
 def _not_destroyed(view: View) -> Iterator[Condition]:
@@ -173,17 +178,6 @@ def _not_destroyed(view: View) -> Iterator[Condition]:
         )
         subject = Subject(About.AGENT, host)
         yield condition(Code.VOLUME_NOT_DESTROYED, subject, since, text, "holdfast agents")
-
-
-def _full_in(left_mb: float, rate: float) -> str:
-    return f"full in {duration(left_mb / rate)} if it keeps growing by {rate * 3600:.0f} MB an hour"
-
-
-def _grows(view: View, pod: Pod, volume: Volume) -> bool:
-    """Return whether a rule of svc.yml makes the volume larger before it is full."""
-    specs = (each for spec in view.service.pods if spec.type == pod.type for each in spec.volumes)
-    rule = next((each.grow for each in specs if each.path == volume.path), None)
-    return rule is not None and not rule.approve and volume.size_mb < rule.up_to_mb
 
 
 def _fault(subject: Subject, host: str, fault: Fault) -> Condition:
@@ -224,7 +218,7 @@ def _vanished(
 
 def beside_vanished(found: list[Condition]) -> list[Condition]:
     """Return the conditions; those of an instance whose volume has vanished promise no data."""
-    lost = {each.instance for each in found if each.code is Code.VOLUME_VANISHED}
+    lost = {e.instance for e in found if e.code in (Code.VOLUME_VANISHED, Code.VOLUME_MISSING)}
     return [
         replace(each, other_data=_NOT_KEPT)
         if each.subject.about in _OF_INSTANCES and not lost.isdisjoint(each.instances)
@@ -233,7 +227,9 @@ def beside_vanished(found: list[Condition]) -> list[Condition]:
     ]
 
 
-def _unmeasured(view: View, pod: Pod, volume: Volume, known: Measured | None) -> Condition | None:
+def _unmeasured(
+    view: View, pod: Pod, volume: Volume | ReplicatedVolume, known: Measured | None
+) -> Condition | None:
     """Return the condition of a volume without a fresh measurement, if it should have one."""
     running, listening, now = running_since(pod), view.evidence.listening, view.at
     if running is None or (known is None and listening is None):
@@ -252,7 +248,8 @@ def _unmeasured(view: View, pod: Pod, volume: Volume, known: Measured | None) ->
     elif now >= known.probe_expires:
         since = known.probed
         if now < known.heard + SILENT_SECONDS and known.heard > known.probed + NEW_EXECUTOR_SECONDS:
-            severity, why = ERROR, "its disk does not answer"
+            severity = ERROR
+            why = f"its {'disk' if isinstance(volume, Volume) else 'storage'} does not answer"
     elif known.fault is not None:
         return None
     elif now >= known.count_expires:

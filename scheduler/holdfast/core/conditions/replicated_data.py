@@ -1,0 +1,36 @@
+"""Corrects what conditions say of the data, for instances whose volumes are on no agent."""
+
+from dataclasses import replace
+
+from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.condition import Condition
+from holdfast.core.view import View
+from holdfast.core.work.replicated import is_replicated
+
+_FAILS_OVER = (
+    "Its data is in its storage, not on that agent. A failover keeps all that it has synced."
+)
+_NOT_COPIED = "Its data is in its storage, and on neither agent. Nothing is copied."
+_DATA = {
+    Code.DISASTER: "The volumes are in their storage. A failover keeps all that was synced.",
+    Code.DECISION_NEEDED: _FAILS_OVER,
+    Code.AGENT_UNREACHABLE: _FAILS_OVER,
+    Code.MOVING: _NOT_COPIED,
+    Code.MOVE_FAILED: _NOT_COPIED,
+    Code.MOVE_BLOCKED: _NOT_COPIED,
+    Code.MOVE_NOT_STARTED: _NOT_COPIED,
+}
+_SOME = "Those with replicated volumes keep their data in a failover."
+
+
+def with_replicated_data(view: View, found: list[Condition]) -> list[Condition]:
+    """Return the conditions, each with what it means for the data that its instances have."""
+    return [_corrected(view, each) if each.code in _DATA else each for each in found]
+
+
+def _corrected(view: View, found: Condition) -> Condition:
+    replicated = [is_replicated(view, name) for name in found.instances]
+    if not any(replicated):
+        return found
+    data = _DATA[found.code] if all(replicated) else f"{found.data} {_SOME}"
+    return replace(found, other_data=data)

@@ -1,0 +1,199 @@
+"""Conditions of replicated volumes in their storage: images, claims, changes and near copies."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from holdfast.core.conditions.codes import ERROR, INFO, WARNING, Code
+from holdfast.core.conditions.condition import About, Condition, Subject, condition, instance
+from holdfast.core.conditions.evidence_age import running_since
+from holdfast.core.conditions.storage import LIST, PASSING_SECONDS
+from holdfast.core.instances.data_loss import duration
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.replicated.changes import SCHEDULED, spec_of
+from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
+from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
+from holdfast.core.replicated.supply import why_missing
+from holdfast.core.view import View
+from holdfast.core.work import replicated as work
+from holdfast.service.model import NearReplica
+from holdfast.service.schedule import next_time
+
+LATE_SECONDS = 600.0
+"""A scheduled snapshot is late if it is not there so long after its time."""
+
+FOLLOW_SECONDS = 180.0
+"""So long after an order to grow, the executor has grown and measured the file system."""
+
+
+def of_replicated_volumes(view: View) -> Iterator[Condition]:
+    """Yield the conditions that follow from the records and from what the storage has."""
+    known = view.replicas
+    for _, volume in sorted(known.volumes.items()):
+        if volume.foreign and not volume.destroy:
+            continue
+        if why := why_missing(known, volume):
+            yield _missing(view, volume, why)
+            continue
+        yield from _failing_change(view, volume)
+        if volume.left is None and (pod := view.pods.get(volume.pod)) is not None:
+            for rule in (_other_holder, _not_grown, _late_snapshot, _far):
+                yield from rule(view, pod, volume)
+    yield from _without_record(view)
+    yield from _held_back(view)
+
+
+def _subject(volume: ReplicatedVolume) -> Subject:
+    """A volume that its instance has left is named by its id, and belongs to no instance."""
+    if volume.left is None:
+        return Subject(About.VOLUME, volume.path, volume.pod)
+    return Subject(About.VOLUME, volume.id, f"storage {volume.storage}")
+
+
+def _told(code: Code, volume: ReplicatedVolume, since: float, text: str, command: str) -> Condition:
+    found = condition(code, _subject(volume), since, text, command)
+    return found if volume.left is None else replace(found, instances=())
+
+
+def _answers_since(view: View, storage: str) -> float:
+    seen = view.replicas.storages.get(storage)
+    return (seen.since if seen else 0.0) or view.begun
+
+
+def _missing(view: View, volume: ReplicatedVolume, why: str) -> Condition:
+    image = view.replicas.image_of(volume)
+    is_gone = image is None or image.size_mb is None
+    code, since = Code.VOLUME_MISSING if is_gone else Code.CLAIM_DAMAGED, volume.at
+    since = max(since, _answers_since(view, volume.storage))
+    if volume.left is not None:
+        text = f"{why}. It was retired. To forget it, type `holdfast volumes forget {volume.id}`"
+        return replace(_told(code, volume, since, text, LIST), severity=WARNING)
+    then = (
+        "Check that the class still names the same cluster and pool. If the image is lost, use"
+        " `holdfast restore`"
+        if is_gone
+        else "Do not restart it while it runs, and do not delete the image"
+    )
+    return _told(code, volume, since, f"{why}. {then}", LIST)
+
+
+def _without_record(view: View) -> Iterator[Condition]:
+    """Yield the volumes that an instance names, and that no storage has brought back."""
+    seen = work.storages(view)
+    if not seen or any(map(view.replicas.why_away, seen)):
+        return
+    for name, pod in view.pods.items():
+        for id_ in (each for each in pod.replicated if each not in view.replicas.volumes):
+            text = f"volume {id_} of {name} has no record, and is not found in the storage"
+            yield condition(
+                Code.VOLUME_MISSING, Subject(About.VOLUME, id_, name), view.begun, text, LIST
+            )
+
+
+def _failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """A storage that is away has a condition of its own, which explains these."""
+    trouble = view.replicas.troubles.get(volume.id)
+    if trouble is None or view.replicas.why_away(volume.storage):
+        return
+    what = work.pending_change(view, volume) or "be changed"
+    text = f"{_subject(volume)} cannot {what}: {trouble.text}"
+    found = _told(Code.VOLUME_CHANGE_FAILS, volume, trouble.since, text, LIST)
+    if view.at - trouble.since < PASSING_SECONDS:
+        found = replace(found, severity=INFO)
+    elif volume.left is None and not volume.created:
+        found = replace(found, severity=ERROR, other_data="The instance cannot start without it.")
+    yield found
+
+
+def _other_holder(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """An answer of the storage may be from before the mount, so an earlier claim counts later."""
+    claim, running = work.claim_of(view, volume), running_since(pod)
+    if claim is None or running is None:
+        return
+    epoch = work.mounted_epochs(pod).get(volume.id)
+    if epoch is None or (claim.epoch, claim.launch) == (epoch, pod.executor_id):
+        return
+    since = max(running, _answers_since(view, volume.storage))
+    if claim.epoch > epoch:
+        means = "Its writes fail. Another scheduler may run this service, or its records are old"
+    elif view.replicas.storages[volume.storage].at > running + INSPECTION_LOST_SECONDS:
+        means = "A failover would not cut it off. Restart it, so that it enters the claim again"
+    else:
+        return
+    holder = f"{claim.launch} on {claim.host or 'an unknown host'}" if claim.launch else "nobody"
+    text = (
+        f"{pod.name} runs with epoch {epoch} of its volume {volume.path}, but the claim names"
+        f" {holder} with epoch {claim.epoch}. {means}"
+    )
+    command = "holdfast orphans" if claim.epoch > epoch else f"holdfast pod restart {pod.name}"
+    yield _told(Code.CLAIM_MISMATCH, volume, since, text, command)
+
+
+def _not_grown(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    subject, order = _subject(volume), work.order_of(view, volume)
+    ordered = max(order.at if order else 0.0, view.begun)
+    if volume.created and (size := work.growing_to(view, volume)):
+        text = f"{subject} is growing from {volume.size_mb} to {size} MB"
+        yield condition(Code.VOLUME_NOT_GROWN, subject, ordered, text, "", INFO)
+        return
+    running = running_since(pod)
+    if running is None or not work.file_system_lags(view, volume):
+        return
+    known = view.evidence.volumes[volume.id]
+    text = f"{subject} has {volume.size_mb} MB, but its file system still has {known.disk:.0f} MB"
+    since = max(ordered, running, _answers_since(view, volume.storage))
+    if known.probed < since + FOLLOW_SECONDS:
+        yield condition(Code.VOLUME_NOT_GROWN, subject, since, text, "", INFO)
+    else:
+        yield condition(Code.VOLUME_NOT_GROWN, subject, since, text, f"holdfast logs {pod.name}")
+
+
+def _late_snapshot(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    spec = spec_of(view.service, volume)
+    if spec is None or spec.snapshots is None or not volume.used:
+        return
+    due = volume.scheduled
+    if not any(name.startswith(SCHEDULED) for name in volume.take):
+        last = max(volume.scheduled, volume.at)
+        due = max(next_time(spec.snapshots.schedule, last), view.begun, running_since(pod) or 0.0)
+    if view.at - due >= LATE_SECONDS:
+        trouble = view.replicas.troubles.get(volume.id)
+        why = view.replicas.why_away(volume.storage) or (trouble.text if trouble else "")
+        text = f"the scheduled snapshot of {_subject(volume)} is {duration(view.at - due)} late"
+        text, command = (
+            ": ".join(filter(None, (text, why))),
+            f"holdfast volumes snapshots {pod.name}",
+        )
+        yield _told(Code.SNAPSHOT_LATE, volume, due + LATE_SECONDS, text, command)
+
+
+def _far(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """One without a place is stalled, and `explain` has the refusal of each agent."""
+    spec, pool = spec_of(view.service, volume), work.fresh_pool(view, volume.storage)
+    if spec is None or spec.near_replica is not NearReplica.REQUIRE:
+        return
+    if pool and pod.reservation and distance(pool, pod.reservation) is Distance.ELSEWHERE:
+        where = nearness_in_words(view.replicas, volume.storage, pod.reservation)
+        text = f"volume {volume.path} of {pod.name} has `near-replica: require`, but {where}"
+        since, command = _answers_since(view, volume.storage), f"holdfast pod move {pod.name}"
+        yield condition(Code.NEAR_COPY_MISSING, instance(pod.name), since, text, command)
+
+
+def _held_back(view: View) -> Iterator[Condition]:
+    """Yield the instances that get no volume, because another installation has one for them."""
+    for id_, (storage, image) in sorted(view.replicas.foreign().items()):
+        assert image.claim is not None
+        name, path = image.claim.owner.pod, image.claim.owner.path
+        specs = (spec for spec, index in view.service.instances() if f"{spec.type}-{index}" == name)
+        if all(volume.path != path for spec in specs for volume in spec.replicated_volumes):
+            continue
+        if any(each.path == path for each in work.replicated_of(view, view.pods.get(name))):
+            continue
+        text = (
+            f"{name} does not start: storage {storage} has volume {id_} for it, from another"
+            f" installation with this name (framework {image.claim.owner.framework_id}). If that is"
+            f" gone for good, `holdfast volumes restore {id_}` continues with its data. `holdfast"
+            f" volumes forget {id_}` leaves it alone, and {name} starts EMPTY"
+        )
+        subject = Subject(About.VOLUME, path, name)
+        yield condition(Code.VOLUME_FOREIGN, subject, _answers_since(view, storage), text, LIST)

@@ -1,0 +1,107 @@
+"""Conditions of the storage classes that keep replicated volumes."""
+
+from collections.abc import Iterator
+
+from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
+from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.instances.data_loss import duration
+from holdfast.core.records.replicated import StorageSeen, Trouble
+from holdfast.core.storage.faults import Fault
+from holdfast.core.storage.state import PoolState, why_unfit
+from holdfast.core.view import View
+from holdfast.core.work.replicated import FRESH_SECONDS, fresh_pool, replicated_of, storages
+
+PASSING_SECONDS = 30.0
+"""An election of monitors, or the start of an OSD, makes requests fail for a moment."""
+
+UNCHECKED_SECONDS = 120.0
+
+FILLING, ALMOST_FULL = 0.8, 0.95
+"""Shares of the pool. Ceph needs the rest to make new copies after a loss."""
+
+LIST = "holdfast volumes list"
+_ASK_CEPH = "`ceph health detail` tells why"
+
+
+def of_storages(view: View) -> Iterator[Condition]:
+    """Yield the conditions of each class that the service uses."""
+    for name, seen in storages(view).items():
+        subject, pool = Subject(About.STORAGE, name), fresh_pool(view, name)
+        if seen.trouble is not None:
+            yield _away(view, subject, seen.trouble, pool)
+        elif pool is None:
+            yield _unchecked(view, subject, seen)
+        if pool is not None:
+            yield from _of_pool(view, subject, seen, pool)
+
+
+def _away(view: View, subject: Subject, trouble: Trouble, pool: PoolState | None) -> Condition:
+    severity = INFO if view.at - trouble.since < PASSING_SECONDS else None
+    if trouble.fault is Fault.REFUSED:
+        code, text, severity = Code.STORAGE_REFUSES, f"refuses the scheduler: {trouble.text}", None
+    elif pool is not None and pool.inactive:
+        code = Code.STORAGE_INACTIVE
+        text = (
+            f"has {pool.inactive} of {pool.groups} placement groups that take no reads or writes."
+            f" {_ASK_CEPH}"
+        )
+    else:
+        code, text = Code.STORAGE_UNREACHABLE, f"cannot be used: {trouble.text}"
+    return condition(code, subject, trouble.since, f"{subject} {text}", LIST, severity)
+
+
+def _unchecked(view: View, subject: Subject, seen: StorageSeen) -> Condition:
+    heard = seen.at or view.begun
+    text, since = f"{subject} has not answered yet", heard
+    if seen.at:
+        text = f"{subject} has not answered for {duration(view.at - heard)}"
+        since += FRESH_SECONDS
+    if view.at - heard < UNCHECKED_SECONDS:
+        return condition(Code.STORAGE_UNCHECKED, subject, since, text, "", INFO)
+    return condition(Code.STORAGE_UNCHECKED, subject, since, text, LIST)
+
+
+def _of_pool(
+    view: View, subject: Subject, seen: StorageSeen, pool: PoolState
+) -> Iterator[Condition]:
+    def told(code: Code, state: str, text: str, severity: Severity | None = None) -> Condition:
+        since = seen.since or view.begun
+        return condition(code, subject, since, f"{subject} {text}", LIST, severity)
+
+    if why := why_unfit(pool):
+        waiting = _without_volume(view, subject.name)
+        text = f"is not safe, because {why}"
+        text += f". {waiting} gets no volume until then" if waiting else ""
+        yield told(Code.STORAGE_UNSAFE, "unfit", text, CRITICAL if waiting else WARNING)
+    if pool.degraded:
+        text = f"has {pool.degraded} of {pool.groups} placement groups that lack copies"
+        fewest = pool.fewest_copies
+        is_last = fewest is not None and fewest <= pool.copies_for_writes
+        if fewest is not None:
+            text += f"; the worst has {fewest} of {pool.copies}"
+        if fewest == pool.copies_for_writes:
+            text += ". One more loss stops writes"
+        text = f"{text}. {_ASK_CEPH}"
+        yield told(Code.STORAGE_DEGRADED, "degraded", text, ERROR if is_last else WARNING)
+    room = "Add disks to the storage, or destroy retired volumes and snapshots"
+    if is_full(pool):
+        yield told(Code.STORAGE_FULL, "full", f"is full. {room}")
+    elif pool.used >= FILLING:
+        text = f"is {pool.used:.0%} full, and has {pool.free_mb} MB left. {room}"
+        yield told(
+            Code.STORAGE_FILLING, "filling", text, ERROR if pool.used >= ALMOST_FULL else None
+        )
+
+
+def is_full(pool: PoolState) -> bool:
+    return pool.full or pool.used >= 1
+
+
+def _without_volume(view: View, storage: str) -> str:
+    """Return the first instance that is yet to get a volume there; "" if there is none."""
+    for spec, index in view.service.instances():
+        name = f"{spec.type}-{index}"
+        has = {each.path for each in replicated_of(view, view.pods.get(name)) if each.created}
+        if any(v.storage == storage and v.path not in has for v in spec.replicated_volumes):
+            return name
+    return ""

@@ -1,0 +1,98 @@
+"""Tells what a snapshot of the core knows of replicated volumes, and what is under way for them."""
+
+from holdfast.core.records.pods import Pod
+from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen
+from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.replicated.changes import spec_of
+from holdfast.core.storage.claim import Claim
+from holdfast.core.storage.state import PoolState
+from holdfast.core.view import View
+from holdfast.service.instance_names import type_of
+from holdfast_executor.contract.replicated import parse_mount_name, replicated_mounts
+
+FRESH_SECONDS = 60.0
+"""A storage is asked every 20 seconds. An answer that is older than this proves nothing."""
+
+OVERHEAD_MB, OVERHEAD = 96, 0.06
+"""A file system is smaller than its image by at most its journal and this share."""
+
+
+def is_replicated(view: View, name: str) -> bool:
+    """Return whether the instance has replicated volumes, so that its data is on no agent."""
+    return name in view.pods and bool(view.pods[name].replicated)
+
+
+def replicated_of(view: View, pod: Pod | None) -> list[ReplicatedVolume]:
+    """Return the replicated volumes that the instance uses."""
+    known = view.replicas.volumes
+    return [known[id_] for id_ in pod.replicated if id_ in known] if pod is not None else []
+
+
+def storages(view: View) -> dict[str, StorageSeen]:
+    """Return by name the classes that svc.yml names, or that have volumes of the service."""
+    names = {volume.storage for spec in view.service.pods for volume in spec.replicated_volumes}
+    names.update(each.storage for each in view.replicas.volumes.values() if not each.foreign)
+    return {name: view.replicas.storages.get(name, StorageSeen()) for name in sorted(names)}
+
+
+def fresh_pool(view: View, storage: str) -> PoolState | None:
+    """Return the pool of a class, unless its cluster has not answered lately."""
+    seen = view.replicas.storages.get(storage)
+    if seen is None or view.at - seen.at > FRESH_SECONDS:
+        return None
+    is_last_word = seen.trouble is None or seen.at >= seen.trouble.since
+    return seen.pool if is_last_word else None
+
+
+def order_of(view: View, volume: ReplicatedVolume) -> OrderedSize | None:
+    """Return the size that was ordered for it, or else for all of its pod type."""
+    keys = (size_key(owner, volume.path) for owner in (volume.pod, type_of(volume.pod)))
+    return next(filter(None, map(view.sizes.get, keys)), None)
+
+
+def growing_to(view: View, volume: ReplicatedVolume) -> int | None:
+    """Return the size in MB that its image is yet to get; None if it is large enough."""
+    spec, order = spec_of(view.service, volume), order_of(view, volume)
+    if spec is None:
+        return None
+    wanted = max(spec.size_mb, order.size_mb if order else 0)
+    return wanted if wanted > volume.size_mb else None
+
+
+def file_system_lags(view: View, volume: ReplicatedVolume) -> bool:
+    """Return whether its file system was clearly smaller than the image when last measured."""
+    known = view.evidence.volumes.get(volume.id)
+    least = volume.size_mb * (1 - OVERHEAD) - OVERHEAD_MB
+    return known is not None and 0 < known.disk < least
+
+
+def pending_change(view: View, volume: ReplicatedVolume) -> str:
+    """Return what the storage is yet to do, in words that follow "it cannot"; "" if nothing."""
+    if volume.destroy:
+        return "be destroyed"
+    if not volume.created:
+        return "be created"
+    if size := growing_to(view, volume):
+        return f"grow to {size} MB"
+    if volume.take:
+        return f"get the snapshot {volume.take[0]}"
+    return f"be rid of the snapshot {volume.drop[0]}" if volume.drop else ""
+
+
+def claim_of(view: View, volume: ReplicatedVolume) -> Claim | None:
+    """Return its claim as it was last seen."""
+    image = view.replicas.image_of(volume)
+    return image.claim if image is not None else None
+
+
+def mounted_epochs(pod: Pod) -> dict[str, int]:
+    """Return by volume id the epochs that the last executor of the instance was launched with."""
+    mounts = replicated_mounts(pod.executor or {})
+    return dict(parse_mount_name(each["source"]["docker_volume"]["name"]) for each in mounts)
+
+
+def is_fenced(view: View, pod: Pod) -> bool:
+    """Return whether a later launch has taken a volume from the last executor of the instance."""
+    claims = [(each.id, claim_of(view, each)) for each in replicated_of(view, pod)]
+    epochs = mounted_epochs(pod) if claims else {}
+    return any(claim and id_ in epochs and claim.epoch > epochs[id_] for id_, claim in claims)
