@@ -14,7 +14,7 @@ class TaskPlan(NamedTuple):
     """What to run. `mark` is in the environment of its processes; `ports` are those on the agent.
 
     `volumes` has all that is mounted in the sandbox; `persistent` has the pod's own volumes, with
-    their settings.
+    their settings. `replicated` are the paths of those that a storage keeps.
     """
 
     task_id: str
@@ -28,6 +28,7 @@ class TaskPlan(NamedTuple):
     readiness: CommandCheck | None
     ports: tuple[int, ...]
     address: str
+    replicated: tuple[str, ...] = ()
 
 
 class StartingTask(Protocol):

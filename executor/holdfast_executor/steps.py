@@ -16,6 +16,7 @@ from holdfast_executor.safe_files import open_own
 from holdfast_executor.volumes.half_copied import HalfCopied
 from holdfast_executor.volumes.half_restored import HalfRestored
 from holdfast_executor.volumes.locks import VolumeLocks
+from holdfast_executor.volumes.mounted import Mounted
 from holdfast_executor.volumes.vanished import Vanished
 
 
@@ -24,6 +25,7 @@ def preparation_steps(
 ) -> list[Step]:
     """Return the steps of an executor. They are released in reverse order."""
     return [
+        Mounted(),
         VolumeLocks(reactor, log),
         Vanished(),
         HalfCopied(),

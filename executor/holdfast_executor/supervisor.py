@@ -23,6 +23,7 @@ from holdfast_executor.contract import (
 )
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
+from holdfast_executor.contract.replicated import replicated_ids
 from holdfast_executor.contract.report import CheckState
 from holdfast_executor.entered_container import EnteredContainer
 from holdfast_executor.operator_api import OperatorApi
@@ -45,6 +46,10 @@ from holdfast_executor.settings import Settings
 from holdfast_executor.steps import preparation_steps
 from holdfast_executor.task import Task
 from holdfast_executor.updates import UpdateLog
+from holdfast_executor.volumes import last_sync
+from holdfast_executor.volumes.fence_watch import FenceWatch
+from holdfast_executor.volumes.last_sync import End, LastSync
+from holdfast_executor.volumes.mounted import why_not_mounted
 from holdfast_executor.volumes.paths import Volumes, mounts_of, volumes_of
 
 if TYPE_CHECKING:
@@ -64,12 +69,13 @@ SEALED = (
 
 
 class _Entry:
-    __slots__ = ("grace", "reported", "task")
+    __slots__ = ("grace", "reported", "sync", "task")
 
     def __init__(self, reported: status.Reported, grace: float) -> None:
         self.reported = reported
         self.grace = grace
         self.task: Task | None = None
+        self.sync: LastSync | None = None
 
 
 class Supervisor:
@@ -107,6 +113,8 @@ class Supervisor:
         self._sessions = Sessions(reactor, settings.sandbox, own_environment, self._attach, log)
         self._volumes: Volumes | None = None
         self._persistent: dict[str, Volume] = {}
+        self._replicated: tuple[str, ...] = ()
+        self._watch = FenceWatch(reactor, self._groups, self._on_fenced)
         self._named_streams: dict[str, tuple[Sink, Sink]] = {}
         self._secret_files: set[str] = set()
         self._reports_killing = False
@@ -132,6 +140,9 @@ class Supervisor:
             executor, sandbox = subscribed.get("executor_info", {}), self._settings.sandbox
             self._volumes = Volumes(sandbox, [*volumes_of(executor), *mounts_of(executor)])
             self._persistent = {path: Volume(path, {}) for path in volumes_of(executor)}
+            self._replicated = tuple(replicated_ids(executor))
+            mounted = (path for path in self._replicated if not why_not_mounted(sandbox, path))
+            self._watch.start({path: os.path.join(sandbox, path) for path in mounted})
             self._reporter.start(sandbox, executor)
         else:  # a report may have been lost, and without one the instance counts as down
             self._reporter.send()
@@ -178,6 +189,20 @@ class Supervisor:
         for entry in list(self._tasks.values()):
             if entry.task is not None:
                 entry.task.kill(grace)
+            elif entry.sync is not None:
+                entry.sync.give_up_after(grace)
+        self._exit_when_done()
+
+    def _on_fenced(self) -> None:
+        """End all tasks at once: their successors may be running, and a handler of the kill signal
+        would speak in their name."""
+        self._log(self._watch.fenced)
+        self._stopping = self._stopping or self._launched  # else the first task is told why
+        for entry in list(self._tasks.values()):
+            if entry.task is not None:
+                entry.task.kill(0.0, with_signal=False)
+            elif entry.sync is not None:
+                entry.sync.give_up_after(0.0)
         self._exit_when_done()
 
     def _give_up_updates(self) -> None:
@@ -212,7 +237,7 @@ class Supervisor:
             status.Reported(task_id, self._settings.executor_id, has_check="check" in info), grace
         )
         self._tasks[task_id] = entry
-        if self._stopping:
+        if self._stopping or self._watch.fenced:
             self.ended(task_id, "TASK_KILLED", "the executor is shutting down")
             return
         if self._sealed:
@@ -278,6 +303,7 @@ class Supervisor:
             readiness=checks.readiness_check_of(info),
             ports=port_users.ports_of(info),
             address=address,
+            replicated=self._replicated,
         )
 
     def _runner(self, plan: TaskPlan, info: Message) -> Runner:
@@ -313,7 +339,8 @@ class Supervisor:
         return end
 
     def _is_alone(self, task_id: str) -> bool:
-        return all(other == task_id or other in self._senders for other in self._tasks)
+        living = (other for other, entry in self._tasks.items() if entry.sync is None)
+        return all(other == task_id or other in self._senders for other in living)
 
     def _container(self, plan: TaskPlan, info: Message) -> ContainerRunner:
         if self._container_id is None:
@@ -335,6 +362,9 @@ class Supervisor:
     def _kill(self, kill: Message) -> None:
         task_id = kill["task_id"]["value"]
         entry = self._tasks.get(task_id)
+        if entry is not None and entry.sync is not None:
+            entry.sync.give_up_after(last_sync.PATIENCE)
+            return
         if entry is None or entry.task is None:
             self._log(f"ignored a kill of task {task_id}, which is not running")
             return
@@ -399,8 +429,19 @@ class Supervisor:
         reason: str | None = None,
         causes: Causes = NO_CAUSES,
     ) -> None:
-        self._log(f"task {task_id}: {state}: {message}")
-        self._send(task_id, state, message, reason, causes)
+        entry, end = self._tasks[task_id], End(state, message, reason, causes)
+        if self._watch.fenced:
+            self._report_end(task_id, End("TASK_FAILED", self._watch.fenced))
+        elif self._watch.folders and entry.task is not None:
+            entry.task = None
+            then = partial(self._report_end, task_id)
+            entry.sync = LastSync(self._reactor, self._watch, end, then)
+        else:
+            self._report_end(task_id, end)
+
+    def _report_end(self, task_id: str, end: End) -> None:
+        self._log(f"task {task_id}: {end.state}: {end.message}")
+        self._send(task_id, *end)
         del self._tasks[task_id]
         self._senders.pop(task_id, None)
         self._progress.ended(task_id)

@@ -155,10 +155,10 @@ class Task:
         self._waits_in = None  # a kill ends the hook first
         self._runner.start(hook.command, on_started, on_exit, partial(self._on_failure, name))
 
-    def kill(self, grace: float) -> None:
+    def kill(self, grace: float, with_signal: bool = True) -> None:
         """Send the kill signal now, and SIGKILL to everything left after `grace` seconds.
 
-        A second call can only shorten that.
+        A second call can only shorten that. Without `with_signal` there is only SIGKILL.
 
         Source: `CommandExecutorProcess::kill` of Mesos.
         """
@@ -171,7 +171,8 @@ class Task:
             self._kill_at = now + grace
             self._owner.update(self.plan.task_id, "TASK_KILLING")
             self._stop_checks()
-            self._runner.terminate()
+            if with_signal:
+                self._runner.terminate()
         elif self._kill_started + grace >= self._kill_at:
             return
         else:

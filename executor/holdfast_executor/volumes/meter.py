@@ -6,10 +6,10 @@ rests. A volume that is a disk of its own needs no counting.
 
 from __future__ import annotations
 
-import json
 import os
 from typing import Any, Callable, Iterator, Mapping
 
+from holdfast_executor.contract.replicated import replicated_ids
 from holdfast_executor.contract.report import EVERY_SECONDS
 from holdfast_executor.contract.volume_use import (
     IO_ERROR,
@@ -19,9 +19,11 @@ from holdfast_executor.contract.volume_use import (
     VolumeUse,
 )
 from holdfast_executor.output import Pump
-from holdfast_executor.process import SpawnError, fork_call
+from holdfast_executor.process import SpawnError
 from holdfast_executor.reactor import Reactor
+from holdfast_executor.volumes.child_call import OWNER, call_in_child
 from holdfast_executor.volumes.deleted_files import held_mb
+from holdfast_executor.volumes.mounted import why_not_mounted
 from holdfast_executor.volumes.probe import Probe, probe
 
 REST = 20
@@ -41,9 +43,6 @@ ROOM_MADE_MB, ROOM_MADE_INODES = 64.0, 1000
 
 COPIES = ".holdfast-snapshot"
 """The folder of a backup with `snapshot: clone`. Its files share their blocks with the data."""
-
-_MARK = "holdfast-volume-use"
-"""The owner of the processes: they belong to no task."""
 
 
 class VolumeMeter:
@@ -200,22 +199,17 @@ class VolumeMeter:
 
     def _call(self, function: Callable[[], Any], then: Callable[[Any], None]) -> None:
         """Call a function in a process of its own. `then` gets its result, None if it fails."""
-        output: list[bytes] = []
-        pump = Pump(self._reactor, output.append)
-        try:
-            pid = fork_call(lambda: json.dumps(function()), pump.write_end)
-        except SpawnError:  # the limits of the tasks apply here, too
-            pump.finish()
+
+        def ended(result: Any) -> None:
+            then(result)
+            if not self.busy:
+                self._on_idle()
+
+        if not call_in_child(self._reactor, self._groups, function, ended):
             then(None)
-            return
-        finally:
-            pump.started()
-        self._await(
-            pid, pump, lambda status: then(None if status else json.loads(b"".join(output)))
-        )
 
     def _await(self, pid: int, pump: Pump, then: Callable[[int], None]) -> None:
-        self._groups[pid] = _MARK
+        self._groups[pid] = OWNER
 
         def ended(status: int) -> None:
             self._groups.pop(pid, None)
@@ -228,8 +222,11 @@ class VolumeMeter:
 
 
 def measured_volumes(sandbox: str, executor: Mapping[str, Any]) -> Iterator[tuple[str, str, bool]]:
-    """Yield the id and path of each persistent volume of an ExecutorInfo, and whether it is a disk
-    of its own."""
+    """Yield the id and path of each persistent or replicated volume of an ExecutorInfo, and whether
+    it is a disk of its own."""
+    for path, id_ in replicated_ids(executor).items():
+        if not why_not_mounted(sandbox, path):
+            yield id_, os.path.join(sandbox, path), True
     for resource in executor.get("resources", ()):
         disk = resource.get("disk", {})
         if "persistence" in disk:

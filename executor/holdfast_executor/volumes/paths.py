@@ -9,6 +9,8 @@ import os
 import re
 from typing import Any, Iterable, Mapping
 
+from holdfast_executor.contract.replicated import replicated_ids
+
 
 class Volumes:
     """The volumes of a sandbox, by their paths in it.
@@ -62,13 +64,14 @@ class Volumes:
 
 
 def volumes_of(executor: Mapping[str, Any]) -> list[str]:
-    """Return the sandbox paths of an ExecutorInfo's persistent volumes, sorted."""
+    """Return the sandbox paths of an ExecutorInfo's persistent and replicated volumes, sorted."""
     disks = [resource.get("disk", {}) for resource in executor.get("resources", ())]
-    return sorted(disk["volume"]["container_path"] for disk in disks if "persistence" in disk)
+    local = [disk["volume"]["container_path"] for disk in disks if "persistence" in disk]
+    return sorted([*local, *replicated_ids(executor)])
 
 
 def mounts_of(executor: Mapping[str, Any]) -> list[str]:
-    """Return the sandbox paths of other mounts: folders of the host, and volumes of drivers."""
+    """Return the sandbox paths of other mounts: folders of the host, and external volumes."""
     volumes = executor.get("container", {}).get("volumes", ())
-    paths = [volume["container_path"] for volume in volumes]
+    paths = {volume["container_path"] for volume in volumes} - replicated_ids(executor).keys()
     return sorted(path for path in paths if not path.startswith("/"))

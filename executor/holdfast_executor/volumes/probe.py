@@ -72,7 +72,7 @@ def probe(path: str, folder: Sequence[int], writer: int | None = None) -> Probe:
         found = found._replace(has_files=has_files(path))
         if system.f_flag & os.ST_RDONLY:
             return found._replace(fault=READ_ONLY, error=os.strerror(errno.EROFS))
-        _write(path)
+        write_byte(path)
         if os.geteuid():
             return found._replace(writer=os.geteuid())
         if writer and not _may_write(writer, stat) and _runs_a_task(writer):
@@ -118,7 +118,7 @@ def has_files(path: str) -> bool:
         return True
 
 
-def _write(path: str) -> None:
+def write_byte(path: str) -> None:
     """Write a byte to the disk, in a file without a name: no server can find it in its folder."""
     file = os.open(path, os.O_TMPFILE | os.O_WRONLY | os.O_EXCL, 0o600)
     try:

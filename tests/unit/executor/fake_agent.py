@@ -63,7 +63,7 @@ def own_port():
 class FakeAgent:
     """Accepts one executor at a time; `acknowledge` says whether updates are acknowledged.
 
-    `resources` are the executor's.
+    `resources` are the executor's, and `volumes` those of its container.
     """
 
     def __init__(self) -> None:
@@ -72,6 +72,7 @@ class FakeAgent:
         self.update_status = 202
         self.capabilities: list[Message] = []
         self.resources: list[Message] = []
+        self.volumes: list[Message] = []
         self.subscribes: list[Message] = []
         self.updates: list[Message] = []
         self.messages: list[str] = []
@@ -180,7 +181,11 @@ class FakeAgent:
         handler.send_header("Transfer-Encoding", "chunked")
         handler.end_headers()
         subscribed = {
-            "executor_info": {"executor_id": call["executor_id"], "resources": self.resources},
+            "executor_info": {
+                "executor_id": call["executor_id"],
+                "resources": self.resources,
+                **({"container": {"volumes": self.volumes}} if self.volumes else {}),
+            },
             "framework_info": {"user": "root", "name": "test", "capabilities": self.capabilities},
             "agent_info": {"hostname": "localhost"},
             "container_id": EXECUTOR_CONTAINER,

@@ -1,0 +1,43 @@
+"""Calls a function in a process of its own, because it can hang with a disk."""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Callable
+
+from holdfast_executor.output import Pump
+from holdfast_executor.process import SpawnError, fork_call
+from holdfast_executor.reactor import Reactor
+
+OWNER = "holdfast-volume-use"
+"""The owner of such processes: they belong to no task."""
+
+
+def call_in_child(
+    reactor: Reactor,
+    groups: dict[int, str],
+    function: Callable[[], Any],
+    then: Callable[[Any], None],
+) -> bool:
+    """Return whether the process has started. Then `then` gets its result, None if it fails.
+
+    `groups` are the process groups that the executor knows, with their owners.
+    """
+    output: list[bytes] = []
+    pump = Pump(reactor, output.append)
+    try:
+        pid = fork_call(lambda: json.dumps(function()), pump.write_end)
+    except SpawnError:  # the limits of the tasks apply here, too
+        pump.finish()
+        return False
+    finally:
+        pump.started()
+
+    def ended(status: int) -> None:
+        groups.pop(pid, None)
+        pump.finish()
+        then(None if status else json.loads(b"".join(output)))
+
+    groups[pid] = OWNER
+    reactor.on_exit(pid, ended)
+    return True

@@ -1,0 +1,132 @@
+"""Notices that the storage has cut this agent off from a replicated volume, and syncs volumes.
+
+A fenced task cannot write, but it can still answer from its memory. Only a write shows the fence.
+A write that hangs shows nothing: the storage may be recovering, and the meter reports that.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import os
+from functools import partial
+from typing import Callable, Mapping
+
+from holdfast_executor.contract.replicated import FENCED
+from holdfast_executor.reactor import Reactor
+from holdfast_executor.volumes.child_call import call_in_child
+from holdfast_executor.volumes.probe import write_byte
+
+EVERY_SECONDS = 3.0
+AGAIN_SECONDS = 1.0
+"""The pause after a process for a sync could not start, or was killed."""
+
+_CUT_OFF = (
+    *(errno.EIO, errno.ESHUTDOWN, errno.EUCLEAN, errno.EROFS),
+    *(errno.ENODEV, errno.ENXIO, errno.ENOTCONN),
+)
+"""The errors of a device that is blocked or gone, and of a file system that has given up."""
+
+
+class FenceWatch:
+    """Calls `on_fenced` once. From then on `fenced` has the message for the tasks."""
+
+    def __init__(
+        self, reactor: Reactor, groups: dict[int, str], on_fenced: Callable[[], None]
+    ) -> None:
+        """`groups` are the process groups that the executor knows, with their owners."""
+        self._reactor = reactor
+        self._groups = groups
+        self._on_fenced = on_fenced
+        self.folders: Mapping[str, str] = {}
+        self.fenced = ""
+
+    def start(self, folders: Mapping[str, str]) -> None:
+        """Probe these mounts from now on; they are by their paths in the sandbox."""
+        self.folders = folders
+        for path in folders:
+            self._probe(path)
+
+    def sync(self, then: Callable[[str], None]) -> None:
+        """Write all that is in memory to the storage. `then` gets what has failed; "" if nothing.
+
+        That can take for ever.
+        """
+        waiting, faults = set(self.folders), []
+
+        def begin(path: str) -> None:
+            work = partial(_error_of, _sync, self.folders[path])
+            if not call_in_child(self._reactor, self._groups, work, partial(ended, path)):
+                ended(path, None)
+
+        def ended(path: str, error: int | None) -> None:
+            if error is None:
+                self._reactor.call_later(AGAIN_SECONDS, partial(begin, path))
+                return
+            self._judge(path, error)
+            if error:
+                faults.append(f"volume {path} cannot be synced ({os.strerror(error)})")
+            waiting.remove(path)
+            if not waiting:
+                then("; ".join(faults))
+
+        for each in self.folders:
+            begin(each)
+
+    def _probe(self, path: str) -> None:
+        def ended(error: int | None) -> None:
+            self._judge(path, error)
+            if not self.fenced:
+                self._reactor.call_later(EVERY_SECONDS, partial(self._probe, path))
+
+        work = partial(_error_of, _write, self.folders[path])
+        if not call_in_child(self._reactor, self._groups, work, ended):
+            ended(None)
+
+    def _judge(self, path: str, error: int | None) -> None:
+        if error is not None and error in _CUT_OFF and not self.fenced:
+            self.fenced = (
+                f"{FENCED} {path} ({os.strerror(error)}): another agent has taken it over, or it"
+                " has failed. All tasks were ended; what they wrote without fsync is lost"
+            )
+            self._on_fenced()
+
+
+def _error_of(function: Callable[[str], None], folder: str) -> int:
+    try:
+        function(folder)
+    except OSError as error:
+        return error.errno or errno.EINVAL
+    return 0
+
+
+def _write(folder: str) -> None:
+    """Have the storage take a write. Without room for a file, that is the folder's ctime."""
+    try:
+        write_byte(folder)
+    except OSError as error:
+        if error.errno in _CUT_OFF:
+            raise
+        os.stat(folder)  # XFS fails this once it is shut down, also if the folder is closed to us
+        opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            os.fchown(opened, -1, -1)
+            os.fsync(opened)
+        finally:
+            os.close(opened)
+
+
+def _sync(folder: str) -> None:
+    """Before Linux 5.8 syncfs reports no errors, so a write follows it."""
+    try:
+        opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    except PermissionError:  # a task has closed the folder
+        os.sync()
+        os.stat(folder)
+        return
+    try:
+        if ctypes.CDLL(None, use_errno=True).syncfs(opened):
+            raise OSError(ctypes.get_errno(), "syncfs")
+    finally:
+        os.close(opened)
+    _write(folder)

@@ -1,0 +1,51 @@
+"""Keeps every task off a bare folder in the place of a replicated volume.
+
+What a task wrote there would be on the agent's own disk, and be lost with the sandbox.
+"""
+
+from __future__ import annotations
+
+import os
+
+from holdfast_executor.contract.causes import NOT_STARTED, Causes
+from holdfast_executor.preparation import StartingTask, Step
+
+
+class Mounted(Step):
+    """Comes before all other steps."""
+
+    def prepare(self, task: StartingTask) -> None:
+        for path in task.plan.replicated:
+            if why := why_not_mounted(task.plan.sandbox, path):
+                task.fail(
+                    f"volume {path} is not mounted, so nothing was started: {why}. Its data is"
+                    " unchanged. Check the agent's isolator docker/volume, and run `holdfast"
+                    " storage install` there",
+                    Causes((NOT_STARTED,)),
+                )
+                return
+        task.proceed()
+
+
+def why_not_mounted(sandbox: str, path: str) -> str:
+    """Return "" if a whole file system is mounted at that path. It asks only the kernel."""
+    try:
+        own = _mount_id(os.path.join(sandbox, path), os.O_NOFOLLOW)
+        if own == _mount_id(sandbox):
+            return "it is a folder of the sandbox"
+        with open("/proc/self/mountinfo", errors="replace") as mounts:
+            roots = [line.split()[3] for line in mounts if line.startswith(f"{own} ")]
+    except OSError as error:
+        return f"its mount cannot be found ({error.strerror})"
+    if roots != ["/"]:
+        return f"the driver has returned the folder {''.join(roots)} of another file system"
+    return ""
+
+
+def _mount_id(folder: str, flags: int = 0) -> str:
+    opened = os.open(folder, os.O_PATH | os.O_DIRECTORY | flags)
+    try:
+        with open(f"/proc/self/fdinfo/{opened}") as facts:
+            return "".join(line.split()[1] for line in facts if line.startswith("mnt_id:"))
+    finally:
+        os.close(opened)
