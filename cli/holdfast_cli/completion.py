@@ -50,6 +50,22 @@ def completes_instance(
     return _beginning(begun, _asked(context, "pod", all="true") or ())
 
 
+def completes_replicated(
+    context: click.Context, _parameter: click.Parameter, begun: str
+) -> list[str]:
+    """Complete with the replicated volumes, their instances and their pod types."""
+    volumes = [each for each in _asked(context, "volumes") or () if "replicated" in each]
+    names = (n for v in volumes for n in (v["pod"].rpartition("-")[0], v["pod"], v["id"]))
+    return _beginning(begun, list(dict.fromkeys(names)))
+
+
+def completes_snapshot(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+    """Complete with the volumes and their snapshots."""
+    listed = (_asked(context, "volumes", "snapshots") or {"snapshots": ()})["snapshots"]
+    taken = [each["id"] for each in listed if each["state"] == "taken"]
+    return completes("volumes")(context, parameter, begun) + _beginning(begun, taken)
+
+
 def completes_phase(context: click.Context, _parameter: click.Parameter, begun: str) -> list[str]:
     """Complete with the phases of the plan that is named before."""
     return _beginning(begun, [phase["name"] for phase in _phases(context)])

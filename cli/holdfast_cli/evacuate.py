@@ -78,7 +78,8 @@ def _result(api: Connection, body: Body) -> Iterator[str]:
         name = f"{move['service']}: {move['instance']}" if many else move["instance"]
         paused = move["measured_pause"]
         pause = "" if paused is None else f", after a pause of {paused:.1f} s"
-        yield f"{name} has moved to {move['target']}{pause}."
+        nothing = " Its volumes are replicated: nothing was copied." if "replicated" in move else ""
+        yield f"{name} has moved to {move['target']}{pause}.{nothing}"
     if body["volumes"]:
         yield f"These volumes are still on {host}, and go with it. No instance uses them:"
     for each in body["volumes"]:
@@ -96,6 +97,9 @@ def _result(api: Connection, body: Body) -> Iterator[str]:
             f" {', '.join(others)}. For all services, type `holdfast --url {api.of_scheduler().url}"
             f" maintenance start {host} --move`."
         )
+    elif "storage" in body:
+        yield f"No instance is left on {host}. But {'; '.join(body['storage'])}."
+        yield f"When it is gone or back, type `holdfast maintenance end {host}`."
     else:
         yield (
             f"{host} is empty, and may be switched off. When it is gone or back, type `holdfast"

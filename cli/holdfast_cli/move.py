@@ -48,7 +48,7 @@ def move(
 
     Says first how much is copied, where to, and how long the pause will be. With --watch it exits
     with 0 only when POD serves on the target. Repeat the command to change --limit or --max-pause
-    of a running move.
+    of a running move. Replicated volumes are not copied: POD stops, and the target attaches them.
     """
     watched.check(watch, timeout)
     query = settings(limit, max_pause) | ({} if to is None else {"to": to})

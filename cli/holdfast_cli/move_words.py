@@ -18,6 +18,8 @@ def size(count: float) -> str:
 
 def amount(move: Move) -> str:
     """Return how much is copied."""
+    if move.get("replicated"):
+        return "To copy: nothing. Its volumes are replicated, and the target attaches them"
     if move["total"] is None:
         return "To copy: not measured yet"
     if move["estimated"]:
@@ -28,6 +30,8 @@ def amount(move: Move) -> str:
 def pause(move: Move) -> str:
     """Return how long the instance will be stopped."""
     most = f"{move['max_pause']:g} s"
+    if move.get("replicated"):
+        return "Pause: the server's own stop and start, and the time to attach its volumes"
     if move["expected_pause"] is None:
         return f"Pause: not known yet. If it would be over {most}, the move is given up"
     time = output.age(max(move["expected_pause"], 1))
@@ -79,6 +83,8 @@ def result(move: Move, holdfast: str) -> Iterator[str]:
     """Yield the lines for a move that is done."""
     name, copied = move["instance"], move["total"]
     proven = "" if copied is None else f": {size(copied)}, proven equal"
+    if move.get("replicated"):
+        proven = ", with the same replicated volumes. Nothing was copied"
     yield f"{name} has moved from {move['source']} to {move['target']}{proven}."
     if move["measured_pause"] is None:
         yield "It did not run before the move, so there was no pause to measure."

@@ -78,14 +78,14 @@ def orphans(
 _FREES = {"task": "kill it and keep its volumes", "volume": "destroy it with all data"}
 
 
-def refuse_others(name: str, its_owner: str | None, named: str | None) -> None:
-    """Raise Refused unless the command names the resource's owner."""
+def refuse_others(name: str, its_owner: str | None, named: str | None, by: str = "labels") -> None:
+    """Raise Refused unless the command names the resource's owner, who is known `by` this."""
     if its_owner == named:
         return
     if its_owner is None:
         raise Refused(f"{name} belongs to this service, not to {named}. Nothing was changed.")
     raise Refused(
-        f"{name} belongs to {its_owner} (by its labels), which may still use it. Nothing was"
+        f"{name} belongs to {its_owner} (by its {by}), which may still use it. Nothing was"
         f" changed. If nobody needs it, repeat the command with `--owner {its_owner}`."
     )
 
@@ -99,6 +99,14 @@ def _table(found: dict[str, Any], everything: bool) -> None:
     shown = [i for i in found["items"] if everything or i["class"] != "explained"]
     for host in found["silent"]:
         click.echo(f"The master has no data about agent {host} at the moment.", err=True)
+    if "replicated" in found:
+        click.echo(
+            "These replicated volumes have the service's name, and are not its own:"
+            f" {', '.join(found['replicated'])}. `holdfast volumes list` shows them."
+        )
+    if not shown and "replicated" in found:
+        click.echo("The records explain everything that the master lists.")
+        return
     if not shown:
         click.echo("Nothing is orphaned: the records explain everything that the master lists.")
         return

@@ -30,19 +30,21 @@ LEFT_ALONE = ("quarantined", "foreign")
 """States of volumes that an uninstall keeps, because no record of the service has them."""
 
 _COLOURS = {
-    "green": ("COMPLETE", "RUNNING", "FINISHED", "in-use"),
+    "green": ("COMPLETE", "RUNNING", "FINISHED", "in-use", "taken", "healthy"),
     "cyan": (
         *("IN_PROGRESS", "PREPARED", "STARTING", "STARTED", "STAGING", "DEPLOYING", "RECOVERING"),
         *("start", "KILLING", "STOPPING", "stopped", "PAUSING", "PAUSED", "RESUMING"),
-        *("move-target", "moving"),
+        *("move-target", "moving", "creating", "ordered"),
     ),
     "yellow": (
         *("WAITING", "DELAYED", "UNREACHABLE", "UNPLACED"),
         *("retired", "quarantined", "foreign", "warning", "restart", "resize"),
+        *("degraded", "unsafe"),
     ),
     "red": (
         *("ERROR", "FAILED", "LOST", "DROPPED", "GONE", "GONE_BY_OPERATOR", "UNKNOWN"),
         *("DOWN", "DISCONNECTED", "to-be-destroyed", "refused", "decommission"),
+        *("missing", "full", "inactive", "unavailable"),
     ),
 }
 _COLOUR_OF = {word.upper(): colour for colour, words in _COLOURS.items() for word in words}

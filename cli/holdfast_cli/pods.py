@@ -172,11 +172,12 @@ def _show_one(instance: dict[str, Any]) -> None:
         _show_decisions([instance["decision"]])
     if instance["volumes"]:
         click.echo()
+        more = ("storage",) if "storage" in instance["volumes"][0] else ()
         output.show_table(
-            ("volume", "path", "size"),
+            ("volume", "path", "size", *more),
             (
-                (volume["id"], volume["path"], output.megabytes(volume["size"]))
-                for volume in instance["volumes"]
+                (each["id"], each["path"], output.megabytes(each["size"]), *map(each.get, more))
+                for each in instance["volumes"]
             ),
         )
 
@@ -251,6 +252,24 @@ def restart_pod(api: Connection, pod: str, yes_stopped: str | None, force: bool)
     return order(api, pod, "restart", _query(force, stopped=yes_stopped))
 
 
+@pod.command("failover")
+@click.argument("pod", shell_complete=completes_instance)
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Also if Mesos says that POD runs, or its storage does not answer.",
+)
+@click.pass_obj
+@watched.orders(_instance)
+def fail_over_pod(api: Connection, pod: str, force: bool) -> Reply:
+    """Start POD on another agent with its replicated volumes. Its own agent need not answer.
+
+    The former agent is cut off from the volumes first. What POD has written without a sync is lost,
+    as in a power cut. While its agent runs, `holdfast pod move` stops it cleanly instead.
+    """
+    return order(api, pod, "failover", _query(force))
+
+
 @pod.command("replace")
 @click.argument("pod", shell_complete=completes_instance)
 @click.option(
@@ -278,7 +297,8 @@ def replace_pod(
     """Start POD with EMPTY volumes on any agent where it fits. Its present volumes are kept.
 
     Use it when the agent of POD will not come back. `holdfast volumes restore` undoes it.
-    While its agent runs, `holdfast pod move` takes the data along.
+    While its agent runs, `holdfast pod move` takes the data along. With replicated volumes,
+    `holdfast pod failover` keeps the data also without the agent.
     """
     _check_name("--yes-empty", yes_empty, pod)
     _check_name("--yes-stopped", yes_stopped, pod)
@@ -309,6 +329,8 @@ def type_name(loss: dict[str, Any]) -> bool:
     """Return whether the user types the name of the instance whose data is at risk."""
     pod = loss["pod"]
     otherwise = "leave it as it is" if loss["away"] is None else "wait for its agent"
+    if loss.get("replicated"):
+        otherwise = "keep its data"
     question = f"Type {pod} to start it EMPTY, or press Enter to {otherwise}"
     if loss.get("may_still_write"):
         empty = " and to start it EMPTY" if loss["only_copy"] else ""
@@ -360,7 +382,7 @@ def _explain_one(explanation: dict[str, Any]) -> None:
     well = "it is well, and failed lately" if cause and cause["over"] else "it waits for nothing"
     click.echo(f"{explanation['name']}: {explanation['reason'] or well}")
     causes.show(explanation)
-    for advice in explanation.get("advice", ()):  # schedulers before 0.10.0 give none
+    for advice in (*explanation.get("copies", ()), *explanation.get("advice", ())):
         click.echo(f"  {advice}")
     if explanation["agents"]:
         output.show_table(("agent", "first failing rule"), sorted(explanation["agents"].items()))

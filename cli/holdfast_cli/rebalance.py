@@ -48,7 +48,7 @@ def rebalance(
         _show(seen.data)
     if moves and (yes or not as_json):
         if not yes:
-            output.confirm(_WHAT_HAPPENS, "Make these moves?", "--yes")
+            output.confirm(_what_happens(moves), "Make these moves?", "--yes")
         reply = api.post("rebalance", query=settings(limit, max_pause), body=moves)
         watched.show_answer(reply, as_json, watch)
         holdfast = move_watch.command_for(api)
@@ -83,10 +83,19 @@ def _wait_for_running(api: Connection, timeout: float | None, as_json: bool) -> 
     )
 
 
-_WHAT_HAPPENS = (
-    "Instances of one type move one after the other. Each serves while it is copied, then pauses"
-    " within max-unavailable, and gets a new address."
-)
+def _what_happens(moves: list[dict[str, Any]]) -> str:
+    copies = not all(each.get("replicated") for each in moves)
+    return (
+        "Instances of one type move one after the other."
+        f" {'Each serves while it is copied, then' if copies else 'Nothing is copied. Each'} pauses"
+        " within max-unavailable, and gets a new address."
+    )
+
+
+def _size(move: dict[str, Any]) -> str:
+    if move.get("replicated"):
+        return "no copy"
+    return "-" if move["size"] is None else move_words.size(move["size"])
 
 
 def _show(body: dict[str, Any]) -> None:
@@ -98,13 +107,14 @@ def _show(body: dict[str, Any]) -> None:
                     each["instance"],
                     each["source"],
                     each["target"],
-                    "-" if each["size"] is None else move_words.size(each["size"]),
+                    _size(each),
                     ", ".join(each["mends"]) or "makes way for a later move",
                 )
                 for each in body["moves"]
             ),
         )
-        click.echo("Sizes are as of the last measurement.")
+        if not all(each.get("replicated") for each in body["moves"]):
+            click.echo("Sizes are as of the last measurement.")
     elif not body["unmended"]:
         click.echo("All placement rules hold, so nothing needs to move.")
     for each in body["unmended"]:

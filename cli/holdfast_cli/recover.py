@@ -49,6 +49,7 @@ def recover(
 
     A pod whose unreachable data may be the only copy starts EMPTY only if you type its name.
     The same goes for one whose unreachable task may still write to an external volume.
+    A pod with replicated volumes fails over with its data, and needs no name.
     """
     watched.check(watch, timeout)
     seen = api.get("recover")
@@ -115,7 +116,11 @@ def _show(body: dict[str, Any]) -> None:
         return
     if "disaster" in body:
         click.echo(f"DISASTER: {body['disaster']}.")
-        click.echo("Lost agents may come back with their data. A replaced pod starts EMPTY.")
+        keep = [each.get("keeps_data", False) for each in body["failures"]]
+        if not (keep and all(keep)):
+            click.echo("Lost agents may come back with their data. A replaced pod starts EMPTY.")
+        if any(keep):
+            click.echo("A pod with replicated volumes fails over, and keeps its data.")
         click.echo()
     if body["actions"]:
         rows = ((each["action"], each["why"]) for each in body["actions"])

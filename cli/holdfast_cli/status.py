@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from holdfast_cli import conditions, output
+from holdfast_cli import conditions, output, replicated
 from holdfast_cli.conditions import WIDTH, Body, coloured, folded
 from holdfast_cli.connection import Connection
 from holdfast_cli.errors import Failure, Trouble, Unreachable
@@ -120,6 +120,7 @@ def screen(body: Body) -> Iterator[str]:
         yield from _services(body)
         return
     yield from _instances(body)
+    yield from _section("Storage", map(replicated.in_one_line, body.get("storages", ())))
     backups = [_backup(each, body["at"]) for each in body["backups"]]
     entries = list(_some(backups, "holdfast backup runs"))
     if without := body.get("without_backups"):  # before 0.7.0 a scheduler does not tell

@@ -4,7 +4,7 @@ from typing import Any
 
 import click
 
-from holdfast_cli import output, uninstall_watch, watched
+from holdfast_cli import output, replicated, uninstall_watch, watched
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Refused
 
@@ -78,4 +78,6 @@ def _what_is_lost(name: str, pods: dict[str, Any], volumes: list[dict[str, Any]]
 
 def _volume(volume: dict[str, Any]) -> str:
     size = output.megabytes(volume["size"])
-    return f"{volume['id']}  {size} of {volume['pod'] or '?'} on agent {volume['agent']}"
+    text = f"{volume['id']}  {size} of {volume['pod'] or '?'} {replicated.place(volume)}"
+    count = volume.get("replicated", {}).get("snapshots")
+    return f"{text}, with {count} snapshot{'s' if count > 1 else ''}" if count else text

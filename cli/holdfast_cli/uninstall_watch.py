@@ -14,6 +14,14 @@ SILENT_SECONDS = 60.0
 """For so long a scheduler may be away, for a restart or for a standby to take over."""
 EMPTY: watched.Plan = {"strategy": "parallel", "errors": [], "interrupted": False, "phases": []}
 
+STORAGE = "storage "
+"""A forgotten volume that is replicated has this and its class in place of an agent."""
+_FREE_ON_AGENTS = "Free it with the operator API of Mesos (DESTROY_VOLUMES, UNRESERVE_RESOURCES)."
+_FREE_IN_STORAGE = (
+    "The name of an image in a storage ends with the id: find it with `rbd ls POOL`, and free it"
+    " with `rbd snap purge` and `rbd rm`."
+)
+
 
 class Silent(Failure):
     """The scheduler has gone for good. Unlike after Unreachable, the watch does not retry."""
@@ -46,10 +54,13 @@ def follow(api: Connection, name: str, timeout: float | None, as_json: bool) -> 
         if "owner" not in each
     ]
     if remains:
+        in_storages = sum(each["agent"].startswith(STORAGE) for each in report["forgotten"])
+        ways = [_FREE_ON_AGENTS] if len(remains) > in_storages else []
+        ways += [_FREE_IN_STORAGE] if in_storages else []
         raise NotProven(
             f"{name} is uninstalled, but this remains, with its data:\n"
             + "".join(f"  {each}\n" for each in remains)
-            + "Free it with the operator API of Mesos (DESTROY_VOLUMES, UNRESERVE_RESOURCES)."
+            + " ".join(ways)
         )
     if not as_json:
         click.echo(f"{name} is uninstalled: its tasks, volumes, reservations and records are gone.")

@@ -1,4 +1,4 @@
-"""`holdfast volumes`: shows, grows, restores and destroys persistent volumes."""
+"""`holdfast volumes`: shows, grows, restores and destroys local and replicated volumes."""
 
 from typing import TYPE_CHECKING, Any
 
@@ -6,8 +6,8 @@ import click
 
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import MEGABYTES
-from holdfast_cli import clock, output, watched
-from holdfast_cli.completion import completes
+from holdfast_cli import clock, growth_watch, output, replicated, snapshots, watched
+from holdfast_cli.completion import completes, completes_snapshot
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Refused
 from holdfast_cli.orphans import refuse_others
@@ -23,12 +23,16 @@ LITTLE = 0.05
 
 def _instance(api: Connection, id: str, **_options: object) -> watched.Watched:
     """Return the pod instance of the volume."""
-    return watched.instance(api, api.get("volumes", id).data["pod"] or id)
+    return watched.instance(api, snapshots.volume_and_snapshot(api, id)[0]["pod"] or id)
 
 
 @click.group()
 def volumes() -> None:
-    """Show, grow, restore and destroy persistent volumes."""
+    """Show, grow, snapshot, restore and destroy volumes."""
+
+
+volumes.add_command(snapshots.take_snapshot)
+volumes.add_command(snapshots.list_snapshots)
 
 
 @volumes.command("list")
@@ -38,6 +42,8 @@ def list_volumes(api: Connection) -> Shown:
     """List all volumes with their pod instance and agent, and how full they are.
 
     USED is measured once a minute while the instance runs, DISK FREE is of its whole file system.
+    Replicated volumes have a table of their own. HOLDER has one attached, by its claim. COPIES is
+    the number that the worst part of its storage has.
     """
     return api.get("volumes"), _table
 
@@ -46,6 +52,35 @@ def _table(found: list[dict[str, Any]]) -> None:
     if not found:
         click.echo("There are no volumes.")
         return
+    local = [each for each in found if "replicated" not in each]
+    others = [each for each in found if "replicated" in each]
+    if local:
+        _local_table(local)
+    if local and others:
+        click.echo()
+    if others:
+        _replicated_table(others)
+
+
+def _replicated_table(found: list[dict[str, Any]]) -> None:
+    def row(volume: dict[str, Any]) -> "tuple[str | Text, ...]":
+        storage = volume["replicated"]["storage"]
+        is_there = volume["state"] not in ("missing", "creating")
+        return (
+            *(volume["id"], output.status(volume["state"]), volume["pod"], volume["path"]),
+            *(storage["name"], output.megabytes(volume["size"]), _used(volume)),
+            volume["replicated"]["holder"] or "-",
+            replicated.copies(storage) if is_there else "-",
+            (is_there and replicated.zones(storage)) or "-",
+            output.status(storage["health"]) if is_there else "-",
+            volume["reason"] or "",
+        )
+
+    headings = ("id", "state", "pod", "path", "storage", "size", "used", "holder", "copies")
+    output.show_table((*headings, "zones", "health", "reason"), map(row, found))
+
+
+def _local_table(found: list[dict[str, Any]]) -> None:
     output.show_table(
         ("id", "state", "pod", "agent", "path", "size", "used", "disk free", "age", "reason"),
         (
@@ -91,7 +126,7 @@ def _free(disk: dict[str, Any] | None) -> "Text":
 
 
 @volumes.command("destroy")
-@click.argument("id", shell_complete=completes("volumes"))
+@click.argument("id", shell_complete=completes_snapshot)
 @click.option("--yes-destroy", metavar="ID", help="Do not ask. Repeat ID to confirm, for scripts.")
 @click.option(
     "--owner",
@@ -104,13 +139,25 @@ def destroy_volume(api: Connection, id: str, yes_destroy: str | None, owner: str
     """Destroy the volume ID with all data on it. This cannot be undone.
 
     A volume in use is refused. A foreign volume, which this service did not create, needs --owner.
+    A replicated volume takes its snapshots along. ID@SNAPSHOT destroys only that snapshot.
     """
     if yes_destroy is not None and yes_destroy != id:
         raise click.UsageError(
             f"--yes-destroy names {yes_destroy!r}, but the command is for {id!r};"
             " nothing was changed"
         )
-    volume = api.get("volumes", id).data
+    volume, snapshot = snapshots.volume_and_snapshot(api, id)
+    if snapshot is not None:
+        if yes_destroy is None:
+            text = f"{snapshots.description(snapshot)} The volume itself is not changed."
+            question = "To destroy the snapshot, type its id"
+            output.confirm_by_name(text, question, "id", id, f"--yes-destroy {id}")
+        return api.delete("volumes", id)
+    if "replicated" in volume and volume["state"] in ("in-use", "creating"):
+        raise Refused(
+            f"{volume['pod']} uses volume {id}. Nothing was changed. To release it first, type"
+            f" `holdfast pod replace {volume['pod']}`, which starts it EMPTY."
+        )
     if volume["state"] == "in-use":
         raise Refused(
             f"{volume['pod']} uses volume {id}. Nothing was changed. To release it first, type"
@@ -122,10 +169,12 @@ def destroy_volume(api: Connection, id: str, yes_destroy: str | None, owner: str
             f"Volume {id} is the target of a move of {volume['pod']}. Nothing was changed. To"
             f" remove it, type `holdfast pod move {volume['pod']} --cancel`."
         )
-    refuse_others(id, volume.get("owner"), owner)
+    refuse_others(id, volume.get("owner"), owner, "claim" if "replicated" in volume else "labels")
     if yes_destroy is None:
         question = "To destroy it with all data, type its id"
         text = _description(volume)
+        if count := volume.get("replicated", {}).get("snapshots"):
+            text += f"\nIts snapshots are destroyed with it: {count}."
         if together := volume.get("together"):
             text += (
                 f"\n{', '.join(sorted(together))} return to their former data only together."
@@ -136,7 +185,7 @@ def destroy_volume(api: Connection, id: str, yes_destroy: str | None, owner: str
 
 
 @volumes.command("restore")
-@click.argument("id", shell_complete=completes("volumes"))
+@click.argument("id", shell_complete=completes_snapshot)
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @click.option("--force", is_flag=True, help="Ignore max-unavailable and the disruption check.")
 @click.pass_obj
@@ -146,10 +195,19 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
 
     The instance's present volume is retired instead. You can restore it in the same way. Instances
     that left their data together, because a backup was restored to all, return together.
+
+    With ID@SNAPSHOT the instance gets a new replicated volume with the data of that snapshot.
     """
-    volume = api.get("volumes", id).data
+    volume, snapshot = snapshots.volume_and_snapshot(api, id)
     is_partial = volume.get("half_restored") or volume.get("half_copy")  # that is refused
-    if not yes and volume["state"] == "retired" and not is_partial:
+    returns = ("retired", "foreign") if "replicated" in volume else ("retired",)
+    if snapshot is not None and not yes:
+        text = (
+            f"{snapshots.description(snapshot)}\n{volume['pod']} stops, if it runs, and starts on a"
+            f" copy of it, without what was written since.{_what_is_kept(api, volume)}"
+        )
+        output.confirm(text, "Return to it?", "--yes")
+    elif not yes and volume["state"] in returns and not is_partial:
         output.confirm(_what_restoring_means(api, volume), "Give it back?", "--yes")
     elif "gives_up" in volume:
         output.warn(_lost_writes(volume))
@@ -173,32 +231,61 @@ def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
             " volumes are kept as retired ones, which you can restore in the same way."
         )
     text = f"{_description(volume)}\n{pod} stops, if it runs, and starts on this volume."
-    present = [v for v in api.get("volumes").data if (v["pod"], v["state"]) == (pod, "in-use")]
-    if any(one.get("half_restored") for one in present):
-        text += "\nIts present volumes are half restored. They are kept until you destroy them."
-    elif present:
-        kept = ", ".join(f"{one['id']} on agent {one['agent']}" for one in present)
-        text += (
-            f"\nNewer data is on {kept}. It is kept as a retired volume, which you can restore in"
-            " the same way."
-        )
+    text += _what_is_kept(api, volume)
+    if volume["state"] == "foreign":
+        text += "\nIf another installation still uses this volume, it is cut off from it."
     return f"{text}\n{_lost_writes(volume)}" if "gives_up" in volume else text
+
+
+def _what_is_kept(api: Connection, volume: dict[str, Any]) -> str:
+    """Return a line on the volumes that its instance has now; "" without any."""
+    listed = api.get("volumes").data
+    present = [v for v in listed if (v["pod"], v["state"]) == (volume["pod"], "in-use")]
+    if any(one.get("half_restored") for one in present):
+        return "\nIts present volumes are half restored. They are kept until you destroy them."
+    kept = ", ".join(f"{one['id']} {replicated.place(one)}" for one in present)
+    return kept and (
+        f"\nNewer data is on {kept}. It is kept as a retired volume, which you can restore in the"
+        " same way."
+    )
 
 
 @volumes.command("grow")
 @click.argument("name", shell_complete=completes("volumes"))
 @click.argument("size", type=Amount(MEGABYTES, 1), metavar="SIZE")
 @click.option("--path", help="Path of the volume, if NAME has several.")
+@watched.watch_option
+@watched.timeout_option
+@output.json_option
 @click.pass_obj
-@watched.orders(lambda api, *_arguments, **_options: watched.plan(api, watched.RECOVERY))
-def grow_volume(api: Connection, name: str, size: int, path: str | None) -> Reply:
+def grow_volume(
+    api: Connection,
+    name: str,
+    size: int,
+    path: str | None,
+    watch: bool,
+    timeout: float | None,
+    as_json: bool,
+) -> None:
     """Make the volume of NAME larger, to SIZE (MB, or as in 10GB), with its data.
 
     NAME is a volume, a pod instance, or a pod type for all its instances. They restart one after
     the other, those that are down first. To cancel this for those that still wait for room, give
     their present SIZE.
+
+    Replicated volumes grow without a restart. --watch waits until their file systems are measured
+    to be larger.
     """
-    return api.post("volumes", name, "grow", query=_size(size, path))
+    watched.check(watch, timeout)
+    before = growth_watch.replicated_volumes(api, name, path) if watch else []
+    watched.show_answer(api.post("volumes", name, "grow", query=_size(size, path)), as_json, watch)
+    if watch:
+        it = (
+            growth_watch.growth(api, before, size)
+            if before
+            else watched.plan(api, watched.RECOVERY)
+        )
+        watched.follow(it, timeout, as_json, ordered=True)
 
 
 @volumes.command("shrink")
@@ -235,7 +322,8 @@ def forget_volumes(api: Connection, name: str, yes: bool) -> Reply:
     """Forget volumes and reservations on a machine that never returns. Destroys nothing.
 
     NAME is a volume, a reservation, or the pod instance that had it. If it is a quarantined volume,
-    its pod instance starts without it.
+    its pod instance starts without it. A replicated volume stays in its storage, also after an
+    uninstall.
     """
     if not yes:
         left = [one for one in api.get("retired").data if name in _names_of(one)]
@@ -248,8 +336,22 @@ def forget_volumes(api: Connection, name: str, yes: bool) -> Reply:
                     " the records name or, if there is none, on an EMPTY one."
                 )
                 output.confirm(told, f"Start {volume['pod']} without {name}?", "--yes")
+            elif (
+                volume["id"] == name and volume["state"] in _IF_FORGOTTEN and "replicated" in volume
+            ):
+                told = f"{_description(volume)}\n{_IF_FORGOTTEN[volume['state']]}"
+                output.confirm(told, f"Forget {name}?", "--yes")
     return api.post("retired", name, "forget")
 
+
+_STAYS = "It stays in its storage and takes room there, also after an uninstall."
+_IF_FORGOTTEN = {
+    "retired": _STAYS,
+    "to-be-destroyed": _STAYS,
+    "foreign": f"{_STAYS} An instance that waits because of it starts EMPTY.",
+    "missing": "Its record is removed. That is refused while an instance has it.",
+}
+"""What it means for a replicated volume in each state."""
 
 _IF_IT_RETURNS = (
     "Do this only if the machine never returns. If it does return, its volumes are quarantined:"
@@ -267,7 +369,7 @@ def _names_of(left: dict[str, Any]) -> list[str]:
 
 
 def _description(volume: dict[str, Any]) -> str:
-    what = f"Volume {volume['id']}, {output.megabytes(volume['size'])} on agent {volume['agent']}"
+    what = f"Volume {volume['id']}, {output.megabytes(volume['size'])} {replicated.place(volume)}"
     if volume["pod"]:
         what += f", once of {volume['pod']}"
     text = f"{what}: {volume['state']}"

@@ -1,4 +1,4 @@
-"""Talks to a scheduler of 0.1.0, for operators who upgrade the command line first.
+"""Talks to a scheduler of an earlier release, for operators who upgrade the command line first.
 
 That scheduler lacks some paths. Their answers are made from others, or the command
 ends with an error that names the release.
@@ -17,6 +17,9 @@ _ADDED = re.compile(
     r"|POST (configurations/check|volumes/.+/(restore|grow|shrink)|endpoints/[^/]+/leader/.+)"
 )
 """The requests that 0.1.0 does not know."""
+
+_OF_REPLICATED = re.compile(r"GET volumes/snapshots|POST (pod/[^/]+/failover|volumes/.+/snapshot)")
+_REPLICATED_FORMAT = 7
 
 
 class TooOld(Trouble):
@@ -46,6 +49,8 @@ def substitute(api: Connection, method: str, path: Sequence[str]) -> Reply | Non
     Returns None if it had another cause. Raises TooOld if there is no substitute.
     """
     below, rest = (path[:2], path[2:]) if path[0] == "service" else ((), path)
+    if _OF_REPLICATED.fullmatch(f"{method} {'/'.join(rest)}"):
+        _require_replicated_volumes(api)
     if not _ADDED.fullmatch(f"{method} {'/'.join(rest)}") or not is_first_release(api):
         return None
     match method, *rest:
@@ -60,6 +65,16 @@ def substitute(api: Connection, method: str, path: Sequence[str]) -> Reply | Non
         case ["GET", "configurations", "variables"]:
             return reply_of({})
     raise TooOld(api)
+
+
+def _require_replicated_volumes(api: Connection) -> None:
+    """Raises Trouble for a scheduler before 0.11.0."""
+    told = api.of_scheduler().get("version", good=(200, 404)).data
+    if told.get("format", 0) < _REPLICATED_FORMAT:
+        raise Trouble(
+            f"The scheduler at {api.url} is older than 0.11.0, and has no replicated volumes."
+            " Nothing was changed."
+        )
 
 
 def with_losses(api: Connection, body: Mapping[str, Any]) -> dict[str, Any]:

@@ -50,6 +50,7 @@ from holdfast.api.routes import (
     repositories,
     restore,
     services,
+    snapshots,
     state,
     status,
     uninstall,
@@ -102,6 +103,7 @@ OF_SERVICE = (
     connect.router,
     recover.router,
     certificates.router,
+    snapshots.router,  # before the volumes, which take any id
     volumes.router,
     backup_list.router,
     backup_runs.router,

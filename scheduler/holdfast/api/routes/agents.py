@@ -167,10 +167,10 @@ def _of_records(view: View, unlisted: AgentState) -> Iterator[AgentBody]:
 
 
 def _volumes(service: str, view: View) -> Iterator[tuple[str, AgentVolumeBody]]:
-    """Yield each volume with the id of its agent."""
+    """Yield each volume with the id of its agent. A replicated one is on none."""
     where = {item.id: item.agent_id for item in view.quarantined.values()}
     where |= {volume.id: held.agent_id for held in reservations(view) for volume in held.volumes}
-    for each in volumes_body(view, view.at):
+    for each in (each for each in volumes_body(view, view.at) if "replicated" not in each):
         volume: AgentVolumeBody = {
             "id": each["id"],
             "instance": told_of(service, each["pod"] or "") or None,

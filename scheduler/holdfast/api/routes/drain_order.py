@@ -9,6 +9,7 @@ from holdfast.core.disruption.outage import Outage, Serving
 from holdfast.core.records.pods import Pod
 from holdfast.core.view import View
 from holdfast.core.work.evacuations import needs_of_moves
+from holdfast.core.work.storage_hosts import copies_held, stopped_writes
 from holdfast.service.instance_names import type_of
 
 _KEEP_THE_DATA = (DisruptionAction.MAINTENANCE, DisruptionAction.RESTART)
@@ -70,11 +71,13 @@ def check(view: View, hosts: Sequence[str]) -> Check:
     ]
     moving = {host: needs_of_moves(view, host) for host in hosts}
     problems += [text for texts in moving.values() for text in texts]
+    problems += stopped_writes(view, hosts)
+    known = {*view.evacuations, *(host for host, _ in copies_held(view, hosts))}
     return Check(
         pods=tuple(name for name in names if view.upkeep.down.get(name, True)),
         down=tuple(sorted(name for name, serves in view.upkeep.down.items() if not serves)),
         problems=tuple(problems),
-        unknown=tuple(h for h in hosts if not (there[h] or moving[h] or h in view.evacuations)),
+        unknown=tuple(h for h in hosts if not (there[h] or moving[h] or h in known)),
         outages=tuple(serving_in(view).without(names)),
         unready=tuple(sorted(set(view.upkeep.unready) - set(names))),
     )
@@ -107,6 +110,9 @@ def order(views: Mapping[str, View], hosts: Iterable[str]) -> Order:
             broken = too_many(view.service, lambda _: {}, names_on(batch, service))
             if broken:
                 yield told_of(service, str(broken))
+            yield from (
+                told_of(service, why) for why in stopped_writes(view, batch, as_it_is=False)
+            )
 
     def rank(host: str) -> tuple[bool, str, str]:
         names = [(service, name) for service, of_it in there[host].items() for name in of_it]

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
-from typing import Annotated
+from typing import Annotated, NotRequired
 
 from fastapi import HTTPException, Response
 from typing_extensions import TypedDict
@@ -11,7 +11,7 @@ from holdfast.api.answers import Example, as_json, commanded, documented, new_ro
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.drain_order import told_of
 from holdfast.api.routes.hosts import need_host
-from holdfast.api.routes.maintenance import AnyHost, HostName, run_in_all, why_blind
+from holdfast.api.routes.maintenance import AnyHost, HostName, run_in_all, storage_notes, why_blind
 from holdfast.api.routes.move_bodies import MoveBody, move_bodies
 from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.routes.orphans import Users
@@ -19,6 +19,7 @@ from holdfast.api.routes.volumes import VolumeState, volumes_body
 from holdfast.core import events as ev
 from holdfast.core.view import View
 from holdfast.core.work.evacuations import emptying
+from holdfast.core.work.storage_hosts import stopped_writes
 from holdfast.mesos.inventory import NoInventory
 
 router = new_router("maintenance")
@@ -41,6 +42,7 @@ class EmptiedBody(TypedDict):
     `of_framework`: this is about all services of a framework, and names have theirs in front.
     At the address of one of many services, `other_services` are those that still use the host.
     `master_error` is set if the master did not list what runs there: then only the records tell.
+    `storage` is present if the host has copies of replicated volumes, which no move takes away.
     """
 
     host: Annotated[str, Example("10.0.0.7")]
@@ -53,6 +55,7 @@ class EmptiedBody(TypedDict):
     volumes: list[LeftVolumeBody]
     other_services: Annotated[list[str], Example([])]
     master_error: Annotated[str | None, Example("no answer in time")]
+    storage: NotRequired[list[str]]
 
 
 @router.post(
@@ -111,7 +114,8 @@ def _by_records(context: Context, host: str) -> EmptiedBody:
     waits = [told_of(name, text) for name, its in found.items() for text in its.waits]
     if why := why_blind(context):
         waits.append(f"it is not known which instances serve ({why}): `holdfast status`")
-    return {
+    waits += (told_of(n, why) for n, view in views.items() for why in stopped_writes(view, [host]))
+    body: EmptiedBody = {
         "host": host,
         "of_framework": context.service is None,
         "safe": not waits and not failed,
@@ -123,6 +127,9 @@ def _by_records(context: Context, host: str) -> EmptiedBody:
         "other_services": sorted(n for n, view in _others(context).items() if _uses(view, host)),
         "master_error": None,
     }
+    if notes := storage_notes(views.values(), [host]):
+        body["storage"] = notes
+    return body
 
 
 def _others(context: Context) -> Mapping[str, View]:

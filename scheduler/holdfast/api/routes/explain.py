@@ -27,6 +27,7 @@ from holdfast.api.routes.pod_bodies import (
     move_in_words,
     need_instance,
 )
+from holdfast.api.routes.storage_bodies import nearest_copy
 from holdfast.api.server.parameters import PodName
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.codes import ERROR, WARNING, Code
@@ -36,6 +37,7 @@ from holdfast.core.conditions.summary import conditions
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.records.failures import FORGOTTEN_SECONDS
 from holdfast.core.view import View
+from holdfast.core.work.replicated import replicated_of
 from holdfast.mesos.machines import AgentState
 
 router = new_router("pods")
@@ -56,6 +58,7 @@ class RecoveredBody(TypedDict):
 class ExplanationBody(TypedDict):
     """`agents` has the first rule that each agent failed, by host name, or that it makes no offers.
     `cause` is the last failure, null without any. `advice` is present if a move would help.
+    `copies` says of each replicated volume where its nearest whole copy is.
     """
 
     name: Annotated[str, Example("hello-2")]
@@ -66,6 +69,7 @@ class ExplanationBody(TypedDict):
         Example({"10.0.0.7": "hostname: UNIQUE, taken by hello-0", "10.0.0.9": "cpus: needs 0.5"}),
     ]
     advice: NotRequired[list[str]]
+    copies: NotRequired[list[str]]
 
 
 class ExplainedBody(ExplanationBody, ListedBody):
@@ -162,6 +166,12 @@ def explanation_body(view: View, name: str, wrong: Condition | None = None) -> E
     }
     if advice := move_advice(view, name):
         body["advice"] = advice
+    if volumes := replicated_of(view, view.pods.get(name)):
+        near = ((each, nearest_copy(view, each)) for each in volumes)
+        body["copies"] = [
+            f"Volume {each.path} is in storage {each.storage}{f': {where}' if where else ''}."
+            for each, where in near
+        ]
     return body
 
 

@@ -20,6 +20,8 @@ from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.disruption.outage import Outage
 from holdfast.core.view import View
 from holdfast.core.work.evacuations import copies_on, emptying
+from holdfast.core.work.replicated import is_replicated
+from holdfast.core.work.storage_hosts import copies_held
 from holdfast.service.instance_names import type_of
 
 router = new_router("maintenance")
@@ -94,7 +96,8 @@ class MaintenanceCheckBody(TypedDict):
     `unasked` has those of `pods` whose disruption check was not run. `unready` run elsewhere,
     but no longer pass their readiness check. `service_down` is true if clients would not be served
     meanwhile, which can be so although it is `safe`. `misspelt` has the hosts that neither Mesos
-    nor the records know: nothing is known of the machines that you meant.
+    nor the records know: nothing is known of the machines that you meant. Those of `pods` that are
+    `replicated` have their volumes in a storage, and `storage` names the hosts that are part of it.
     """
 
     hosts: Annotated[list[str], Example(["10.0.0.9"])]
@@ -115,6 +118,8 @@ class MaintenanceCheckBody(TypedDict):
     unready: Annotated[list[str], Example([])]
     service_down: Annotated[bool, Example(True)]
     outages: list[OutageBody]
+    replicated: NotRequired[list[str]]
+    storage: NotRequired[list[str]]
     misspelt: NotRequired[Misspelt]
 
 
@@ -126,6 +131,7 @@ class BatchBody(TypedDict):
 class MaintenancePlanBody(TypedDict):
     """Batches of hosts to service one after the other. `never` has hosts that cannot be serviced
     within the disruption budget, and why. `misspelt` hosts are unknown, and in no batch.
+    `replicated` and `storage` are as in a check.
     """
 
     batches: Annotated[
@@ -139,6 +145,8 @@ class MaintenancePlanBody(TypedDict):
     ]
     waits_for: Annotated[list[str], Example([])]
     never: Annotated[dict[str, str], Example({})]
+    replicated: NotRequired[list[str]]
+    storage: NotRequired[list[str]]
     misspelt: NotRequired[Misspelt]
 
 
@@ -172,7 +180,7 @@ async def check_maintenance(context: Current, hosts: Hosts = None) -> Response:
         body["problems"].append(f"it is not known which instances serve ({why}): `holdfast status`")
     if wrong := await misspelt(context, names):
         body["misspelt"] = wrong
-    return as_json(body)
+    return as_json({**body, **_of_storages(context.views, names)})
 
 
 @router.get("/maintenance/plan", responses=documented(ok(MaintenancePlanBody), 400))
@@ -184,7 +192,24 @@ async def plan_maintenance(context: Current, hosts: Hosts = None) -> Response:
     body = plan_body(drain_order.order(await checked_views(context), known))
     if wrong:
         body["misspelt"] = wrong
-    return as_json(body)
+    return as_json({**body, **_of_storages(context.views, names)})
+
+
+def _of_storages(views: Mapping[str, View], hosts: list[str]) -> dict[str, list[str]]:
+    """Return the keys `replicated` and `storage`, unless they are empty."""
+    replicated = [
+        told_of(service, name)
+        for service, view in views.items()
+        for name, pod in sorted(view.pods.items())
+        if is_replicated(view, name) and pod.reservation and pod.reservation.hostname in hosts
+    ]
+    found = {"replicated": replicated, "storage": storage_notes(views.values(), hosts)}
+    return {key: texts for key, texts in found.items() if texts}
+
+
+def storage_notes(views: Iterable[View], hosts: list[str]) -> list[str]:
+    """Return a sentence for each host that has copies of a storage, which services may share."""
+    return list(dict.fromkeys(text for view in views for _, text in copies_held(view, hosts)))
 
 
 _COMMAND = commanded(

@@ -15,6 +15,7 @@ from holdfast.api.answers import as_json, new_router, ok, ok_text
 from holdfast.api.context import Current
 from holdfast.api.dcos.codahale import MetricsBody, metrics_body, plan_status
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state
+from holdfast.api.routes.storage_bodies import StorageHealth, storage_bodies
 from holdfast.api.routes.volumes import VolumeState, volumes_body
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.scheduler import of_scheduler
@@ -29,6 +30,7 @@ from holdfast.core.recovery.decision import Choice
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.view import View
 from holdfast.core.work.moves import copied
+from holdfast.core.work.replicated import volumes_of
 from holdfast.mesos.usage import MEGABYTE
 
 router = new_router("monitoring")
@@ -185,6 +187,7 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     volumes = Counter(volume["state"] for volume in volumes_body(view, now))
     by_state("volumes", "Volumes by state", list(VolumeState), volumes)
     _add_volumes(gauge, view)
+    _add_storages(gauge, view)
     _add_moves(families, view)
     verdicts = Counter(each.choice.value for each in view.verdicts.values())
     by_state("failed", "Failed pod instances by the decision about them", list(Choice), verdicts)
@@ -236,7 +239,7 @@ def _add_moves(families: _Families, view: View) -> None:
 def _add_volumes(gauge: Callable[..., None], view: View) -> None:
     """Add the use of volumes in use, as last measured."""
     for name, pod in view.pods.items() if view.used else ():
-        for volume in pod.reservation.volumes if pod.reservation else ():
+        for volume in volumes_of(view, pod) if pod.reservation else ():
             use = view.used.get(volume.id)
             if use is None:
                 continue
@@ -249,6 +252,35 @@ def _add_volumes(gauge: Callable[..., None], view: View) -> None:
                 ("volume_disk_free_bytes", "What is free on the file system", use.free),
             ):
                 gauge(metric, text, megabytes * MEGABYTE, **where)
+
+
+def _add_storages(gauge: Callable[..., None], view: View) -> None:
+    """Add the storage classes. One that does not answer has no numbers, only its health."""
+    for each in storage_bodies(view):
+        name, free = each["name"], each["free_mb"]
+        for health in StorageHealth:
+            text = "1 for the health of a storage class"
+            gauge("storage_health", text, health == each["health"], storage=name, health=health)
+        for metric, text, value in (
+            ("storage_copies", "Copies that the worst part of a pool has", each["copies"]),
+            ("storage_copies_wanted", "Copies that a pool should have", each["copies_wanted"]),
+            ("storage_used_ratio", "The used share of a pool; at 1 writes stop", each["used"]),
+            ("storage_free_bytes", "What is free in a pool", free and free * MEGABYTE),
+        ):
+            if value is not None:
+                gauge(metric, text, value, storage=name)
+    text = "When the latest snapshot of a volume in use was taken, in seconds since the epoch"
+    for volume in view.replicas.volumes.values():
+        image = view.replicas.image_of(volume)
+        if volume.left is None and image is not None and image.snapshots:
+            latest = max(each.at for each in image.snapshots)
+            gauge(
+                "snapshot_timestamp_seconds",
+                text,
+                latest,
+                pod_instance=volume.pod,
+                path=volume.path,
+            )
 
 
 def _name(name: str) -> str:

@@ -1,7 +1,7 @@
 """Builds the JSON of moves."""
 
 from collections.abc import Mapping
-from typing import Annotated
+from typing import Annotated, NotRequired
 
 from typing_extensions import TypedDict
 
@@ -19,6 +19,7 @@ from holdfast.core.work.moves import (
     state_of,
     title,
 )
+from holdfast.core.work.replicated import is_replicated
 
 
 class MoveBody(TypedDict):
@@ -35,7 +36,8 @@ class MoveBody(TypedDict):
     failed, or what went wrong last. After the switch, `not_serving` says why the instance does not
     serve, and `fails_on_target` that it has crashed or been unreachable for 2 minutes. `addresses`
     are those of the instance now. `retired` are the volumes that it has left. It cannot return
-    to them while `source_in_maintenance`. What is not known is null.
+    to them while `source_in_maintenance`. What is not known is null. `replicated` is present if
+    its volumes are: then nothing is copied, and no volume is retired.
     """
 
     id: Annotated[str, Example("7c1f0b6e")]
@@ -69,6 +71,7 @@ class MoveBody(TypedDict):
     retired: Annotated[list[str], Example([])]
     source_in_maintenance: Annotated[bool, Example(False)]
     text: Annotated[str, Example("move of hello-0 from 10.0.0.7 to 10.0.0.9: 1.2 GB of 4.0 GB")]
+    replicated: NotRequired[bool]
 
 
 def move_bodies(views: Mapping[str, View]) -> list[MoveBody]:
@@ -86,7 +89,7 @@ def move_body(view: View, move: Move) -> MoveBody:
     is_down = (move.phase is MovePhase.SWITCHED and not serves) or (
         move.phase is MovePhase.DONE and pod_state(view, name) is not PodState.RUNNING
     )
-    return {
+    body: MoveBody = {
         "id": move.id,
         "service": view.service.name,
         "instance": name,
@@ -119,3 +122,6 @@ def move_body(view: View, move: Move) -> MoveBody:
         "source_in_maintenance": source_closed(view, move),
         "text": f"{title(move)}: {state_of(view, move)}",
     }
+    if is_replicated(view, name):
+        body["replicated"] = True
+    return body

@@ -66,7 +66,8 @@ async def move_pod(
     """Move a pod instance to another agent with its data.
 
     It serves while it is copied, and pauses for the last pass. For an instance that is moving
-    already, this changes `limit` and `max_pause`.
+    already, this changes `limit` and `max_pause`. Replicated volumes are not copied: the instance
+    stops, and the target attaches them.
     """
     if to is not None:
         await need_target(context, to)

@@ -22,8 +22,15 @@ from holdfast.api.answers import (
     said,
 )
 from holdfast.api.context import Context, Current
+from holdfast.api.routes.drain_order import told_of
 from holdfast.api.routes.hosts import reservations
-from holdfast.api.routes.volumes import HALF, made_for_restore, owned
+from holdfast.api.routes.volumes import (
+    HALF,
+    VolumeState,
+    made_for_restore,
+    owned,
+    replicated_volumes,
+)
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
 from holdfast.core import events as ev
 from holdfast.core.offers.unexpected_resources import reservation_name
@@ -60,10 +67,13 @@ OrphanBody = TypedDict(
 
 
 class OrphansBody(TypedDict):
-    """`silent` has the agents whose resources the master does not know at the moment."""
+    """`silent` has the agents whose resources the master does not know at the moment.
+    `replicated` is present if a storage has volumes with the service's name that are not in its
+    records, or were forgotten: these are their ids in `/v1/volumes`."""
 
     items: list[OrphanBody]
     silent: Annotated[list[str], Example(["10.0.0.12"])]
+    replicated: NotRequired[list[str]]
 
 
 _NO_INVENTORY = said(
@@ -110,7 +120,12 @@ async def list_orphans(context: Current) -> Response:
     `silent` has the agents whose resources the master does not know at the moment.
     """
     items, silent = await _orphans(context)
-    return as_json({"items": items, "silent": silent})
+    body: OrphansBody = {"items": items, "silent": silent}
+    for name, view in context.views.items():
+        for volume in replicated_volumes(view, view.at):
+            if volume["state"] == VolumeState.FOREIGN:
+                body.setdefault("replicated", []).append(told_of(name, volume["id"]))
+    return as_json(body)
 
 
 @router.post(
@@ -182,11 +197,16 @@ class Users:
         self._by_id: dict[tuple[str, str], str] = {}
         self._copying: dict[str, str] = {}
         """By the first part of their ids the executors that only copy: no record has the rest."""
+        self.failed_over: set[str] = set()
+        """The ids of the tasks and executors that instances have left behind in a failover."""
         self._ends: dict[str, str] = {}
         """By their names the tasks that copy for the moves in the records."""
         for name, view in views.items():
             of = f" of {name}" if name else ""
             self._by_id |= _users(view, of)
+            for left in view.retired.values():
+                if left.reason.code is CauseCode.FAILED_OVER:
+                    self.failed_over |= {left.former.executor_id or "", *(t.id for t in left.tasks)}
             for pod in view.moves:
                 self._copying[executor_id(view.service.name, f"move.{pod}", "")] = f"{pod}{of}"
                 for end in (RECEIVER, SENDER):
@@ -275,6 +295,8 @@ def _owners(view: View, of: str) -> dict[str, tuple[str, str]]:
         if left.reason.code is CauseCode.HALF_COPY:
             what = "the half copy of a move of"
         hint = f"{what} {name}; see `holdfast volumes destroy` and `forget`"
+        if left.former.replicated:
+            hint = f"left by {name}, and has no data; it is released when its agent offers it"
         owners.update((id_, (name, hint)) for id_ in _ids(left.reservation))
     for move in view.moves.values():
         name = f"{move.pod}{of}"
@@ -295,6 +317,8 @@ def _users(view: View, of: str) -> dict[tuple[str, str], str]:
             users["executor", pod.executor_id] = f"{pod.name}{of}"
     for left in view.retired.values():
         users.update({("task", task.id): f"{left.pod}{of}" for task in left.tasks})
+        if left.reason.code is CauseCode.FAILED_OVER and left.former.executor_id:
+            users["executor", left.former.executor_id] = f"{left.pod}{of}"
     for move in view.moves.values():
         users.update({("task", task.id): f"{move.pod}{of}" for task in move.tasks})
     return users
@@ -357,6 +381,8 @@ def _running_body(framework_id: str | None, users: Users, item: Running, now: fl
     ours = item.framework_id == framework_id
     if ours and pod is not None:
         kind, hint = OrphanClass.EXPLAINED, f"runs for {pod}"
+        if item.id in users.failed_over:
+            hint = f"left by a failover of {pod}; it is killed when its agent is in reach"
     elif ours and (moved := users.copied_for(item)) is not None:
         kind = OrphanClass.FORGOTTEN
         hint = f"a move of {moved} has given it up, and it is being killed; `--apply` does so, too"

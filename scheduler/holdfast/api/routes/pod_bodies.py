@@ -23,6 +23,7 @@ from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.view import View
 from holdfast.core.work.moves import state_of, title
+from holdfast.core.work.replicated import replicated_of
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
@@ -72,15 +73,18 @@ class TaskBody(TypedDict):
 
 
 class PodVolumeBody(TypedDict):
+    """`storage` is the class of a replicated volume."""
+
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
     path: Annotated[str, Example("data")]
     size: Annotated[float, Example(512.0)]
+    storage: NotRequired[str]
 
 
 class VerdictBody(TypedDict):
-    """The decision about a failed pod instance: `choice` is `wait in place`, `replace` or `ask the
-    operator`. `since` is when it failed, `deadline` (only for `replace`) when it will be replaced,
-    in seconds since the epoch.
+    """The decision about a failed pod instance: `choice` is `wait in place`, `replace`, `fail over`
+    or `ask the operator`. `since` is when it failed, `deadline` when it will be replaced or failed
+    over, in seconds since the epoch. `keeps_data` is present if its volumes are replicated.
     """
 
     pod: Annotated[str, Example("hello-1")]
@@ -90,6 +94,7 @@ class VerdictBody(TypedDict):
     ]
     since: Annotated[float, Example(1700000000.0)]
     deadline: NotRequired[Annotated[float, Example(1700001200.0)]]
+    keeps_data: NotRequired[bool]
 
 
 class FailuresBody(TypedDict):
@@ -107,7 +112,8 @@ class LossBody(TypedDict):
     `only_copy` is true if no other instance is known to have the data. If both apply, the command
     to replace it needs its name in `empty`. `may_still_write` are the external volumes that an
     unreachable task may still write to: if there are any, the command needs the name in `stopped`.
-    `message` explains this.
+    `replicated` is present if the volumes are: then the command always needs `empty`, and a
+    failover keeps them. `message` explains this.
     """
 
     pod: Annotated[str, Example("hello-1")]
@@ -116,6 +122,7 @@ class LossBody(TypedDict):
     away: Annotated[float | None, Example(1200.0)]
     only_copy: Annotated[bool, Example(True)]
     may_still_write: Annotated[list[str], Example([])]
+    replicated: NotRequired[bool]
     message: Annotated[
         str,
         Example(
@@ -302,7 +309,7 @@ def launched(view: View, name: str) -> Pod | None:
     For an instance that is being replaced, that is the former one until the new one is launched.
     """
     pod = view.pods.get(name)
-    if pod is None or pod.tasks or pod.replaced is None:
+    if pod is None or pod.tasks or (pod.replaced is None and not pod.replicated):
         return pod if pod is not None and pod.tasks else None
     return former_instance(view, name)
 
@@ -371,6 +378,11 @@ def instance_body(view: View, name: str) -> InstanceBody:
             for volume in (held.volumes if held else ())
         ],
     }
+    for each in replicated_of(view, pod):
+        size = float(each.size_mb)
+        body["volumes"].append(
+            {"id": each.id, "path": each.path, "size": size, "storage": each.storage}
+        )
     if pod is not None and (steady_at := _steady_at(view, pod)) is not None:
         body["steady_at"] = steady_at
     if pod is not None and (home := home_of(pod)) is not None:
@@ -446,6 +458,8 @@ def verdict_body(verdict: RecoveryDecision) -> VerdictBody:
     }
     if verdict.deadline is not None:
         body["deadline"] = verdict.deadline
+    if verdict.keeps_data:
+        body["keeps_data"] = True
     return body
 
 
@@ -479,15 +493,18 @@ def loss_body(view: View, name: str, now: float) -> LossBody:
             "may_still_write": at_risk,
             "message": f"{name} {what}. It starts on any agent that fits.{risk}",
         }
-    return {
+    body: LossBody = {
         "pod": name,
-        "agent": loss.hostname,
+        "agent": loss.hostname or None,
         "volumes": list(loss.volumes),
         "away": None if loss.away_since is None else max(0.0, now - loss.away_since),
         "only_copy": loss.only_copy is not None,
         "may_still_write": at_risk,
         "message": loss.words(now) + risk,
     }
+    if loss.replicated:
+        body["replicated"] = True
+    return body
 
 
 def explained(view: View, name: str) -> str | None:

@@ -67,6 +67,8 @@ class PodStatuses:
         reasons |= {
             name: f"{reasons.get(name)}, {move_in_words(view, name)}" for name in view.moves
         }
+        for volume in view.replicas.volumes.values():
+            reasons[volume.pod] = f"{reasons.get(volume.pod)}, {volume.id} {volume.size_mb}"
         instances: dict[str, tuple[_Basis, orjson.Fragment]] = {}
         for name in self._names(view):
             pod, last = pods.get(name), launched(view, name)

@@ -1,4 +1,4 @@
-"""Routes that show pod instances, and restart, replace, pause or resume them."""
+"""Routes that show pod instances, and restart, replace, fail over, pause or resume them."""
 
 import time
 from collections.abc import Sequence
@@ -53,6 +53,10 @@ Stopped = Annotated[
 ]
 All = Annotated[Flag, Query(description="true: include instances that were never launched.")]
 ForcePause = Annotated[Flag, Query(description="true: ignore the disruption check.")]
+ForceFailover = Annotated[
+    Flag,
+    Query(description="true: also if Mesos says that it runs, or its storage does not answer."),
+]
 Message = Annotated[
     Flag | None, Query(description="true: include a message that explains the result.")
 ]
@@ -195,9 +199,27 @@ async def replace_pod(
     may be the only copy, the instance is replaced after its agent has been unreachable for ten
     minutes, unless the agent comes back before. With the name of the instance in `empty` it is
     replaced at once. If an unreachable task may still write to an external volume that is not
-    fenced, the command is refused unless `stopped` or `empty` names the instance.
+    fenced, the command is refused unless `stopped` or `empty` names the instance. An instance with
+    replicated volumes is replaced only if `empty` names it: a failover keeps its data.
     """
     command = ev.ReplacePod(name, force=force, empty=names_in(empty), stopped=names_in(stopped))
+    return await _stop(context, command, wants_message(request, message))
+
+
+@router.post("/pod/{name}/failover", responses=_COMMAND)
+async def fail_over_pod(
+    context: Current,
+    name: Known,
+    request: Request,
+    force: ForceFailover = False,
+    message: Message = None,
+) -> Response:
+    """Start a pod instance on another agent with its replicated volumes, without its own agent.
+
+    The next agent cuts the former one off from the volumes before it mounts them. What the
+    instance has written without a sync is lost, as in a power cut.
+    """
+    command = ev.FailOverPod(name, force=force)
     return await _stop(context, command, wants_message(request, message))
 
 

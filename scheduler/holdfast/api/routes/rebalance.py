@@ -2,7 +2,7 @@
 
 import asyncio
 from functools import partial
-from typing import Annotated, Any
+from typing import Annotated, Any, NotRequired
 
 from fastapi import HTTPException, Request, Response
 from typing_extensions import TypedDict
@@ -17,6 +17,7 @@ from holdfast.api.server.bodies import bad_body, json_body, json_of
 from holdfast.core import events as ev
 from holdfast.core.moves.rebalance import Proposal, propose
 from holdfast.core.work.moves import used_bytes
+from holdfast.core.work.replicated import is_replicated
 from holdfast.mesos.machines import AgentState
 
 router = new_router("moves")
@@ -24,13 +25,15 @@ router = new_router("moves")
 
 class ProposedMoveBody(TypedDict):
     """It `mends` these rules; without any it makes way for a later move. `size` is that of the
-    instance's files in bytes, null if they are not measured."""
+    instance's files in bytes, null if they are not measured. `replicated` is present if its
+    volumes are: then nothing is copied, and `size` is 0."""
 
     instance: Annotated[str, Example("hello-2")]
     source: Annotated[str, Example("10.0.0.7")]
     target: Annotated[str, Example("10.0.0.9")]
     mends: Annotated[list[str], Example(["@zone:GROUP_BY"])]
     size: Annotated[int | None, Example(4000000000)]
+    replicated: NotRequired[bool]
 
 
 class UnmendedBody(TypedDict):
@@ -98,6 +101,9 @@ async def show_rebalance(context: Current, own: OwnAnswer) -> Response:
         ],
         "unmended": [{"pod": e.pod_type, "rule": e.rule, "why": e.why} for e in found.unmended],
     }
+    for move in body["moves"]:
+        if is_replicated(view, move["instance"]):
+            move["replicated"] = True
     return as_json(body)
 
 

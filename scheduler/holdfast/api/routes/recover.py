@@ -33,7 +33,8 @@ router = new_router("pods")
 
 
 class ActionBody(TypedDict):
-    """A command that fixes a problem, such as `pod replace etcd-0`, and what it costs."""
+    """A command that fixes a problem, such as `pod replace etcd-0`, and what it costs. A `pod
+    failover` has no `loss`."""
 
     action: Annotated[str, Example("pod replace hello-1")]
     why: Annotated[str, Example("agent 10.0.0.8 is unreachable; it will have been down for 1200 s")]
@@ -99,10 +100,18 @@ def recover_body(view: View, now: float, vitals: Vitals = UNKNOWN) -> RecoverBod
         **conditions_body(view.service.name, with_service(view.service.name, found)),
         "status": status,
         "message": message,
-        "retired_volumes": sum(len(left.reservation.volumes) for left in view.retired.values()),
+        "retired_volumes": _retired_volumes(view),
         "quarantined": len(view.quarantined),
         "restores": [each.text for name in view.pods if (each := failing_restore(view, name))],
     }
+
+
+def _retired_volumes(view: View) -> int:
+    local = sum(len(left.reservation.volumes) for left in view.retired.values())
+    replicated = view.replicas.volumes.values()
+    return local + sum(
+        bool(each.left) and not (each.foreign or each.destroy) for each in replicated
+    )
 
 
 def _action(view: View, action: ProposedCommand, now: float) -> ActionBody:

@@ -1,7 +1,7 @@
 """The route for everything that an operator wants to see first."""
 
 from collections.abc import Collection, Iterator, Mapping
-from typing import Annotated
+from typing import Annotated, NotRequired
 
 from fastapi import Query, Response
 from typing_extensions import TypedDict
@@ -18,13 +18,16 @@ from holdfast.api.routes.conditions import (
 from holdfast.api.routes.connect import client_names
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
+from holdfast.api.routes.storage_bodies import StorageBody, storage_bodies
 from holdfast.api.routes.volumes import used_as_of
 from holdfast.api.routes.work import WorkBody, work_in_progress
 from holdfast.api.server.parameters import between
 from holdfast.core.backups.faults import last_made
 from holdfast.core.conditions.checks import still_ready
 from holdfast.core.records.pods import Volume
+from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.view import View
+from holdfast.core.work.replicated import is_fenced, volumes_of
 from holdfast.discovery import instances as endpoints
 from holdfast.discovery.leader_watch import Leaders, Undecided
 from holdfast.service.instance_names import type_of
@@ -46,13 +49,14 @@ class PodCountBody(TypedDict):
 
 class VolumeUseBody(TypedDict):
     """`used_mb` is null if it is not known. If it is outdated, `used_as_of` is when it was
-    measured, in seconds since the epoch; else null."""
+    measured, in seconds since the epoch; else null. `storage` is the class of a replicated one."""
 
     id: Annotated[str, Example("c05f6a936fe14d3c")]
     path: Annotated[str, Example("data")]
     size_mb: Annotated[float, Example(512.0)]
     used_mb: Annotated[float | None, Example(470.0)]
     used_as_of: Annotated[float | None, Example(1800000000.0)]
+    storage: NotRequired[str]
 
 
 class InstanceStatusBody(TypedDict):
@@ -118,13 +122,14 @@ class ServiceSummaryBody(ConditionsBody):
 
 class StatusBody(ServiceSummaryBody):
     """`left_out` is the number of instances beyond the `limit`. `clients` are the names for
-    `holdfast connect`."""
+    `holdfast connect`. `storages` is present if the service has replicated volumes."""
 
     instances: list[InstanceStatusBody]
     left_out: Annotated[int, Example(0)]
     work: list[WorkBody]
     endpoints: list[EndpointStatusBody]
     clients: Annotated[list[str], Example(["psql"])]
+    storages: NotRequired[list[StorageBody]]
 
 
 class FrameworkStatusBody(ConditionsBody):
@@ -151,7 +156,7 @@ def status_body(context: Context, limit: int | None = None) -> StatusBody:
         leaders = (role.leader for role in view.roles.values() if role.leader)
         first = [*(name for _, each in found for name in each.instances), *leaders, *states]
         shown = set([name for name in dict.fromkeys(first) if name in states][:limit])
-    return {
+    body: StatusBody = {
         **_summary(view, found, states),
         "instances": [_instance(view, name, states[name]) for name in states if name in shown],
         "left_out": len(states) - len(shown),
@@ -159,6 +164,9 @@ def status_body(context: Context, limit: int | None = None) -> StatusBody:
         "endpoints": list(_endpoints(view, context.leaders)) if stays else [],
         "clients": client_names(view) if stays else [],
     }
+    if stays and (storages := storage_bodies(view)):
+        body["storages"] = storages
+    return body
 
 
 def framework_status_body(context: Context) -> FrameworkStatusBody:
@@ -219,13 +227,16 @@ def _summary(view: View, found: Found, states: Mapping[str, PodState]) -> Servic
         "without_backups": [
             spec.type
             for spec in view.service.pods
-            if spec.count and (spec.volumes or spec.external_volumes) and spec.type not in backed_up
+            if spec.count
+            and (spec.volume_paths or spec.external_volumes)
+            and spec.type not in backed_up
         ],
     }
 
 
 def _is_ready(view: View, name: str, state: PodState) -> bool:
-    return state is PodState.RUNNING and still_ready(view, name)
+    runs = state is PodState.RUNNING and not is_fenced(view, view.pods[name])
+    return runs and still_ready(view, name)
 
 
 def _instance(view: View, name: str, state: PodState) -> InstanceStatusBody:
@@ -239,7 +250,7 @@ def _instance(view: View, name: str, state: PodState) -> InstanceStatusBody:
         "leads": [endpoint for endpoint, role in view.roles.items() if role.leader == name],
         "agent": held.hostname if held else None,
         "zone": held.zone if held else None,
-        "volumes": [_volume(view, name, volume) for volume in (held.volumes if held else ())],
+        "volumes": [_volume(view, name, each) for each in volumes_of(view, pod)] if pod else [],
     }
 
 
@@ -254,15 +265,18 @@ def _role(view: View, name: str, state: PodState) -> str | None:
     return "follower" if answers else None
 
 
-def _volume(view: View, name: str, volume: Volume) -> VolumeUseBody:
+def _volume(view: View, name: str, volume: Volume | ReplicatedVolume) -> VolumeUseBody:
     use = view.used.get(volume.id)
-    return {
+    body: VolumeUseBody = {
         "id": volume.id,
         "path": volume.path,
         "size_mb": volume.size_mb,
         "used_mb": None if use is None else use.used,
         "used_as_of": used_as_of(view, name, volume.id),
     }
+    if isinstance(volume, ReplicatedVolume):
+        body["storage"] = volume.storage
+    return body
 
 
 def _backup(view: View, plan: str) -> BackupStatusBody:

@@ -13,6 +13,7 @@ from holdfast.api.routes import pod_bodies
 from holdfast.api.routes.volumes import InodesBody, inodes_body, used_as_of
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.view import View
+from holdfast.core.work.replicated import volumes_of
 from holdfast.mesos.agents import Usage
 
 router = new_router("pods")
@@ -99,7 +100,7 @@ def _usage(
                 "size": volume.size_mb,
                 "inodes": inodes_body(view, volume.id),
             }
-            for volume in held.volumes
+            for volume in volumes_of(view, pod)
         ],
         "reason": silent.get(held.agent_id) if running else idle,
     }

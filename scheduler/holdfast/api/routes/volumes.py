@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from enum import StrEnum
 from typing import Annotated, NotRequired
 
@@ -23,6 +24,7 @@ from holdfast.api.answers import (
     said,
 )
 from holdfast.api.context import Context, Current
+from holdfast.api.routes.storage_bodies import ReplicatedBody, replicated_body
 from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import events as ev
 from holdfast.core.commands.restore import gives_up
@@ -31,8 +33,12 @@ from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.replicated.adoption import found_volume
+from holdfast.core.replicated.supply import why_missing
 from holdfast.core.view import View
 from holdfast.core.work.moves import source_left
+from holdfast.core.work.replicated import claim_of, growing_to, pending_change
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.instance_names import type_and_index
@@ -87,7 +93,8 @@ class VolumeBody(TypedDict):
     one, and return only together. `half_restored` is present if it has only a part of a backup.
     `used_as_of` is present if `used` is outdated: when it was measured. `half_copy` is present if a
     move has not finished copying to it. `gives_up` says which writes are lost if its instance
-    returns to a volume that it has moved from.
+    returns to a volume that it has moved from. A `replicated` volume is on no agent: `agent` is
+    that of its instance while it is in use, and else empty. Its `owner` is the id of a framework.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
@@ -108,6 +115,7 @@ class VolumeBody(TypedDict):
     half_restored: NotRequired[bool]
     half_copy: NotRequired[bool]
     gives_up: NotRequired[str]
+    replicated: NotRequired[ReplicatedBody]
 
 
 class QuarantinedBody(TypedDict):
@@ -137,12 +145,20 @@ class RetiredBody(TypedDict):
 
 
 HALF = "half restored"
+OF_ANOTHER = "it is from another installation with this name"
 
 MAX_MB = 10**9
 
 _HISTORY = {"e19fd42d8f5b49b0": [[1700000000, 460.5], [1700000300, 470.0]]}
 
 VolumeId = Annotated[str, in_path("A volume from `/v1/volumes`.", "e19fd42d8f5b49b0")]
+VolumeOrSnapshot = Annotated[
+    str,
+    in_path(
+        "A volume from `/v1/volumes`, or a snapshot from `/v1/volumes/snapshots`.",
+        "e19fd42d8f5b49b0",
+    ),
+]
 ResizedName = Annotated[
     str, in_path("A volume in use, a pod instance, or a pod type for all its instances.", "hello-0")
 ]
@@ -177,10 +193,16 @@ def _volume(context: Context, id: str) -> VolumeBody:
     return look_up("volume", id, {v["id"]: v for v in volumes_body(context.view, time.time())})
 
 
+def _with_snapshots(context: Context, id: str) -> VolumeBody:
+    """Return the volume with that id, or the one that has the snapshot `ID@NAME`."""
+    own, known = id.partition("@")[0], context.view.replicas
+    return _volume(context, own if own in known.volumes or own in known.foreign() else id)
+
+
 @router.get("/volumes", responses={200: ok(list[VolumeBody])})
 async def list_volumes(context: Current) -> Response:
-    """List all volumes: in use, being copied to, kept after their pod instance left them, or
-    quarantined."""
+    """List all volumes, local and replicated: in use, being copied to, kept after their pod
+    instance left them, or quarantined."""
     return as_json(volumes_body(context.view, time.time()))
 
 
@@ -211,13 +233,15 @@ async def show_volume(context: Current, id: VolumeId) -> Response:
         404,
     ),
 )
-async def destroy_volume(context: Current, id: VolumeId, owner: ForeignOwner = None) -> Response:
-    """Destroy a volume that no pod instance uses, with its data.
+async def destroy_volume(
+    context: Current, id: VolumeOrSnapshot, owner: ForeignOwner = None
+) -> Response:
+    """Destroy a volume that no pod instance uses, with its data and snapshots; or one snapshot.
 
     A volume that belongs to another service also needs its name in `owner`.
     """
-    _volume(context, id)
-    await refuse_held(context, id)
+    if "replicated" not in _with_snapshots(context, id):  # its claim tells who uses it
+        await refuse_held(context, id)
     return await context.execute(ev.DestroyVolume(id, owner or None))
 
 
@@ -230,14 +254,16 @@ async def destroy_volume(context: Current, id: VolumeId, owner: ForeignOwner = N
         404,
     ),
 )
-async def restore_volume(context: Current, id: VolumeId, force: Force = False) -> Response:
+async def restore_volume(context: Current, id: VolumeOrSnapshot, force: Force = False) -> Response:
     """Give a kept volume back to its pod instance, in place of the current one.
 
     The current volume is kept, too. A running instance is stopped only when the agent has
     offered the volume. Refused if more than `max-unavailable` instances would be down, or if
     the disruption check of the pod does not allow it, unless `force` is true.
+
+    For a snapshot, the instance gets a new volume with that data.
     """
-    _volume(context, id)
+    _with_snapshots(context, id)
     return await context.execute(ev.RestoreVolume(id, force=force))
 
 
@@ -256,7 +282,7 @@ async def grow_volume(
     """Make volumes larger, where they are and with their data.
 
     The instances restart one after the other, as `max-unavailable` allows. Instances that are
-    replaced or added later get at least this size, too.
+    replaced or added later get at least this size, too. Replicated volumes grow without a restart.
     """
     return await context.execute(ev.GrowVolume(id, _megabytes(size), path or ""))
 
@@ -306,11 +332,13 @@ async def forget_retired(context: Current, name: RetiredName) -> Response:
     """Forget what was left on a machine that never comes back. Destroys nothing.
 
     For a quarantined volume: its pod instance starts without it. 409 if a pod instance left
-    several reservations, or one of its tasks still runs.
+    several reservations, or one of its tasks still runs. A replicated volume that no instance uses
+    stays in its storage, and is never used or destroyed by itself.
     """
     left = [_retired_body(one) for one in context.view.retired.values()]
     known = {n for one in left for n in (one["reservation"], one["pod"], *one["volumes"])}
     known |= {item.id for item in context.view.quarantined.values() if item.owner is None}
+    known |= {*context.view.replicas.volumes, *context.view.replicas.foreign()}
     need("retired reservation, volume or pod instance", name, known)
     answer = await context.ask(ev.ForgetVolume(name))
     return as_json({"message": answer.body["message"]}, answer.status)
@@ -364,14 +392,17 @@ class VolumeState(StrEnum):
     """The state of a volume; the last is set only by an operator's command.
 
     QUARANTINED: created by this service, but not in the records. FOREIGN: created by others.
-    MOVE_TARGET: an instance is being copied to it.
+    MOVE_TARGET: an instance is being copied to it. Only a replicated volume is CREATING, or MISSING
+    in its storage.
     """
 
+    CREATING = "creating"
     IN_USE = "in-use"
     MOVE_TARGET = "move-target"
     RETIRED = "retired"
     QUARANTINED = "quarantined"
     FOREIGN = "foreign"
+    MISSING = "missing"
     TO_BE_DESTROYED = "to-be-destroyed"
 
 
@@ -383,6 +414,7 @@ def volumes_body(view: View, now: float) -> list[VolumeBody]:
 def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
     for pod in view.pods.values():
         yield from _held(view, pod, VolumeState.IN_USE, None, None, now)
+    yield from replicated_volumes(view, now)
     for name, move in view.moves.items():
         why = f"{name} is being copied to it" if move.copies else "a half copy, being given up"
         target = Pod(*type_and_index(name), move.target)
@@ -425,6 +457,81 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
             yield _ordered(view, body, now)
 
 
+def replicated_volumes(view: View, now: float) -> Iterator[VolumeBody]:
+    """Yield the replicated volumes: those of instances first, those of other installations last."""
+    known = view.replicas
+    for volume in sorted(known.volumes.values(), key=_replicated_order):
+        yield _replicated(view, volume, now)
+    for id_, (storage, image) in sorted(known.foreign().items()):
+        body = _replicated(view, replace(found_volume(storage, id_, image, now), foreign=True), now)
+        yield {**body, "reason": OF_ANOTHER, "since": None, "age": None}
+
+
+def _replicated_order(volume: ReplicatedVolume) -> tuple[object, ...]:
+    return volume.left is not None, *type_and_index(volume.pod), volume.path, volume.epoch
+
+
+def _replicated(view: View, volume: ReplicatedVolume, now: float) -> VolumeBody:
+    left, (state, reason) = volume.left, _replicated_state(view, volume)
+    pod = view.pods.get(volume.pod) if left is None else None
+    since = left.at or now if left else None if volume.created else volume.at
+    body: VolumeBody = {
+        "id": volume.id,
+        "state": state.value,
+        "pod": volume.pod,
+        "agent": pod.reservation.hostname if pod and pod.reservation else "",
+        "path": volume.path,
+        "size": float(volume.size_mb),
+        "used": None,
+        "disk": None,
+        "reason": reason,
+        "since": since,
+        "age": None if since is None else max(0.0, now - since),
+        "replicated": replicated_body(view, volume),
+    }
+    if state is not VolumeState.MISSING:
+        _add_use(view, volume.pod, body)
+    if (left and left.partial) or (pod and is_half_restored(pod)):
+        body["half_restored"] = True
+    if volume.foreign and (claim := claim_of(view, volume)) is not None:
+        body["owner"] = claim.owner.framework_id
+    return body
+
+
+def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState, str | None]:
+    """Return its state, and the reason for that or what it waits for."""
+    known, left = view.replicas, volume.left
+    trouble, change = known.troubles.get(volume.id), pending_change(view, volume)
+    why = known.why_away(volume.storage) or (trouble.text if trouble else "")
+    waits = f"it cannot {change}: {why}" if change and why else None
+    if volume.destroy:
+        return VolumeState.TO_BE_DESTROYED, waits or (left.reason.text if left else None)
+    if volume.foreign:
+        return VolumeState.FOREIGN, "it was forgotten, and stays in its storage"
+    if missing := why_missing(known, volume):
+        return VolumeState.MISSING, missing
+    if left is not None:
+        return VolumeState.RETIRED, f"{HALF}; {left.reason}" if left.partial else left.reason.text
+    if not volume.created:
+        return VolumeState.CREATING, waits
+    size = growing_to(view, volume)
+    return VolumeState.IN_USE, waits or (f"it grows to {size} MB" if size else None)
+
+
+def _add_use(view: View, name: str, body: VolumeBody) -> None:
+    """Add the last measurement of a volume of that instance."""
+    id_ = body["id"]
+    use, known = view.used.get(id_), view.evidence.volumes.get(id_)
+    if use is not None:
+        body["used"] = use.used
+        body["disk"] = {"size": use.disk, "free": use.free, "inodes": inodes_body(view, id_)}
+    if known is not None:
+        fault = known.fault.kind if known.fault else None
+        body["measured"] = {"at": known.counted, "due": known.next_report, "fault": fault}
+    if (as_of := used_as_of(view, name, id_)) is not None:
+        body["used_as_of"] = as_of
+
+
 def _why(view: View, left: Retired) -> str:
     """Return why the volumes are retired, and whether a move may still need them."""
     move = view.moves.get(left.pod)
@@ -445,8 +552,6 @@ def _held(
     if held is None:
         return
     for volume in held.volumes:
-        use, known = view.used.get(volume.id), view.evidence.volumes.get(volume.id)
-        inodes = inodes_body(view, volume.id)
         body: VolumeBody = {
             "id": volume.id,
             "state": state.value,
@@ -454,20 +559,17 @@ def _held(
             "agent": held.hostname,
             "path": volume.path,
             "size": volume.size_mb,
-            "used": use.used if use else None,
-            "disk": {"size": use.disk, "free": use.free, "inodes": inodes} if use else None,
+            "used": None,
+            "disk": None,
             "reason": reason,
             "since": since,
             "age": None if since is None else now - since,
         }
+        _add_use(view, pod.name, body)
         if volume.vanished is not None:
+            known = view.evidence.volumes.get(volume.id)
             at, due = (known.counted, known.next_report) if known else (None, now)
             body["measured"] = {"at": at, "due": due, "fault": VANISHED}
-        elif known is not None:
-            fault = known.fault.kind if known.fault else None
-            body["measured"] = {"at": known.counted, "due": known.next_report, "fault": fault}
-        if (as_of := used_as_of(view, pod.name, body["id"])) is not None:
-            body["used_as_of"] = as_of
         if is_half_restored(pod):
             body["half_restored"] = True
             body["reason"] = f"{HALF}; {reason}" if reason else HALF

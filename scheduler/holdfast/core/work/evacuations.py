@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH, Move, MovePhase
 from holdfast.core.view import View
+from holdfast.core.work.replicated import is_replicated
 from holdfast.service.instance_names import type_and_index
 
 
@@ -43,7 +44,8 @@ def copies_on(view: View, host: str) -> Iterator[tuple[str, str]]:
         if move.phase in BEFORE_SWITCH and host == move.source_host:
             yield name, f"{name} is moving away from {host}"
         elif move.phase in BEFORE_SWITCH and host == (move.target_host or move.to):
-            yield name, f"{name} is being copied to {host}"
+            how = "moving" if is_replicated(view, name) else "being copied"
+            yield name, f"{name} is {how} to {host}"
         elif _has_task_on(move, host):
             yield name, f"a task that copied {name} is still being stopped on {host}"
 

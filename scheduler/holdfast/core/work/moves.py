@@ -11,6 +11,7 @@ from holdfast.core.records.pods import Retired
 from holdfast.core.view import STALLED_SECONDS as START_SECONDS
 from holdfast.core.view import View
 from holdfast.core.work.item import Unit, WorkItem, size
+from holdfast.core.work.replicated import is_replicated
 from holdfast.core.work.transfers import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract import transfer
@@ -54,7 +55,9 @@ def used_bytes(view: View, name: str) -> int | None:
 
 
 def copied(view: View, move: Move) -> Copied:
-    """Return the numbers of a move."""
+    """Return the numbers of a move. Replicated volumes have none."""
+    if is_replicated(view, move.pod):
+        return Copied()
     if move.phase in (MovePhase.SWITCHED, MovePhase.DONE):
         return Copied(done=move.size or 0, total=move.size)
     if move.phase not in BEFORE_SWITCH:
@@ -124,6 +127,8 @@ def state_of(view: View, move: Move) -> str:
     pod = view.pods.get(move.pod)
     if move.phase is MovePhase.SWITCHED and pod is not None and is_recent(pod):
         return f"{move.pod} is ready on {move.target_host}, and must stay so for min-ready-secs"
+    if is_replicated(view, move.pod):
+        return _without_copy(view, move)
     if move.phase is MovePhase.SWITCHED:
         return f"the copy is proven equal, and {move.pod} starts on {move.target_host}"
     parts = [f"{move.pod} is stopped"] if move.phase is MovePhase.STOPPED else []
@@ -131,6 +136,14 @@ def state_of(view: View, move: Move) -> str:
     wait = view.move_waits.get(move.pod)
     text = ", ".join(parts) or ("" if wait else move.phase.value)
     return "; ".join(filter(None, (text, wait.text if wait else "")))
+
+
+def _without_copy(view: View, move: Move) -> str:
+    if move.phase is MovePhase.SWITCHED:
+        return f"{move.pod} starts on {move.target_host}, with the same replicated volumes"
+    state = f"{move.pod} is stopped" if move.phase is MovePhase.STOPPED else "nothing is copied"
+    wait = view.move_waits.get(move.pod)
+    return f"{state}; {wait.text}" if wait else state
 
 
 def _numbers(found: Copied, phase: MovePhase) -> Iterator[str]:

@@ -4,7 +4,7 @@ import { conditionList, severities } from "./conditions.js";
 import { command, commandLine } from "./copy.js";
 import { el } from "./dom.js";
 import { card, heading, picker, row, table } from "./layout.js";
-import { buttons, pause, replace, restart, resume } from "./orders.js";
+import { buttons, failOver, pause, replace, restart, resume } from "./orders.js";
 import { remarks, role, workInProgress } from "./overview.js";
 import { cpus, measure, memory, plot, usageOf, volumeBar } from "./usage.js";
 import { quiet, state } from "./words.js";
@@ -16,7 +16,7 @@ const TOO_FAST = "output is skipped: it is too much for this page. Use `holdfast
 export async function load(name, page) {
   measure(page.draw);
   const [instance, explained] = await Promise.all([ask(`instances/${part(name)}`), ask(`explain/${part(name)}`)]);
-  return { instance, agents: Object.entries(explained.agents), output: await outputOf(instance, page) };
+  return { instance, agents: Object.entries(explained.agents), copies: explained.copies ?? [], output: await outputOf(instance, page) };
 }
 
 // What tasks wrote may have secrets: only operators read it.
@@ -46,11 +46,11 @@ async function outputOf(instance, { caller, choices, loaded }) {
   }
 }
 
-export function show({ instance, agents, output }, page) {
+export function show({ instance, agents, copies, output }, page) {
   const { name, agent, zone } = instance;
   const listed = page.status.instances.find((one) => one.name === name);
   const conditions = page.status.conditions.filter((one) => one.instance === name);
-  const told = remarks(instance, conditions);
+  const told = [...remarks(instance, conditions), ...copies];
   const place = [agent && `on ${agent}`, zone && `in zone ${zone}`].filter(Boolean).join(" ");
   return [
     heading(
@@ -83,10 +83,10 @@ function resources(name, volumes, conditions) {
   ];
 }
 
-function orders({ name, tasks }) {
+function orders({ name, tasks, volumes, agent }) {
   if (!tasks.some((task) => task.id)) return []; // it was never launched
   const isPaused = tasks.some((task) => task.status?.startsWith("PAUS"));
-  return [isPaused ? resume(name) : pause(name), restart(name), replace(name)];
+  return [isPaused ? resume(name) : pause(name), restart(name), ...(agent && volumes.some((one) => one.storage) ? [failOver(name)] : []), replace(name)];
 }
 
 function taskRow({ name, status, ready, message }, instance) {

@@ -13,6 +13,13 @@ export const restart = (pod) => ({
   text: "Its tasks stop, and start again on the same agent and volumes.",
 });
 
+export const failOver = (pod) => ({
+  ...{ verb: "Fail over", target: pod, command: ["pod", "failover", pod], canForce: true },
+  path: `pod/${part(pod)}/failover`,
+  forces: "Also if Mesos says that it runs, or its storage does not answer",
+  text: "It starts on another agent, with its data. What it has written without a sync is lost, as in a power cut.",
+});
+
 export const replace = (pod) => ({
   ...{ verb: "Replace", target: pod, command: ["pod", "replace", pod], canForce: true },
   path: `pod/${part(pod)}/replace`,
@@ -63,6 +70,7 @@ export const restore = (volume) => ({
   path: `volumes/${part(volume.id)}/restore`,
   text:
     `${volume.pod} stops, if it runs, and starts on this volume. Its present volume is kept.` +
+    (volume.replicated && volume.state === "foreign" ? " If another installation still uses this volume, it is cut off from it." : "") +
     (volume.gives_up ? ` ${volume.gives_up}. To go back without losing any, type: ${commandLine("pod", "move", volume.pod, "--to", volume.agent)}` : ""),
 });
 
@@ -71,8 +79,19 @@ export const destroy = (volume) => ({
   command: ["volumes", "destroy", volume.id, ...(volume.owner ? ["--owner", volume.owner] : [])],
   ...{ path: `volumes/${part(volume.id)}`, method: "DELETE", query: volume.owner ? { owner: volume.owner } : {} },
   text:
-    `${megabytes(volume.size)} on agent ${volume.agent}${volume.pod ? `, once of ${volume.pod}` : ""}: ${volume.state},` +
-    ` ${volume.reason}. All data on it is lost. This cannot be undone.`,
+    `${megabytes(volume.size)} ${volume.replicated ? `in storage ${volume.replicated.storage.name}` : `on agent ${volume.agent}`}${volume.pod ? `, once of ${volume.pod}` : ""}: ${volume.state},` +
+    ` ${volume.reason}. All data on it is lost${volume.replicated?.snapshots ? ", and so are its snapshots" : ""}. This cannot be undone.`,
+});
+
+export const restoreSnapshot = (snapshot) => ({
+  ...restore(snapshot),
+  text: `${snapshot.pod} stops, if it runs, and starts on a copy of this snapshot, without what was written since. Its present volume is kept.`,
+});
+
+export const destroySnapshot = ({ id }) => ({
+  ...{ verb: "Destroy", target: id, confirm: id, why: "to destroy the snapshot" },
+  ...{ command: ["volumes", "destroy", id], path: `volumes/${part(id)}`, method: "DELETE" },
+  text: "The volume itself is not changed. This cannot be undone.",
 });
 
 export const backUp = (backup) => ({
@@ -140,7 +159,7 @@ function form(order, page) {
     order.problem && el("p.problem", { role: "alert" }, order.problem.message),
     order.canForce &&
       (order.forced || order.problem?.status === 409) &&
-      el("label", el("input", { type: "checkbox", checked: Boolean(order.forced), onchange }), " Ignore max-unavailable and the disruption check"),
+      el("label", el("input", { type: "checkbox", checked: Boolean(order.forced), onchange }), ` ${order.forces ?? "Ignore max-unavailable and the disruption check"}`),
     el("p.quiet", "On the command line:"),
     command(lineOf(order)),
     el(

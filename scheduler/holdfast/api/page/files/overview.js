@@ -4,7 +4,8 @@ import { conditionList, severities } from "./conditions.js";
 import { command, commandLine } from "./copy.js";
 import { el } from "./dom.js";
 import { card, filter, instanceLink, row, table } from "./layout.js";
-import { buttons, replace } from "./orders.js";
+import { buttons, failOver, replace } from "./orders.js";
+import { copies, health } from "./storage.js";
 import { bar, cpus, measure, memory, unmeasured, usageOf, volumeUse } from "./usage.js";
 import { age, count, duration, lacking, moment, prose, quiet, state } from "./words.js";
 
@@ -12,10 +13,14 @@ export async function load(_argument, page) {
   measure(page.draw);
   const { pods } = await ask("explain");
   const actions = pods.length && page.caller.role === "operator" ? (await ask("recover")).actions : [];
-  return { explained: new Map(pods.map((one) => [one.name, one])), replaceable: new Set(actions.map((one) => one.loss?.pod)) };
+  return {
+    explained: new Map(pods.map((one) => [one.name, one])),
+    replaceable: new Set(actions.map((one) => one.loss?.pod)),
+    proposed: new Set(actions.map((one) => one.action)),
+  };
 }
 
-export function show({ explained, replaceable }, page) {
+export function show({ explained, replaceable, proposed }, page) {
   const { status } = page;
   const [field, matches] = filter("filter", "Filter instances", "Name, role, state, agent, zone", page);
   const worst = severities(status.conditions);
@@ -34,6 +39,7 @@ export function show({ explained, replaceable }, page) {
       [
         state(one.state, worst.get(one.name) ?? (one.ready && "good")),
         replaceable.has(one.name) && buttons([replace(one.name)], page),
+        proposed.has(`pod failover ${one.name}`) && buttons([failOver(one.name)], page),
         told.map((content) => el("p.remark", content)),
       ],
       one.agent && [one.agent, " ", one.zone && el("span.quiet.whole", `zone ${one.zone}`)],
@@ -63,7 +69,7 @@ export function remarks({ reason, cause, decision, advice = [] }, conditions) {
   return [
     reason && isNew(reason) && prose(reason),
     cause && isNew(cause.text) && !reason?.includes(cause.text) && failure(cause),
-    decision?.deadline && ["It is replaced at ", moment(decision.deadline), ", if it is not back by then."],
+    decision?.deadline && [decision.keeps_data ? "It fails over with its data at " : "It is replaced at ", moment(decision.deadline), ", if it is not back by then."],
     ...advice.map(prose),
   ].filter(Boolean);
 }
@@ -77,7 +83,7 @@ export const connectCommands = ({ clients }) => clients.map((name) => command(co
 
 export const role = (one) => one.role && el(one.role === "follower" ? "span.quiet" : "span.tag", { title: one.leads.join(", ") || null }, one.role);
 
-function tiles({ pods, leaders, instances, backups }) {
+function tiles({ pods, leaders, instances, backups, storages = [], conditions }) {
   const tile = (title, value, note) => el("div.tile", { key: title }, el("dt", title), el("dd.value", value), note && el("dd.quiet", note));
   const led = [...Map.groupBy(Object.keys(leaders), (endpoint) => leaders[endpoint])];
   return el(
@@ -87,6 +93,7 @@ function tiles({ pods, leaders, instances, backups }) {
       const agent = instances.find((one) => one.name === name)?.agent;
       return tile(`Leader of ${endpoints.join(", ")}`, name ? instanceLink(name) : "none", agent && `on ${agent}`);
     }),
+    storages.map((one) => tile(`Storage ${one.name}`, el("a", { href: "#/volumes" }, health(one, conditions)), copies(one))),
     backups.map((one) => tile(`Backup ${one.name}`, el("a", { href: "#/backups" }, one.last_backup ? `${age(one.last_backup)} ago` : lacking(one)), testRestore(one))),
   );
 }

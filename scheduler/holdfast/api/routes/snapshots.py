@@ -1,0 +1,146 @@
+"""Routes that take and list the snapshots of replicated volumes."""
+
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import Annotated
+
+from fastapi import HTTPException, Query, Response
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import Example, Unknown, as_json, documented, new_router, ok
+from holdfast.api.context import Current
+from holdfast.api.routes.pod_bodies import instance_names
+from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.server.parameters import in_path
+from holdfast.core import events as ev
+from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.replicated.changes import stamp
+from holdfast.core.view import View
+from holdfast.service.instance_names import type_and_index, type_of
+
+router = new_router("volumes")
+
+
+class SnapshotState(StrEnum):
+    """TAKEN: the storage has shown it."""
+
+    ORDERED = "ordered"
+    TAKEN = "taken"
+    TO_BE_DESTROYED = "to-be-destroyed"
+
+
+class SnapshotBody(TypedDict):
+    """`state` is `ordered` until the storage has shown the snapshot, then `taken`, or
+    `to-be-destroyed`. It was taken `at` that time, in seconds since the epoch, when its volume had
+    that `size` in MB. `reason` says why an order is not carried out, if that is known.
+    """
+
+    id: Annotated[str, Example("e19fd42d8f5b49b0@before-upgrade")]
+    volume: Annotated[str, Example("e19fd42d8f5b49b0")]
+    name: Annotated[str, Example("before-upgrade")]
+    state: Annotated[str, Example("taken")]
+    pod: Annotated[str, Example("hello-0")]
+    path: Annotated[str, Example("data")]
+    at: Annotated[float | None, Example(1700000000.0)]
+    size: Annotated[float | None, Example(512.0)]
+    reason: Annotated[str | None, Example("")]
+
+
+class SnapshotsBody(TypedDict):
+    """The oldest snapshot of a volume comes first. `doubts` names each storage that does not
+    answer: its snapshots are listed as they were last seen, or not at all."""
+
+    snapshots: list[SnapshotBody]
+    doubts: Annotated[list[str], Example([])]
+
+
+class OrderedSnapshotsBody(TypedDict):
+    """`snapshots` are their ids. Each exists only once `/v1/volumes/snapshots` calls it `taken`."""
+
+    message: Annotated[str, Example("taking e19fd42d8f5b49b0@before-upgrade")]
+    snapshots: Annotated[list[str], Example(["e19fd42d8f5b49b0@before-upgrade"])]
+
+
+_TARGET = "A replicated volume, a pod instance, or a pod type for all its instances."
+Target = Annotated[str, in_path(_TARGET, "hello-0")]
+Of = Annotated[str | None, Query(description=f"{_TARGET} Default: all.")]
+Name = Annotated[
+    str | None,
+    Query(description="Up to 63 letters, digits and `_.-`. Default: `manual-` and the time."),
+]
+
+
+@router.get("/volumes/snapshots", responses=documented(ok(SnapshotsBody), 404, 409))
+async def list_snapshots(context: Current, of: Of = None) -> Response:
+    """List the snapshots of replicated volumes, also those of retired ones."""
+    view = context.view
+    volumes = _named(view, of)
+    away = (view.replicas.why_away(name) for name in sorted({each.storage for each in volumes}))
+    body: SnapshotsBody = {
+        "snapshots": [each for volume in volumes for each in _snapshots(view, volume)],
+        "doubts": [why for why in away if why],
+    }
+    return as_json(body)
+
+
+@router.post(
+    "/volumes/{id:path}/snapshot",
+    responses=documented(ok(OrderedSnapshotsBody, "Stored; it will be done"), 400, 404, 409, 503),
+)
+async def take_snapshot(context: Current, id: Target, name: Name = None) -> Response:
+    """Take a snapshot of replicated volumes while they are in use. It is as after a power cut."""
+    view = context.view
+    volumes = [each for each in _named(view, id) if each.left is None or each.id == id]
+    if not volumes:
+        raise HTTPException(409, f"{id} uses no replicated volume now. Nothing was changed.")
+    name = f"manual-{stamp(view.at)}" if name is None else name
+    if not name:
+        raise HTTPException(400, "The name of the snapshot is empty. Nothing was changed.")
+    answer = await context.ask(ev.SnapshotVolume(id, name=name))
+    if answer.status != 200:
+        return as_json({"message": answer.body["message"]}, answer.status)
+    ids = [f"{each.id}@{name}" for each in volumes]
+    return as_json({"message": answer.body["message"], "snapshots": ids})
+
+
+def _named(view: View, target: str | None) -> list[ReplicatedVolume]:
+    """Return the volumes of an id, an instance or a pod type. Raises HTTPException."""
+    volumes = view.replicas.volumes.values()
+    found = [each for each in volumes if target in (None, each.id, each.pod, type_of(each.pod))]
+    if found or target is None:
+        return sorted(found, key=lambda each: (*type_and_index(each.pod), each.path, each.epoch))
+    known = {*instance_names(view), *(spec.type for spec in view.service.pods)}
+    known.update(each["id"] for each in volumes_body(view, view.at))
+    if target not in known:
+        raise Unknown("volume, pod instance or pod type", target, known)
+    raise HTTPException(
+        409,
+        f"Only the service's replicated volumes have snapshots, and {target} names none. Nothing"
+        " was changed. `holdfast backup now` saves local volumes.",
+    )
+
+
+def _snapshots(view: View, volume: ReplicatedVolume) -> Iterator[SnapshotBody]:
+    image, trouble = view.replicas.image_of(volume), view.replicas.troubles.get(volume.id)
+    why = view.replicas.why_away(volume.storage) or (trouble.text if trouble else None)
+    there = sorted(image.snapshots if image else (), key=lambda each: (each.at, each.name))
+
+    def body(name: str, state: SnapshotState) -> SnapshotBody:
+        return {
+            "id": f"{volume.id}@{name}",
+            "volume": volume.id,
+            "name": name,
+            "state": state.value,
+            "pod": volume.pod,
+            "path": volume.path,
+            "at": None,
+            "size": None,
+            "reason": None if state is SnapshotState.TAKEN else why,
+        }
+
+    for each in there:
+        goes = volume.destroy or each.name in volume.drop
+        state = SnapshotState.TO_BE_DESTROYED if goes else SnapshotState.TAKEN
+        yield {**body(each.name, state), "at": each.at, "size": float(each.size_mb)}
+    taken = {each.name for each in there}
+    yield from (body(name, SnapshotState.ORDERED) for name in volume.take if name not in taken)
