@@ -15,6 +15,7 @@ SERVICES = Path(__file__).with_name("services")
 FILE = "svc.yml"
 SUMMARIES = {
     "cassandra": "Apache Cassandra: a ring of three nodes",
+    "ceph": "Ceph: three monitors and three OSDs, for replicated volumes",
     "etcd": "etcd: a key-value store of three members",
     "hdfs": "HDFS: two name nodes, three journal nodes, three data nodes",
     "hello-world": "the smallest service with data, to try Holdfast",

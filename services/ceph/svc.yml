@@ -1,0 +1,256 @@
+# Ceph for replicated volumes: monitors, managers and OSDs on local volumes. See README.md.
+#
+# Settings, all optional, are variables of the scheduler's environment:
+#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
+#   OSD_COUNT (3), OSD_CPUS (1), OSD_MEM (2048 MB), OSD_DISK (10240 MB),
+#   OSD_DISK_TYPE (ROOT; MOUNT for a disk of its own)
+#   MON_COUNT (3; or 5), MON_CPUS (0.5), MON_MEM (1024 MB), MON_DISK (4096 MB), MANAGER_MEM (1024 MB)
+#   POOL_GROUPS: the number of placement groups of the new pool; default: Ceph adapts it
+#   MONITOR_PORT (3300), MONITOR_V1_PORT (6789), MON_WATCH_PORT (6790), OSD_WATCH_PORT (6791)
+#   OSD_PORTS (680: the ports 6800 to 6809), MANAGER_PORTS (681: the ports 6810 and 6811)
+#   SETTINGS: any option of ceph.conf, as in "osd_max_backfills=2 osd_scrub_begin_hour=22"
+#   FEW_ZONES (true: the agents have fewer than three zones, or none)
+#   MON_PLACEMENT, OSD_PLACEMENT ([["hostname", "UNIQUE"], ["@zone", "GROUP_BY", "3"]])
+#
+# Secrets, of which the keys are made: <service>/monitor, <service>/admin, <service>/client-key.
+name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}
+scheduler:
+  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
+  {{#FRAMEWORK_PRINCIPAL}}
+  principal: {{{FRAMEWORK_PRINCIPAL}}}
+  {{/FRAMEWORK_PRINCIPAL}}
+  {{#FRAMEWORK_ZOOKEEPER}}
+  zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
+  {{/FRAMEWORK_ZOOKEEPER}}
+pods:
+  mon:
+    count: {{#MON_COUNT}}{{MON_COUNT}}{{/MON_COUNT}}{{^MON_COUNT}}3{{/MON_COUNT}}
+    placement: '{{#MON_PLACEMENT}}{{{MON_PLACEMENT}}}{{/MON_PLACEMENT}}{{^MON_PLACEMENT}}[["hostname", "UNIQUE"]{{^FEW_ZONES}}, ["@zone", "GROUP_BY", "3"]{{/FEW_ZONES}}]{{/MON_PLACEMENT}}'
+    # Every monitor has all maps and keys, and a new one copies them before it votes.
+    min-serving-copies: majority
+    # Another instance asks Ceph, by `ok-to-stop`.
+    disruption-check: &check
+      url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop'
+    min-ready-secs: 5
+    hooks:
+      create:
+        cmd: exec python3 ceph_monitor.py create
+      replace: &join
+        cmd: exec python3 ceph_monitor.py join
+      move: *join
+    secrets:
+      admin: &admin
+        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/admin
+        env-key: ADMIN_SECRET
+      monitor:
+        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/monitor
+        env-key: MONITOR_SECRET
+      client-key:
+        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/client-key
+        env-key: CLIENT_SECRET
+    rlimits: &limits
+      RLIMIT_NOFILE: {soft: 100000, hard: 100000}
+    volume:
+      path: data
+      type: ROOT
+      size: {{#MON_DISK}}{{MON_DISK}}{{/MON_DISK}}{{^MON_DISK}}4096{{/MON_DISK}}
+    tasks:
+      monitor:
+        goal: RUNNING
+        cmd: exec env MEMORY_MB={{#MON_MEM}}{{MON_MEM}}{{/MON_MEM}}{{^MON_MEM}}1024{{/MON_MEM}} python3 ceph_monitor.py run
+        cpus: {{#MON_CPUS}}{{MON_CPUS}}{{/MON_CPUS}}{{^MON_CPUS}}0.5{{/MON_CPUS}}
+        memory: {{#MON_MEM}}{{MON_MEM}}{{/MON_MEM}}{{^MON_MEM}}1024{{/MON_MEM}}
+        kill-grace-period: 30
+        env: &settings
+          ZOOKEEPER: {{#FRAMEWORK_ZOOKEEPER}}{{{FRAMEWORK_ZOOKEEPER}}}{{/FRAMEWORK_ZOOKEEPER}}{{^FRAMEWORK_ZOOKEEPER}}master.mesos:2181{{/FRAMEWORK_ZOOKEEPER}}
+          MONITOR_PORT: &monitor {{#MONITOR_PORT}}{{MONITOR_PORT}}{{/MONITOR_PORT}}{{^MONITOR_PORT}}3300{{/MONITOR_PORT}}
+          MONITOR_V1_PORT: &v1 {{#MONITOR_V1_PORT}}{{MONITOR_V1_PORT}}{{/MONITOR_V1_PORT}}{{^MONITOR_V1_PORT}}6789{{/MONITOR_V1_PORT}}
+          SETTINGS: '{{#SETTINGS}}{{{SETTINGS}}}{{/SETTINGS}}'
+        ports:
+          monitor: {port: *monitor, advertise: true}
+          v1: {port: *v1}
+        configs: &monitor-files
+          monitor: {template: ceph_monitor.py, dest: ceph_monitor.py, render: false}
+          pool: {template: ceph_pool.py, dest: ceph_pool.py, render: false}
+          faults: {template: ceph_alerts.py, dest: ceph_alerts.py, render: false}
+          client: {template: ceph_client.py, dest: ceph_client.py, render: false}
+          keys: {template: ceph_keys.py, dest: ceph_keys.py, render: false}
+          node: {template: ceph_node.py, dest: ceph_node.py, render: false}
+          places: {template: ceph_places.py, dest: ceph_places.py, render: false}
+          roster: {template: ceph_roster.py, dest: ceph_roster.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
+          instance: {template: ../shared/instance.py, dest: instance.py, render: false}
+          zookeeper: {template: ../shared/zookeeper_client.py, dest: zookeeper_client.py, render: false}
+        # No daemon has a health check: one that is busy, or has no quorum, must be left running.
+        readiness-check: {cmd: exec python3 ceph_monitor.py ready, interval: 2, delay: 0, timeout: 15}
+      manager:
+        goal: RUNNING
+        essential: false
+        cmd: exec python3 ceph_monitor.py manager
+        cpus: 0.2
+        memory: {{#MANAGER_MEM}}{{MANAGER_MEM}}{{/MANAGER_MEM}}{{^MANAGER_MEM}}1024{{/MANAGER_MEM}}
+        kill-grace-period: 5
+        env: *settings
+        ports:
+          manager-0: {port: {{#MANAGER_PORTS}}{{MANAGER_PORTS}}{{/MANAGER_PORTS}}{{^MANAGER_PORTS}}681{{/MANAGER_PORTS}}0, env-key: FIRST_PORT}
+          manager-1: {port: {{#MANAGER_PORTS}}{{MANAGER_PORTS}}{{/MANAGER_PORTS}}{{^MANAGER_PORTS}}681{{/MANAGER_PORTS}}1, env-key: LAST_PORT}
+        configs: *monitor-files
+        readiness-check: {cmd: exec python3 ceph_monitor.py serves, interval: 3, delay: 0, timeout: 20}
+      watch:
+        goal: RUNNING
+        essential: false
+        cmd: exec python3 ceph_monitor.py watch
+        cpus: 0.1
+        memory: 128
+        kill-grace-period: 1
+        env: *settings
+        ports:
+          watch: {port: {{#MON_WATCH_PORT}}{{MON_WATCH_PORT}}{{/MON_WATCH_PORT}}{{^MON_WATCH_PORT}}6790{{/MON_WATCH_PORT}}, env-key: WATCH_PORT}
+        configs: *monitor-files
+        # This task writes the warnings.
+        readiness-check: &warnings {cmd: test ! -e warnings || cat warnings, interval: 2, delay: 0, timeout: 15}
+      setup:
+        goal: ONCE
+        essential: false
+        cmd: exec env POOL_GROUPS={{#POOL_GROUPS}}{{POOL_GROUPS}}{{/POOL_GROUPS}}{{^POOL_GROUPS}}0{{/POOL_GROUPS}} python3 ceph_pool.py setup
+        cpus: 0.1
+        memory: 128
+        env: *settings
+        configs: *monitor-files
+  osd:
+    count: {{#OSD_COUNT}}{{OSD_COUNT}}{{/OSD_COUNT}}{{^OSD_COUNT}}3{{/OSD_COUNT}}
+    placement: '{{#OSD_PLACEMENT}}{{{OSD_PLACEMENT}}}{{/OSD_PLACEMENT}}{{^OSD_PLACEMENT}}[["hostname", "UNIQUE"]{{^FEW_ZONES}}, ["@zone", "GROUP_BY", "3"]{{/FEW_ZONES}}]{{/OSD_PLACEMENT}}'
+    allow-decommission: true
+    {{^OSD_COUNT}}
+    # Of more than three, any three may have all copies of some data.
+    min-serving-copies: majority
+    {{/OSD_COUNT}}
+    disruption-check: *check
+    # The manager, which answers `ok-to-stop`, hears of each OSD every 5 s.
+    min-ready-secs: 10
+    hooks:
+      create: &create
+        cmd: exec python3 ceph_osd.py create
+      replace: *create
+      move:
+        cmd: exec python3 ceph_osd.py move
+    secrets:
+      admin: *admin
+    rlimits: *limits
+    volume:
+      path: data
+      type: &type {{#OSD_DISK_TYPE}}{{OSD_DISK_TYPE}}{{/OSD_DISK_TYPE}}{{^OSD_DISK_TYPE}}ROOT{{/OSD_DISK_TYPE}}
+      size: &disk {{#OSD_DISK}}{{OSD_DISK}}{{/OSD_DISK}}{{^OSD_DISK}}10240{{/OSD_DISK}}
+    resource-sets:
+      copying: {cpus: 0.1, memory: 64}
+    tasks:
+      server:
+        goal: RUNNING
+        cmd: exec env MEMORY_MB={{#OSD_MEM}}{{OSD_MEM}}{{/OSD_MEM}}{{^OSD_MEM}}2048{{/OSD_MEM}} python3 ceph_osd.py run
+        cpus: {{#OSD_CPUS}}{{OSD_CPUS}}{{/OSD_CPUS}}{{^OSD_CPUS}}1{{/OSD_CPUS}}
+        memory: {{#OSD_MEM}}{{OSD_MEM}}{{/OSD_MEM}}{{^OSD_MEM}}2048{{/OSD_MEM}}
+        kill-grace-period: 60
+        env:
+          <<: *settings
+          DISK_MB: *disk
+          DISK_TYPE: *type
+        # An OSD listens at eight ports of a range, and takes two others after it was marked down.
+        ports:
+          osd-0: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}0, env-key: FIRST_PORT}
+          osd-1: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}1}
+          osd-2: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}2}
+          osd-3: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}3}
+          osd-4: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}4}
+          osd-5: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}5}
+          osd-6: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}6}
+          osd-7: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}7}
+          osd-8: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}8}
+          osd-9: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}9, env-key: LAST_PORT}
+        configs: &osd-files
+          osd: {template: ceph_osd.py, dest: ceph_osd.py, render: false}
+          client: {template: ceph_client.py, dest: ceph_client.py, render: false}
+          keys: {template: ceph_keys.py, dest: ceph_keys.py, render: false}
+          node: {template: ceph_node.py, dest: ceph_node.py, render: false}
+          places: {template: ceph_places.py, dest: ceph_places.py, render: false}
+          roster: {template: ceph_roster.py, dest: ceph_roster.py, render: false}
+          alerts: {template: ../shared/alerts.py, dest: alerts.py, render: false}
+          instance: {template: ../shared/instance.py, dest: instance.py, render: false}
+          zookeeper: {template: ../shared/zookeeper_client.py, dest: zookeeper_client.py, render: false}
+        readiness-check: {cmd: exec python3 ceph_osd.py ready, interval: 3, delay: 0, timeout: 20}
+      watch:
+        goal: RUNNING
+        essential: false
+        cmd: exec python3 ceph_osd.py watch
+        cpus: 0.1
+        memory: 128
+        kill-grace-period: 1
+        env: *settings
+        ports:
+          watch: {port: {{#OSD_WATCH_PORT}}{{OSD_WATCH_PORT}}{{/OSD_WATCH_PORT}}{{^OSD_WATCH_PORT}}6791{{/OSD_WATCH_PORT}}, env-key: WATCH_PORT}
+        configs: *osd-files
+        readiness-check: *warnings
+      refill:
+        goal: ONCE
+        essential: false
+        cmd: exec python3 ceph_osd.py refill
+        resource-set: copying
+        env: *settings
+        configs: *osd-files
+      drain:
+        goal: ONCE
+        essential: false
+        cmd: exec python3 ceph_osd.py drain
+        resource-set: copying
+        env: *settings
+        configs: *osd-files
+clients:
+  ceph: {pod: mon, cmd: 'exec python3 ceph_keys.py ceph "$@"'}
+  rbd: {pod: mon, cmd: 'exec python3 ceph_keys.py rbd "$@"'}
+  rados: {pod: mon, cmd: 'exec python3 ceph_keys.py rados "$@"'}
+endpoints:
+  connect: {template: connect.txt}
+  ceph.conf: {template: ceph.conf}
+plans:
+  deploy:
+    phases:
+      # One after the other: each monitor joins those before it.
+      mon: {pod: mon, strategy: serial, steps: [default: [[monitor, manager, watch]]]}
+      # Placement groups become active only with several OSDs. Updates still stop one at a time.
+      osd: {pod: osd, strategy: parallel, steps: [default: [[server, watch]]]}
+      pool: {pod: mon, steps: [0: [[setup]], default: []]}
+  replace:
+    phases:
+      mon: {pod: mon, steps: [default: [[monitor, manager, watch]]]}
+      # It is complete when all data of the lost OSD has all its copies again.
+      osd: {pod: osd, steps: [default: [[server, watch], [refill]]]}
+  decommission:
+    phases:
+      osd: {pod: osd, steps: [default: [[drain]]]}
+  setup:
+    phases:
+      pool: {pod: mon, steps: [0: [[setup]], default: []]}
+validation:
+  - path: pods.mon.count
+    one-of: ['3', '5']
+    only-grows: true
+    message: a majority must be left when one is lost, and a monitor that is gone would still count
+  - path: pods.osd.count
+    at-least: 3
+    at-most: 100
+    message: each of the three copies needs an OSD of its own, and the last two digits of its id name the instance
+  - path: pods.osd.tasks.server.env.DISK_TYPE
+    one-of: [ROOT, PATH, MOUNT]
+    message: an OSD needs a disk of its own agent
+  - path: pods.osd.tasks.server.env.DISK_MB
+    at-least: 1024
+    only-grows: true
+    message: BlueStore needs room for its own records, and cannot shrink
+  - path: pods.osd.tasks.server.memory
+    at-least: 512
+    message: with less an OSD is killed when it recovers
+  - path: pods.mon.tasks.monitor.env.MONITOR_PORT
+    unchanged: true
+    message: the monitors know each other by their addresses
+  - path: pods.mon.tasks.monitor.env.MONITOR_V1_PORT
+    unchanged: true
+    message: the monitors know each other by their addresses
