@@ -7,6 +7,8 @@
 #   POSTGRES_PORT (5432), PATRONI_PORT (8008), WATCH_PORT (8009; for the disruption check)
 #   POSTGRES_BIN (/usr/lib/postgresql/15/bin): the folder of PostgreSQL's programs on the agents
 #   MAX_CONNECTIONS (100)
+#   STORAGE: a storage class; there is then a single server, on a replicated volume
+#   FAILOVER_SECS (60): with STORAGE, how long its agent must be lost before it starts on another one
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
 #   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
 #   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
@@ -30,14 +32,22 @@ scheduler:
   {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   postgres:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
+    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}{{#STORAGE}}1{{/STORAGE}}{{^STORAGE}}3{{/STORAGE}}{{/NODE_COUNT}}
+    {{#STORAGE}}
+    failover:
+      after-secs: {{#FAILOVER_SECS}}{{FAILOVER_SECS}}{{/FAILOVER_SECS}}{{^FAILOVER_SECS}}60{{/FAILOVER_SECS}}
+    {{/STORAGE}}
+    {{^STORAGE}}
     allow-decommission: true
     # Every member has all data, and a new one copies it from the leader.
     min-serving-copies: majority
+    {{/STORAGE}}
     placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    {{^STORAGE}}
     # A member is stopped on purpose only while all others follow closely, and one of them can lead.
     disruption-check:
       url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop?placed=${POSTGRES_IPS}'
+    {{/STORAGE}}
     secrets:
       superuser:
         secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}postgres{{/FRAMEWORK_NAME}}/superuser
@@ -55,11 +65,16 @@ pods:
       {{/WAL_ARCHIVE}}
     hooks:
       create:
-        cmd: exec python3 ./member.py create
+        cmd: exec python3 ./{{#STORAGE}}single{{/STORAGE}}{{^STORAGE}}member{{/STORAGE}}.py create
+      {{#STORAGE}}
+      # There is no leader to copy from: an empty volume gets an empty database.
+      replace:
+        cmd: exec python3 ./single.py create
+      {{/STORAGE}}
     tasks:
       member:
         goal: RUNNING
-        cmd: exec python3 ./member.py run
+        cmd: exec python3 ./{{#STORAGE}}single{{/STORAGE}}{{^STORAGE}}member{{/STORAGE}}.py run
         cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}1{{/NODE_CPUS}}
         memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}2048{{/NODE_MEM}}
         kill-signal: SIGINT
@@ -94,13 +109,22 @@ pods:
             env-key: WATCH_PORT
         volume:
           path: data
-          type: ROOT
+          type: {{#STORAGE}}REPLICATED{{/STORAGE}}{{^STORAGE}}ROOT{{/STORAGE}}
+          {{#STORAGE}}
+          storage: '{{{STORAGE}}}'
+          {{/STORAGE}}
           size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
         configs:
           member:
             template: member.py
             dest: member.py
             render: false
+          {{#STORAGE}}
+          single:
+            template: single.py
+            dest: single.py
+            render: false
+          {{/STORAGE}}
           instance:
             template: ../shared/instance.py
             dest: instance.py
@@ -245,8 +269,10 @@ backups:
     to: {{{BACKUP_REPOSITORY}}}
     schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
     late-after: 26h
+    {{^STORAGE}}
     # All have the same data, and the leader has enough to do.
     member: exec python3 ./member.py replica
+    {{/STORAGE}}
     command: exec python3 ./backups.py backup
     restore-check: exec python3 ./backups.py check "$RESTORE_TIME"
     restore: exec python3 ./backups.py restore "$RESTORE_TIME"
@@ -266,9 +292,16 @@ validation:
   - path: name
     matches: '[A-Za-z0-9_-]{1,40}'
     message: members know each other by this name in their certificates
+  {{#STORAGE}}
+  - path: pods.postgres.count
+    one-of: ['1']
+    message: with STORAGE there is a single server, because the storage has the copies. Leave out NODE_COUNT, or STORAGE
+  {{/STORAGE}}
+  {{^STORAGE}}
   - path: pods.postgres.count
     at-least: 3
     message: a write is acknowledged by two members, so with fewer than three the loss of one stops all writes
+  {{/STORAGE}}
   {{#WAL_ARCHIVE}}
   - path: pods.postgres.tasks.member.env.WAL_ARCHIVE
     matches: '[a-z0-9]+://.+'

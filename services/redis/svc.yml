@@ -3,6 +3,8 @@
 # Settings, all optional, are variables of the scheduler's environment:
 #   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
 #   NODE_CPUS (0.5), NODE_MEM (512 MB; half is for data), NODE_DISK (1024 MB)
+#   STORAGE: a storage class; the volume is then replicated, and Redis survives the loss of its agent
+#   FAILOVER_SECS (60): with STORAGE, how long its agent must be lost before Redis starts on another one
 #   REDIS_PORT (6379)
 #   PASSWORD_SECRET: path of the secret that clients authenticate with
 #   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
@@ -11,8 +13,8 @@
 #   BACKUP_MEM (256 MB): for a backup or a restore
 #   PLACEMENT_CONSTRAINT ([]: anywhere)
 #
-# There is one copy of the data. While its agent is away Redis waits for it, and `pod replace` begins
-# with an empty volume; the former one is kept. So have backups: `holdfast restore` returns to one.
+# Without STORAGE there is one copy of the data. While its agent is away Redis waits for it, and `pod replace`
+# begins with an empty volume; the former one is kept. So have backups: `holdfast restore` returns to one.
 # The agents need redis-server and redis-cli 7.0 or later in PATH. Traffic is not encrypted, and
 # without PASSWORD_SECRET whoever reaches the port can read and write.
 name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}redis{{/FRAMEWORK_NAME}}
@@ -28,6 +30,10 @@ pods:
   redis:
     count: 1
     placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[]{{/PLACEMENT_CONSTRAINT}}'
+    {{#STORAGE}}
+    failover:
+      after-secs: {{#FAILOVER_SECS}}{{FAILOVER_SECS}}{{/FAILOVER_SECS}}{{^FAILOVER_SECS}}60{{/FAILOVER_SECS}}
+    {{/STORAGE}}
     {{#PASSWORD_SECRET}}
     secrets:
       password:
@@ -51,7 +57,10 @@ pods:
             advertise: true
         volume:
           path: data
-          type: ROOT
+          type: {{#STORAGE}}REPLICATED{{/STORAGE}}{{^STORAGE}}ROOT{{/STORAGE}}
+          {{#STORAGE}}
+          storage: '{{{STORAGE}}}'
+          {{/STORAGE}}
           size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}1024{{/NODE_DISK}}
         configs:
           server:
