@@ -137,6 +137,8 @@ def _show_check(body: dict[str, Any]) -> None:
         click.echo(f"{lead}: {outage['text']}.")
     hosts = ", ".join(host for host in body["hosts"] if host not in body["unknown"])
     kept = "The pods keep their data there and start again when the agent is back."
+    if body["pods"] and set(body["pods"]) <= set(body.get("replicated", ())):
+        kept = "Unless they fail over, the pods start again when the agent is back."
     if not body["pods"] and not body["down"]:
         kept = "No pod is there."
     if body["safe"] and body.get("service_down"):
@@ -158,7 +160,19 @@ def _show_check(body: dict[str, Any]) -> None:
         click.echo(f"Safe: you can take down {hosts} now. {kept}")
     else:
         _show_problems(body)
+    _show_storage(body)
     click.echo("Draining an agent in Mesos stops its tasks at once, whatever this command says.")
+
+
+def _show_storage(body: dict[str, Any]) -> None:
+    if "replicated" in body:
+        click.echo(
+            f"The data of {', '.join(body['replicated'])} is in replicated volumes, not on the"
+            " agent. `holdfast maintenance start HOST --move` starts it elsewhere, and copies"
+            " nothing."
+        )
+    for note in body.get("storage", ()):
+        click.echo(f"Note: {note}.")
 
 
 def _show_problems(body: dict[str, Any]) -> None:
@@ -196,6 +210,7 @@ def _show_plan(body: dict[str, Any]) -> None:
         ),
     )
     click.echo("Before each batch, type `holdfast maintenance check` with its hosts.")
+    _show_storage(body)
     for host, why in body.get("misspelt", {}).items():
         click.echo(f"{why} So {host} is in no batch. `holdfast agents` lists the machines.")
     for host, reason in body["never"].items():
