@@ -34,6 +34,7 @@ from holdfast_cli.restore import restore
 from holdfast_cli.run import playground_module, run
 from holdfast_cli.service import describe, endpoints, health
 from holdfast_cli.status import status
+from holdfast_cli.storage import storage
 from holdfast_cli.terminal import accept_all_characters, accept_closed_input, full_disk_explained
 from holdfast_cli.top import top
 from holdfast_cli.uninstall import uninstall
@@ -136,7 +137,7 @@ for _command in (
     *(plan, pod, endpoints, explain, logs, exec_, top, health, events, decisions, describe, update),
     *(volumes, orphans, recover, maintenance, validate, uninstall, debug, former(config, "config")),
     *(former(state, "state"), completion, access, service, certificates, notify),
-    *(backup, restore, run, dns, import_, rebalance),
+    *(backup, restore, run, dns, import_, rebalance, storage),
 ):
     main.add_command(_command)
 for _command in (move, pause, resume):

@@ -16,12 +16,16 @@ from holdfast.ready_made import SUMMARIES, SvcYml
 from holdfast_cli import definition, output, watched
 from holdfast_cli.connection import Connection, access_for
 from holdfast_cli.errors import Failure, Invalid, NotFound, Refused, Unreachable
+from holdfast_cli.storage import CONF_ENDPOINT
 
 if TYPE_CHECKING:
     from holdfast.service.model import ServiceSpec
 
 CONNECT = "connect"
 """The endpoint that tells how to connect, if a service has one."""
+
+CEPH = "ceph"
+"""The service that a playground also gets as a storage class."""
 
 FOR_TASKS = "TASKCFG_"
 
@@ -85,6 +89,8 @@ def run(
             _make_secrets(folder / key, given.found.spec)
         output.show_message(api.post("multi", key, body=given.without_merge))
     watched.follow(watched.plan(api, "deploy", "service", key), timeout, False, ordered=True)
+    if folder is not None and svc_yml.parent.name == CEPH:
+        _add_storage_class(api, key, folder / key)
     _show_connection(api, key)
     if folder is not None:
         _show_secrets(folder / key)
@@ -169,6 +175,24 @@ def _make_secrets(folder: Path, spec: "ServiceSpec") -> None:
             file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             file.touch(0o600)
             file.write_text(secrets.token_hex(16))
+
+
+def _add_storage_class(api: Connection, key: str, secrets_folder: Path) -> None:
+    """Let the other services of the playground have replicated volumes in this Ceph."""
+    playground = playground_module("commands")
+    conf = api.get("service", key, "endpoints", CONF_ENDPOINT).data
+    secret = next(path for path in secrets_folder.rglob("client") if path.is_file())
+    try:
+        playground_module("scheduler").add_ceph(playground.default_directory(), key, conf, secret)
+    except playground.PlaygroundError as error:
+        raise Failure(
+            f"{key} runs, but the playground cannot use it for volumes yet. {error}\nTo try again,"
+            " repeat `holdfast run`."
+        ) from error
+    click.echo(
+        f"The playground has the storage class {key} now. To use it, type `holdfast run redis -o"
+        f" STORAGE={key}`."
+    )
 
 
 def _show_connection(api: Connection, key: str) -> None:

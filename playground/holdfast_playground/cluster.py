@@ -24,6 +24,7 @@ from holdfast_playground import (
     network,
     processes,
     requirements,
+    storage,
     zookeeper,
 )
 from holdfast_playground.errors import PlaygroundError
@@ -361,6 +362,8 @@ class Cluster:
         )
         machine, name = self.layout.agent(number), agent_name(number)
         machine.mkdir(exist_ok=True)
+        if not self.layout.storage.exists():  # also for a cluster of an earlier release
+            storage.prepare(self.layout)
         if state.spec.agent_disk_mb is not None and not machine.is_mount():
             disks.mount(self.layout.agent_disk(number), state.spec.agent_disk_mb, machine)
         command = mesos_command.mesos_command("agent", state)
@@ -394,6 +397,7 @@ class Cluster:
         leftovers.end_processes([record] if record else [], machine, cgroup)
         if record:
             processes.reap(record)
+        storage.detach_loop_devices(self.layout.agent_attachments(number))
         leftovers.remove_mounts(machine)
         leftovers.remove_cgroups(cgroup)
         leftovers.remove_directory(self.layout.agent_runtime(number))
@@ -410,6 +414,8 @@ class Cluster:
             leftovers.end_processes(records, self.directory, cgroup)
             for record in records:
                 processes.reap(record)
+            for number in range(1, state.spec.agents + 1):
+                storage.detach_loop_devices(self.layout.agent_attachments(number))
             leftovers.remove_mounts(self.directory)
             leftovers.remove_cgroups(cgroup)
             if state.spec.network_namespaces:

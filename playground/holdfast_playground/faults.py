@@ -114,15 +114,20 @@ def thaw(records: Iterable[ProcessRecord]) -> None:
 
 
 def machine_freeze(cluster: Cluster, agent: int) -> tuple[ProcessRecord, ...]:
-    """Freeze an agent with its executors and tasks, like a machine that hangs; use `thaw` to
-    resume.
+    """Freeze an agent with its executors, its tasks and the clients of its replicated volumes, like
+    a machine that hangs; use `thaw` to resume.
     """
     cluster.agent_stop(agent)
     pid = cluster.agents[agent - 1].pid
     record = processes.record_of(pid) if pid is not None else None
     records = tuple(each for one in containers(cluster, agent) for each in one.processes)
     freeze(records)
-    return (*((record,) if record else ()), *records)
+    # Last, because a task stops only when its write has been answered.
+    marked = leftovers.marked(leftovers.DRIVER_VARIABLE, cluster.layout.agent(agent))
+    clients = [each for each in marked if each != record and each not in records]
+    for client in clients:
+        processes.send(client, signal.SIGSTOP)
+    return (*clients, *((record,) if record else ()), *records)
 
 
 def agent_reboot(cluster: Cluster, agent: int) -> None:

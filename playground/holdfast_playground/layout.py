@@ -106,6 +106,26 @@ class Layout:
         """The credentials of a cluster that requires them."""
         return self.directory / "access"
 
+    @property
+    def storage(self) -> Path:
+        """The storage classes for replicated volumes, with their keys and the agents' driver."""
+        return self.directory / "storage"
+
+    @property
+    def storage_classes(self) -> Path:
+        """The file for `--storage` of schedulers."""
+        return self.storage / "storage.yml"
+
+    @property
+    def drivers(self) -> Path:
+        """The folder with the agents' dvdcli."""
+        return self.storage / "bin"
+
+    @property
+    def ceph(self) -> Path:
+        """The data of a throw-away Ceph."""
+        return self.directory / "ceph"
+
     def master(self, number: int) -> Path:
         """Return a master's work_dir, with its registry."""
         return self.directory / master_name(number)
@@ -124,6 +144,10 @@ class Layout:
         """Return an agent's runtime_dir, which a machine loses with its power, like /run."""
         return self.agent(number) / "agents" / "0" / "run"
 
+    def agent_attachments(self, number: int) -> Path:
+        """Return the folder with an agent's mounts of replicated volumes, and the driver's log."""
+        return self.agent_runtime(number) / "storage"
+
     def agent_boot_id(self, number: int) -> Path:
         """Return the file with the id of the boot that an agent last ran in."""
         return self.agent_work(number) / "meta" / "boot_id"
@@ -131,7 +155,7 @@ class Layout:
     def run_data(self, spec: ClusterSpec) -> Iterator[Path]:
         """Return every directory that a cluster writes, except the logs."""
         yield from (self.launcher, self.images, self.zookeeper, self.certificates, self.access)
-        yield from (self.secrets, self.backups)
+        yield from (self.secrets, self.backups, self.storage, self.ceph)
         yield from (self.master(number) for number in range(1, spec.masters + 1))
         yield from (self.agent(number) for number in range(1, spec.agents + 1))
         yield self.disks

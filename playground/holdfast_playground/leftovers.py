@@ -1,4 +1,4 @@
-"""Finds and removes what a cluster can leave behind: containers, mounts, cgroups.
+"""Finds and removes what a cluster can leave behind: containers, daemons, mounts, cgroups.
 
 Containers are designed to outlive their agent. They are found by the sandbox in their environment,
 their cgroup, their parents and their session; never by name.
@@ -27,6 +27,11 @@ from holdfast_playground.processes import (
 CGROUP_HIERARCHIES: Final = Path("/sys/fs/cgroup")
 # Mesos sets these variables for every executor; the first one always, with the host's path.
 SANDBOX_VARIABLES: Final = (b"MESOS_DIRECTORY", b"MESOS_SANDBOX")
+DRIVER_VARIABLE: Final = b"HOLDFAST_STORAGE_RUN"
+"""An agent has it, and so have the daemons that its volume driver starts."""
+DAEMON_VARIABLE: Final = b"HOLDFAST_PLAYGROUND_DAEMON"
+"""Has the folder of a daemon of Ceph."""
+VARIABLES: Final = (*SANDBOX_VARIABLES, DRIVER_VARIABLE, DAEMON_VARIABLE)
 DETACH: Final = 2
 PATIENCE_SECONDS: Final = 15.0
 THAWED_SECONDS: Final = 1.0
@@ -62,6 +67,18 @@ def end_processes(roots: Iterable[ProcessRecord], directory: Path, cgroup: str) 
             raise TimeoutError(f"still running after SIGKILL: {sorted({p.pid for p in left})}")
         left = outlive_kill(left, THAWED_SECONDS)
         known = set()
+
+
+def marked(variable: bytes, directory: Path) -> list[ProcessRecord]:
+    """Return the processes that have a path below `directory` in that variable."""
+    inside, boot, found = os.fsencode(directory) + b"/", boot_id(), []
+    for process in (each for each in all_processes() if each.state not in "ZX"):
+        try:
+            if environment_of(process.pid).get(variable, b"").startswith(inside):
+                found.append(ProcessRecord(process.pid, process.started, boot))
+        except OSError:
+            continue  # the process has ended, or belongs to another user
+    return found
 
 
 def _is_that(record: ProcessRecord) -> bool:
@@ -104,7 +121,7 @@ def _carries(pid: int, directory: Path, cgroup: str) -> bool:
     inside = os.fsencode(directory) + b"/"
     try:
         environment = environment_of(pid)
-        if any(environment.get(name, b"").startswith(inside) for name in SANDBOX_VARIABLES):
+        if any(environment.get(name, b"").startswith(inside) for name in VARIABLES):
             return True
         groups = Path(f"/proc/{pid}/cgroup").read_text().splitlines()
     except OSError:

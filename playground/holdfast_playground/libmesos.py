@@ -18,6 +18,7 @@ FLAGS_LOAD: Final = f"_ZN5flags9FlagsBase4loadERK6OptionI{STRING}EiPKPKcbb"
 ROOM: Final = 64 * 1024
 OPTION_SOME: Final = 0
 OPTION_NONE: Final = 1
+JUMP_BYTES: Final = 12
 PAGE: Final = 4096
 READ_EXECUTE: Final = 5
 READ_WRITE_EXECUTE: Final = 7
@@ -123,7 +124,21 @@ class LibMesos:
 
     def replace(self, symbol: str, function: Callable[[int, int], None]) -> None:
         """Make the C++ function run `function(this, first_argument)` instead, in any thread."""
-        hook = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)(function)
+        self._jump(symbol, ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)(function))
+
+    def change_next_call(
+        self, symbol: str, count: int, change: Callable[[list[int]], list[int]]
+    ) -> None:
+        """Give the C++ function other arguments, once. It has `count` of them, each one word."""
+        original = ctypes.string_at(self.address(symbol), JUMP_BYTES)
+
+        def hook(*arguments: int) -> Any:
+            self._overwrite(symbol, original)
+            return self.call(symbol, *map(Pointer, change(list(arguments))), returns=Pointer)
+
+        self._jump(symbol, ctypes.CFUNCTYPE(Pointer, *[Pointer] * count)(hook))
+
+    def _jump(self, symbol: str, hook: Any) -> None:
         self._kept.append(hook)
         target = ctypes.cast(hook, ctypes.c_void_p).value or 0
         # movabs rax, target; jmp rax

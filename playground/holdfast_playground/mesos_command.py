@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from holdfast_playground import access
+from holdfast_playground import access, storage
 from holdfast_playground.addresses import AGENT_PORT, MASTER_PORT
 from holdfast_playground.certificates import authority, pair
 from holdfast_playground.launchers import LINUX_ISOLATION, POSIX_ISOLATION
@@ -128,7 +128,9 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
             "MESOS_DOCKER_STORE_DIR": str(machine / "images"),
             "MESOS_IMAGE_PROVIDERS": "docker",
             "MESOS_IMAGE_PROVISIONER_BACKEND": "copy",
-            "MESOS_ISOLATION": LINUX_ISOLATION,
+            "MESOS_ISOLATION": f"{LINUX_ISOLATION},{storage.ISOLATOR}",
+            "PATH": f"{layout.drivers}:{PATH}",
+            **storage.agent_settings(layout, number, state.block.agent(number)),
         }
     else:
         settings["MESOS_ISOLATION"] = POSIX_ISOLATION

@@ -16,6 +16,7 @@ import time
 from collections.abc import Sequence
 from typing import Final
 
+from holdfast_playground import csi_server
 from holdfast_playground.libmesos import STRING, LibMesos, Pointer
 
 DETECTOR: Final = "_ZN5mesos6master8detector"
@@ -151,6 +152,9 @@ def main() -> int:
     join_zookeeper(mesos, zookeeper, float(session_seconds), contend=is_master)
     if not is_master:
         keep_output_as_agents_do(mesos)
+    if not is_master and csi_server.CONFIG_DIR in os.environ:
+        address = f"{os.environ['LIBPROCESS_IP']}:{os.environ['LIBPROCESS_PORT']}"
+        csi_server.add_csi_server(mesos, f"http://{address}/{AGENT}/api/v1")
     master = launch(mesos, "master" if is_master else AGENT)
     if is_master:
         restart_when_it_exits(sys.argv[1:])

@@ -13,7 +13,7 @@ from typing import Final
 import click
 import requests
 
-from holdfast_playground import access, commands, processes
+from holdfast_playground import access, commands, processes, storage
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.layout import Layout
@@ -88,6 +88,8 @@ def for_many_services(directory: Path) -> tuple[str, Path]:
         # Some services need certificates, whose authority needs the key.
         key = _private(secrets / "state.key", token_hex(32))
         files = f"--secrets-dir={secrets}", f"--state-key-file={key}", *_backups(cluster.layout)
+        if cluster.layout.storage_classes.exists():
+            files += (f"--storage={cluster.layout.storage_classes}",)
         spawn(cluster, log, "--multi=playground", f"--port={commands.RUN_PORT}", *files)
     deadline = time.monotonic() + START_SECONDS
     while not _answers(url):
@@ -97,6 +99,11 @@ def for_many_services(directory: Path) -> tuple[str, Path]:
             raise PlaygroundError(f"The scheduler did not start. The end of {log}:\n{tail}")
         time.sleep(POLL_SECONDS)
     return url, secrets
+
+
+def add_ceph(directory: Path, name: str, conf: str, secret: Path) -> None:
+    """Make the ready-made service `ceph` a storage class. Raises PlaygroundError."""
+    storage.add_class(Cluster.open(directory), name, conf, f"--secret={secret}")
 
 
 def how_to_log_in(directory: Path) -> str:

@@ -109,6 +109,8 @@ class Context:
     find_backups: FindBackups = Lister().find
     backup_store: BackupStore = field(default_factory=BackupStore)
     leaders: Leaders = NO_LEADERS
+    check_storage: Callable[[ServiceSpec], None] = lambda _spec: None
+    """Raises ServiceError if one of many services names a storage class that it cannot use."""
     streams: set[object] = field(default_factory=set)
     """The open streams of events."""
     service: str | None = None

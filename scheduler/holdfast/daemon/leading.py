@@ -54,6 +54,7 @@ from holdfast.engine.fetch_errors import FetchErrorReader
 from holdfast.engine.listener import Listener
 from holdfast.engine.loop import Engine
 from holdfast.engine.quotas import QuotaAsker
+from holdfast.engine.storage_asker import StorageAskers
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.connection import SchedulerConnection
@@ -68,6 +69,7 @@ from holdfast.service.hosted import backup_folders
 from holdfast.service.problems import ServiceError
 from holdfast.state.store import Record
 from holdfast.state.zookeeper import ZooKeeperStore
+from holdfast.storage.catalog import Catalog
 
 log = structlog.get_logger("holdfast")
 
@@ -94,6 +96,7 @@ class Leader:
     server: ApiServer
     sender: Sender | None
     monitor: Monitor
+    storage: Catalog
 
     def run(self) -> None:
         """Run the framework until a signal, an error or the end of an uninstall stops it."""
@@ -340,6 +343,7 @@ class Leader:
         fetch_errors = FetchErrorReader(
             self.prepared.agents.read_output, lambda event: engine.post(event)
         )
+        storage = StorageAskers(lambda event: engine.post(event), self.storage)
 
         def ask(question: ef.Question) -> None:
             match question:
@@ -347,6 +351,8 @@ class Leader:
                     inspector.ask(question)
                 case ef.AskDisruption():
                     asker.ask(question)
+                case ef.AskStorage():
+                    storage.ask(question)
                 case ef.AskQuotas():
                     quotas.ask(question)
                 case ef.ReadFetchError():
@@ -424,6 +430,7 @@ class Leader:
             inspector.stop()
             asker.stop()
             quotas.stop()
+            storage.stop()
             fetch_errors.stop()
             if self.sender:
                 self.sender.stop()

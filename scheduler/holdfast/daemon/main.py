@@ -63,6 +63,8 @@ from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
 from holdfast.service.used_variables import settings_of
 from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
 from holdfast.state.zookeeper import ZooKeeperStore
+from holdfast.storage.catalog import Catalog
+from holdfast.storage.classes import BadClasses
 from holdfast.zookeeper.client import ZkAddress, ZkAddressError, parse_zk_address
 from holdfast.zookeeper.settings import OPEN_RECORDS, ZkSettings, ZkSettingsError
 
@@ -161,6 +163,7 @@ class _Command(click.Command):
     help="With --rebuild and --multi: has a folder for each service, with svc.yml and service.env.",
 )
 @click.option("--backup-repositories", type=FILE, help="Where the backups of svc.yml go.")
+@click.option("--storage", type=FILE, help="The storage classes for replicated volumes.")
 @click.option(
     "--restore-records",
     metavar="latest|ID",
@@ -248,6 +251,7 @@ def _run(options: Options) -> None:
         except SettingsError as error:
             raise Fatal(f"{options.svc_yml}: {error}", EXIT_BAD_INPUT) from error
     framework = _framework(options, settings, service)
+    storage = _storage(options, service)
     sender = _sender(options.notify, framework.name)
     repositories = None
     if options.backup_repositories is not None:
@@ -321,11 +325,12 @@ def _run(options: Options) -> None:
         agent_access,
         credentials,
         monitor.vitals,
-        partial(_given, options, settings),
+        partial(_given, options, settings, storage),
         (options.host, options.port, bool(options.api.tls)),
         (options.host, *options.api.api_name),
         repositories,
         own_settings,
+        storage.check,
     )
     server = ApiServer(prepared.app, options.host, options.port, options.api.tls)
     monitor.server, monitor.announcer = server, prepared.announcer
@@ -353,6 +358,7 @@ def _run(options: Options) -> None:
                 server,
                 sender,
                 monitor,
+                storage,
             ).run()
     except Uninstalled as error:
         ending(Fatal(str(error), EXIT_UNINSTALLING))
@@ -438,15 +444,31 @@ def _sender(path: Path | None, framework: str) -> Sender | None:
     return sender
 
 
+def _storage(options: Options, service: ServiceSpec | None) -> Catalog:
+    """Return the storage classes, if the service of svc.yml can use those that it names."""
+    try:
+        catalog = Catalog(options.storage, many=service is None)
+        if service is not None and not options.roll_back:
+            catalog.check(service, str(options.svc_yml))
+    except (BadClasses, ServiceError) as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+    for problem in catalog.warnings:
+        _warn(problem)
+    for warning in warnings({name: each.keyring for name, each in catalog.classes.items()}, {}):
+        log.warning(warning)
+    return catalog
+
+
 def _warn(problem: Problem) -> None:
     log.warning(str(problem))
 
 
-def _given(options: Options, settings: Settings, hosted: Hosted) -> ServiceSpec:
+def _given(options: Options, settings: Settings, storage: Catalog, hosted: Hosted) -> ServiceSpec:
     """Read a definition as at the start of the scheduler. It is a `definition_bodies.Read`."""
     service = settings.applied_to(hosted.read(_warn))
     framework_of(service, options.task_user)
     options.secrets.check(service, os.environ)
+    storage.check(service)
     return service
 
 

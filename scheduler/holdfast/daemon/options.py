@@ -39,6 +39,7 @@ class Options:
     env_file: Path | None
     notify: Path | None
     backup_repositories: Path | None
+    storage: Path | None
     restore_records: str | None
     from_backup: str | None
     from_time: str | None

@@ -23,6 +23,7 @@ from holdfast.mesos.access import Access
 from holdfast.mesos.agents import Agents
 from holdfast.mesos.channel import CallResult, rejected
 from holdfast.mesos.inventory import Inventory, ask_master
+from holdfast.service.model import ServiceSpec
 from holdfast_executor import archive
 
 
@@ -74,6 +75,7 @@ class Prepared:
         names: Collection[str] = (),
         repositories: Repositories | None = None,
         settings: Mapping[str, str] | None = None,
+        check_storage: Callable[[ServiceSpec], None] = lambda _spec: None,
     ) -> None:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
         the API, and whether it uses TLS. The other arguments are those of the API.
@@ -111,6 +113,7 @@ class Prepared:
             find_backups=self.backup_store.find,
             backup_store=self.backup_store,
             leaders=self.leaders,
+            check_storage=check_storage,
         )
         self.app = create_app(context, credentials, names)
 

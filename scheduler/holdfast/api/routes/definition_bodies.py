@@ -164,6 +164,7 @@ def _admitted(context: Context, hosted: Hosted) -> ServiceSpec:
     former = Former(running.service) if running is not None else None
     policy = Policy(framework.task_users, source.view.allowed_commands)
     require_admission(spec, former, Source.MULTI, policy)
+    context.check_storage(spec)
     return spec
 
 

@@ -1,0 +1,149 @@
+"""Checks whether this agent can attach replicated volumes, and says what is missing."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+from pathlib import Path
+from typing import Iterator, Sequence
+
+from holdfast import __version__
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.state import why_unfit
+from holdfast.storage.ceph import kernel_client, processes, user_client
+from holdfast.storage.ceph.agent_process import agent_findings
+from holdfast.storage.ceph.dvdcli import is_ours
+from holdfast.storage.ceph.findings import FAILED, OK, WARNING, Finding
+from holdfast.storage.ceph.host import client_kind
+from holdfast.storage.ceph.places import host_name, keys_folder, own_file
+
+EXIT_FAILED, EXIT_WARNING = 6, 11
+"""Those of `holdfast`."""
+NOBODY = "192.0.2.0:0/1"
+"""No client has this address (RFC 5737). It is blocked for a second, to prove the key's right."""
+
+_TOOLS = {
+    "mkfs.xfs": "xfsprogs",
+    "xfs_growfs": "xfsprogs",
+    "mount": "mount",
+    "setsid": "util-linux",
+}
+_QEMU_MODULES = ("usr/lib/*/qemu/block-rbd.so", "usr/lib*/qemu*/block-rbd.so")
+
+
+def parser(command: str, description: str) -> argparse.ArgumentParser:
+    """Return a parser with the options of a check."""
+    made = argparse.ArgumentParser(f"{own_file().name} {command}", description=description)
+    made.add_argument("--folder", type=Path, default=Path("/usr/local/bin"), help="of dvdcli")
+    made.add_argument("--agent-pid", type=int, help="the Mesos agent, if it has another name")
+    return made
+
+
+def run(arguments: Sequence[str]) -> int:
+    given = parser("check", "Check this agent.").parse_args(arguments)
+    require_root()
+    return report(given.folder, given.agent_pid)
+
+
+def require_root() -> None:
+    if os.geteuid() != 0:
+        raise StorageError(Fault.AGENT, "this needs root. Repeat it with sudo")
+
+
+def report(folder: Path, agent_pid: int | None) -> int:
+    """Print the findings, and return the exit code."""
+    results = set()
+    for each in _findings(folder, agent_pid):
+        print(f"{each.result:8}{each.subject}: {each.text}", flush=True)
+        results.add(each.result)
+    if FAILED in results:
+        print("This agent is not ready for replicated volumes. Correct what has failed.")
+        return EXIT_FAILED
+    if WARNING in results:
+        print("Nothing has failed, but see the warnings.")
+        return EXIT_WARNING
+    print("This agent is ready for replicated volumes.")
+    return 0
+
+
+def _findings(folder: Path, agent_pid: int | None) -> Iterator[Finding]:
+    yield _driver(folder / "dvdcli")
+    yield from _machine()
+    classes = sorted(file.stem for file in keys_folder().glob("*.keyring"))
+    if not classes:
+        remedy = "Type `holdfast storage install NAME --conf FILE --keyring FILE`"
+        yield Finding(FAILED, "keys", f"{keys_folder()} has none. {remedy}")
+    for name in classes:
+        try:
+            yield from _storage(name)
+        except StorageError as error:
+            yield Finding(FAILED, f"storage {name}", error.text)
+    yield from agent_findings(agent_pid)
+
+
+def _driver(file: Path) -> Finding:
+    remedy = "Type `holdfast storage install`"
+    if not file.is_file() or not is_ours(file):
+        return Finding(FAILED, "driver", f"{file} is not Holdfast's. {remedy}")
+    if file.read_bytes() != own_file().read_bytes():
+        return Finding(WARNING, "driver", f"{file} is not that of Holdfast {__version__}. {remedy}")
+    return Finding(OK, "driver", f"{file} of Holdfast {__version__}")
+
+
+def _machine() -> Iterator[Finding]:
+    kind, why = client_kind()
+    tools = {**_TOOLS, **kernel_client.TOOLS, **(user_client.TOOLS if why else {})}
+    missing = {package for tool, package in tools.items() if not processes.find(tool)}
+    if why and not any(any(Path("/").glob(each)) for each in _QEMU_MODULES):
+        missing.add("qemu-block-extra")
+    if missing:
+        remedy = f"On Debian, type `apt-get install {' '.join(sorted(missing))}`"
+        yield Finding(FAILED, "packages", f"some are missing. {remedy}")
+    else:
+        yield Finding(OK, "packages", "all are installed")
+    devices = [each for each in ("/dev/fuse", "/dev/loop-control") if not os.path.exists(each)]
+    if not why:
+        yield Finding(OK, "block devices", "from the kernel's driver")
+    elif devices:
+        yield Finding(FAILED, "block devices", f"{why}, and {devices[0]} does not exist")
+    else:
+        yield Finding(OK, "block devices", f"from a {kind} client, which is slower: {why}")
+    if "xfs" not in Path("/proc/filesystems").read_text().split():
+        try:
+            processes.run("modprobe", "xfs")
+        except StorageError as error:
+            yield Finding(FAILED, "file system", f"the kernel has no XFS: {error.text}")
+
+
+def _storage(name: str) -> Iterator[Finding]:
+    from holdfast.storage.ceph.connection import Connection, explained
+    from holdfast.storage.ceph.images import ManagedCephPool
+
+    subject, files = f"storage {name}", f"{keys_folder()}/{name}"
+    try:
+        facts = json.loads(Path(f"{files}.json").read_text())
+        user, pool = facts["user"], facts["pool"]
+    except (OSError, ValueError, KeyError, TypeError):
+        remedy = f"Type `holdfast storage install {name} --conf FILE --keyring FILE`"
+        raise StorageError(Fault.AGENT, f"{files}.json cannot be read. {remedy}") from None
+    link = Connection(f"{files}.conf", user, pool, f"{files}.keyring")
+    state = ManagedCephPool(link).state()
+    if why := why_unfit(state):
+        raise StorageError(Fault.REFUSED, f"the pool {pool} is not safe: {why}")
+    if state.inactive:
+        text = f"{state.inactive} placement groups are inactive. See `ceph health detail`"
+        raise StorageError(Fault.UNREACHABLE, text)
+    with explained(f"write to the pool {pool}"):
+        link.objects.write_full(f"check.{host_name()}", b"check")
+        link.objects.remove_object(f"check.{host_name()}")
+    link.ask("osd blocklist", blocklistop="add", addr=NOBODY, expire=1.0)
+    yield Finding(
+        *(OK, subject),
+        f"client.{user} can write and fence. The pool {pool} keeps {state.copies} copies, each in"
+        f" another {state.failure_domain}",
+    )
+    answer = link.ask_manager("pg stat")
+    if isinstance(answer, StorageError) and answer.fault is Fault.REFUSED:
+        text = "the key lacks `mgr 'allow r'`, so a scheduler with it cannot tell stale copies"
+        yield Finding(WARNING, subject, text)

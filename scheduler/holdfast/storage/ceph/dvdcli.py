@@ -1,0 +1,123 @@
+"""Answers the calls of Mesos' isolator `docker/volume`, and passes on those for other drivers.
+
+dvdcli mount --volumedriver=DRIVER --volumename=NAME --volumeopts=KEY=VALUE ...
+dvdcli unmount --volumedriver=DRIVER --volumename=NAME
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+from typing import NoReturn, Sequence
+
+from holdfast.core.storage.attach import attach, leave_claim
+from holdfast.core.storage.attachment import Attachment
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph import mounts, options
+from holdfast.storage.ceph.host import AgentHost, Folder
+from holdfast.storage.ceph.limited import within
+from holdfast.storage.ceph.places import log, own_file
+from holdfast_executor.contract.replicated import DRIVER
+
+FORMER = "dvdcli.before-holdfast"
+"""The name under which `install` keeps another dvdcli of the same folder."""
+MARK = b"holdfast/storage/ceph/dvdcli.py"
+"""Every release of this program contains it."""
+
+MOUNT_SECONDS = 45.0
+"""An agent gives an executor a minute to register, and the scheduler is to learn the cause."""
+LEAVE_SECONDS = 10.0
+UNMOUNT_LOCK_SECONDS = 90.0
+
+
+def run(arguments: Sequence[str]) -> int:
+    def values(flag: str) -> list[str]:
+        return [each.partition("=")[2] for each in arguments if each.startswith(f"{flag}=")]
+
+    if values("--volumedriver") != [DRIVER]:
+        _pass_on(arguments)
+    name = options.checked_name("".join(values("--volumename")))
+    try:
+        if arguments[0] == "mount":
+            given = dict(each.partition("=")[::2] for each in values("--volumeopts"))
+            print(mount(options.checked(name, given)))
+        elif arguments[0] == "unmount":
+            unmount(name)
+        else:
+            raise StorageError(Fault.AGENT, f"expected mount or unmount, found {arguments[0]!r}")
+    except OSError as error:
+        raise StorageError(Fault.AGENT, f"cannot {arguments[0]} {name}: {error}") from error
+    return 0
+
+
+def mount(wanted: Attachment) -> Path:
+    """Return where the volume is mounted."""
+    folder, began = Folder(wanted.name), time.monotonic()
+
+    def steps() -> None:
+        pool = folder.connect()
+        for seconds in attach(wanted, pool, AgentHost(folder, pool)):
+            time.sleep(seconds)
+
+    with folder.locked(MOUNT_SECONDS):
+        is_new = not mounts.is_mounted(folder.mount_point)
+        if not is_new and folder.wanted().launch != wanted.launch:
+            raise StorageError(Fault.STALE, f"another launch has mounted {wanted.name} here")
+        try:
+            if is_new:
+                folder.note(wanted)
+            within(max(began + MOUNT_SECONDS - time.monotonic(), 1), "mount the volume", steps)
+        except StorageError as error:
+            log(f"{wanted.name}: not mounted: {error.fault.value}: {error.text}")
+            if is_new:
+                folder.release()
+                folder.remove()
+            raise
+        folder.start_watcher()
+    log(f"{wanted.name}: mounted {wanted.image} in {time.monotonic() - began:.2f} s")
+    return folder.mount_point
+
+
+def unmount(name: str) -> None:
+    """End the attachment, also without Ceph. A client that stays in the claim is blocked later."""
+    folder = Folder(name)
+    with folder.locked(UNMOUNT_LOCK_SECONDS):
+        if not folder.path.exists():
+            return
+        address = folder.release()
+        outcome = "the next launch blocks its client, which did not end cleanly"
+        if address is not None:
+            try:
+                within(
+                    *(LEAVE_SECONDS, "leave the claim"),
+                    lambda: leave_claim(folder.wanted().image, address, folder.connect()),
+                )
+                outcome = "its client has ended"
+            except StorageError as error:
+                outcome = f"the next launch blocks its client: {error.text}"
+        folder.remove()
+    log(f"{name}: unmounted; {outcome}")
+
+
+def is_ours(file: Path) -> bool:
+    with file.open("rb") as stream:
+        return MARK in stream.read(1 << 20)
+
+
+def other_dvdcli(folder: Path) -> Path | None:
+    """Return the dvdcli for other drivers: the one that was in `folder`, or one in the PATH."""
+    in_path = (Path(each, "dvdcli") for each in os.get_exec_path() if each)
+    found = (each for each in (folder / FORMER, *in_path) if each.is_file())
+    return next((each for each in found if os.access(each, os.X_OK) and not is_ours(each)), None)
+
+
+def _pass_on(arguments: Sequence[str]) -> NoReturn:
+    other = other_dvdcli(own_file().parent)
+    if other is None:
+        raise SystemExit(
+            f"This is Holdfast's dvdcli, for the driver {DRIVER}. It passes calls for other drivers"
+            " on to another dvdcli in the PATH, but there is none. Its own commands are `install`"
+            " and `check`."
+        )
+    os.execv(other, [str(other), *arguments])

@@ -1,0 +1,220 @@
+"""Devices and mounts on an agent: the port `Host`.
+
+An unmount gets only a name, so each attachment has a folder with all that was done for it.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import os
+import pwd
+import shutil
+import signal
+import tempfile
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Iterator
+
+from holdfast.core.storage.attachment import Attachment, attachment_of
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph import kernel_client, mounts, places
+from holdfast.storage.ceph.kernel_client import KernelClient
+from holdfast.storage.ceph.processes import Daemon, as_daemon, run, start, wait
+from holdfast.storage.ceph.settings import conf_text
+from holdfast.storage.ceph.user_client import UserClient
+
+if TYPE_CHECKING:
+    from holdfast.storage.ceph.pool import CephPool
+
+# `nouuid`: a clone has the id of its origin, and a fenced mount may still exist on this machine.
+MOUNT_OPTIONS = "nouuid,nosuid,nodev"
+WATCHER_SECONDS = 10.0
+
+
+def client_kind() -> tuple[str, str]:
+    """Return how this machine attaches images, and why not with the kernel's driver."""
+    if os.environ.get("HOLDFAST_STORAGE_CLIENT") == UserClient.KIND:
+        return UserClient.KIND, "HOLDFAST_STORAGE_CLIENT asks for it"
+    why = kernel_client.why_unusable()
+    return UserClient.KIND if why else KernelClient.KIND, why
+
+
+class Folder:
+    """The state of the attachment `name`."""
+
+    def __init__(self, name: str) -> None:
+        self.name, self.path = name, places.run_folder() / name
+        self.mount_point = self.path / "mount"
+        self.watcher = Daemon(self.path / "watcher.pid")
+
+    @contextmanager
+    def locked(self, seconds: float) -> Iterator[None]:
+        """Let one call at a time work on the attachment."""
+        self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        file = self.path.parent / f"{self.name}.lock"
+        held: list[int] = []
+
+        def take() -> bool:
+            handle = os.open(file, os.O_RDWR | os.O_CREAT, 0o600)
+            try:
+                fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                if os.path.samestat(os.fstat(handle), file.stat()):
+                    held.append(handle)
+                    return True
+            except (BlockingIOError, FileNotFoundError):
+                pass  # another call has the lock, or has just removed its file
+            os.close(handle)
+            return False
+
+        if not wait(take, seconds):
+            raise StorageError(Fault.UNREACHABLE, f"an earlier call still works on {self.name}")
+        try:
+            yield
+        finally:
+            file.unlink()
+            os.close(held[0])
+
+    def note(self, wanted: Attachment) -> None:
+        """Store what later calls need to reach the pool."""
+        conf = conf_text(wanted)
+        self.path.mkdir(mode=0o700, exist_ok=True)
+        self.write("ceph.conf", conf)
+        self.write("options.json", json.dumps(wanted.options()))
+
+    def wanted(self) -> Attachment:
+        return attachment_of(self.name, json.loads(self.read("options.json") or "{}"))
+
+    def read(self, name: str) -> str:
+        file = self.path / name
+        return file.read_text() if file.exists() else ""
+
+    def write(self, name: str, text: str) -> None:
+        fresh = self.path / f"{name}.new"
+        fresh.write_text(text)
+        fresh.replace(self.path / name)
+
+    def client(self) -> KernelClient | UserClient:
+        return (KernelClient if self.read("kind") == KernelClient.KIND else UserClient)(self.path)
+
+    def connect(self) -> CephPool:
+        """Return the pool, if its cluster is the one that the scheduler means."""
+        from holdfast.storage.ceph.connection import Connection
+        from holdfast.storage.ceph.pool import CephPool
+
+        wanted = self.wanted()
+        connection = Connection(str(self.path / "ceph.conf"), wanted.user, wanted.pool)
+        if (found := connection.cluster.get_fsid()) != wanted.cluster:
+            raise StorageError(
+                Fault.REFUSED,
+                f"the monitors of storage {wanted.storage} belong to the cluster {found}, and the"
+                f" volume is in {wanted.cluster}",
+            )
+        return CephPool(connection)
+
+    def release(self) -> str | None:
+        """End mount and client. Return the client's address if none of its writes is under way."""
+        self.watcher.end(signal.SIGKILL, 1.0)
+        client, address = self.client(), self.read("address")
+        is_idle = True
+        if mounts.is_mounted(self.mount_point):
+            is_idle = mounts.unmount(self.mount_point, client.device())
+        elif self.mount_point.exists():
+            self.mount_point.rmdir()
+        device = client.device()
+        has_ended = client.stop(is_idle and (device is None or mounts.becomes_free(device)))
+        mounts.detach(self.mount_point)
+        if self.mount_point.exists():
+            self.mount_point.rmdir()
+        for name in ("address", "filled", "client.log"):
+            (self.path / name).unlink(missing_ok=True)
+        return address if has_ended and address else None
+
+    def remove(self) -> None:
+        """Remove the folder after `release`."""
+        if self.mount_point.exists():  # what is below it is never deleted
+            self.mount_point.rmdir()
+        if self.path.exists():
+            shutil.rmtree(self.path)
+
+    def start_watcher(self) -> None:
+        """Start the process that lets the file system follow its image, unless it runs."""
+        if self.watcher.pid() is not None:
+            return
+        command = as_daemon(places.own_file(), "holdfast-watch", self.watcher.pid_file)
+        with tempfile.TemporaryFile() as output:
+            start(["setsid", "--fork", *command], output).wait(WATCHER_SECONDS)
+
+
+class AgentHost:
+    """Works on the one attachment that has `folder`."""
+
+    def __init__(self, folder: Folder, pool: CephPool) -> None:
+        self.name = places.host_name()
+        self._folder, self._pool = folder, pool
+
+    def is_mounted(self, attachment: Attachment) -> bool:
+        return mounts.is_mounted(self._folder.mount_point)
+
+    def map(self, attachment: Attachment) -> str:
+        self._folder.write("kind", client_kind()[0])
+        client = self._folder.client()
+        address = client.start(attachment, lambda: self._pool.watchers(attachment.image))
+        self._folder.write("address", address)
+        return address
+
+    def format(self, attachment: Attachment) -> None:
+        """The top folder gets its owner from mkfs, so that no crash can come between the two."""
+        try:
+            owner = pwd.getpwnam(attachment.owner or "root")
+        except KeyError:
+            text = f"the agent has no user {attachment.owner}, who is to own the volume"
+            raise StorageError(Fault.AGENT, text) from None
+        self._folder.write("top", f"/dev/null\n0 0\nd--755 {owner.pw_uid} {owner.pw_gid}\n$\n")
+        top = self._folder.path / "top"
+        run("mkfs.xfs", "-q", "-f", "-K", "-m", "reflink=1", "-p", top, self._device())
+
+    def mount(self, attachment: Attachment) -> None:
+        point, device = self._folder.mount_point, self._device()
+        point.mkdir(exist_ok=True)
+        try:
+            run("mount", "-t", "xfs", "-o", MOUNT_OPTIONS, device, point, fault=Fault.DAMAGED)
+        except StorageError as error:
+            raise self._why_not_mounted(attachment, error) from error
+        self._folder.client().mounted()
+        try:
+            grow(self._folder)
+        except StorageError as error:  # the watcher tries again, and the data is usable meanwhile
+            places.log(f"{self._folder.name}: {error.text}")
+
+    def release(self, attachment: Attachment) -> str | None:
+        return self._folder.release()
+
+    def _device(self) -> str:
+        device = self._folder.client().device()
+        if device is None:
+            raise StorageError(Fault.AGENT, f"the device of {self._folder.name} has disappeared")
+        return device
+
+    def _why_not_mounted(self, attachment: Attachment, error: StorageError) -> StorageError:
+        """Only a mount that could have worked says something about the volume."""
+        if error.fault is not Fault.DAMAGED:
+            return error
+        if "xfs" not in Path("/proc/filesystems").read_text().split():
+            return StorageError(Fault.AGENT, "the agent's kernel has no XFS")
+        if self._pool.blocked_for(self._folder.read("address")):
+            return StorageError(Fault.STALE, "a later launch took the volume during the mount")
+        return StorageError(
+            Fault.DAMAGED,
+            f"the file system of {attachment.volume_id} cannot be mounted, and is left as it is."
+            f" `dmesg` on {self.name} tells why. {error.text}",
+        )
+
+
+def grow(folder: Folder) -> None:
+    """Let the file system fill its device."""
+    size = mounts.device_size(folder.client().device() or "none")
+    if size > int(folder.read("filled") or 0):
+        run("xfs_growfs", "-d", folder.mount_point)
+        folder.write("filled", str(size))
+        places.log(f"{folder.name}: the file system fills {size >> 20} MB")

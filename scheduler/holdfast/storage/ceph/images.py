@@ -1,0 +1,136 @@
+"""Images and snapshots on Ceph: the port `ManagedPool`."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager, suppress
+from datetime import timezone
+from typing import Any, Iterator
+
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.state import ImageState, PoolState, Snapshot
+from holdfast.storage.ceph.connection import explained
+from holdfast.storage.ceph.pool import CephPool
+from holdfast.storage.ceph.pool_state import pool_state
+
+import rbd  # isort: skip  # `connection` tells what to do if it is missing
+
+FEATURES = rbd.RBD_FEATURE_LAYERING | rbd.RBD_FEATURE_DEEP_FLATTEN
+"""With `exclusive-lock` the next client would break a dead one's lock, and block it for an hour."""
+
+
+class ManagedCephPool(CephPool):
+    def state(self) -> PoolState:
+        link = self.connection
+        answer = link.ask_manager("pg ls-by-pool", poolstr=link.pool)
+        reports = answer.get("pg_stats", ()) if isinstance(answer, dict) else ()
+        return pool_state(link.ask, reports, link.pool, link.user)
+
+    def names(self, prefix: str) -> list[str]:
+        with explained("list the images"):
+            return sorted(name for name in rbd.RBD().list(self.objects) if name.startswith(prefix))
+
+    def image(self, image: str) -> ImageState:
+        """The claim is read first: the image of a complete claim existed before it."""
+        claim, unreadable = None, ""
+        try:
+            claim, _ = self.read_claim(image)
+        except StorageError as error:
+            if error.fault is not Fault.DAMAGED:
+                raise
+            unreadable = error.text
+        with explained(f"open the image {image}"):
+            try:
+                opened = rbd.Image(self.objects, image, read_only=True)
+            except rbd.ImageNotFound:
+                return ImageState(claim, None, unreadable=unreadable)
+            with opened:
+                snapshots = tuple(
+                    Snapshot(each["name"], _taken_at(opened, each["id"]), each["size"] >> 20)
+                    for each in _snapshots(opened)
+                )
+                size = opened.size() >> 20
+                return ImageState(claim, size, snapshots, _has_parent(opened), unreadable)
+
+    def create(self, image: str, size_mb: int) -> None:
+        with explained(f"create the image {image}"), suppress(rbd.ImageExists):
+            rbd.RBD().create(self.objects, image, size_mb << 20, features=FEATURES)
+
+    def clone(self, image: str, parent: str, snapshot: str) -> None:
+        with explained(f"clone {parent}@{snapshot}"), suppress(rbd.ImageExists):
+            rbd.RBD().clone(self.objects, parent, snapshot, self.objects, image, features=FEATURES)
+
+    def flatten(self, image: str) -> None:
+        with self._opened(image, f"copy the data into the clone {image}") as opened:
+            if _has_parent(opened):
+                opened.flatten()
+
+    def grow(self, image: str, size_mb: int) -> None:
+        with self._opened(image, f"grow the image {image}") as opened:
+            if opened.size() < size_mb << 20:
+                opened.resize(size_mb << 20, allow_shrink=False)
+
+    def take_snapshot(self, image: str, name: str) -> None:
+        """Ceph has each client pause its writes meanwhile, and fails if one does not answer."""
+        with self._opened(image, f"take a snapshot of {image}") as opened:
+            try:
+                if all(each["name"] != name for each in _snapshots(opened)):
+                    opened.create_snap(name)
+            except rbd.Timeout:
+                raise StorageError(
+                    Fault.UNREACHABLE,
+                    f"cannot take a snapshot of {image}: Ceph, or the agent that has it mounted,"
+                    " does not answer. Ceph waits for an agent for 30 s",
+                ) from None
+
+    def remove_snapshot(self, image: str, name: str) -> None:
+        if self.has_image(image):
+            with self._opened(image, f"remove {image}@{name}") as opened:
+                if any(each["name"] == name for each in _snapshots(opened)):
+                    opened.remove_snap(name)
+
+    def remove(self, image: str) -> None:
+        if self.has_image(image):
+            with self._opened(image, f"remove the snapshots of {image}") as opened:
+                if clones := _clones(opened):
+                    raise StorageError(
+                        Fault.REFUSED,
+                        f"the clone {clones[0]} still needs the data of {image}. It is removed when"
+                        " the clone has its own copy",
+                    )
+                for each in _snapshots(opened):
+                    opened.remove_snap(each["name"])
+        # Also without a header: an interrupted removal leaves the name behind.
+        with explained(f"remove the image {image}"), suppress(rbd.ImageNotFound):
+            try:
+                rbd.RBD().remove(self.objects, image)
+            except rbd.ImageBusy:
+                clients = ", ".join(self.watchers(image).values()) or "a client"
+                text = f"cannot remove the image {image}: {clients} has it open"
+                raise StorageError(Fault.REFUSED, text) from None
+
+    @contextmanager
+    def _opened(self, image: str, doing: str) -> Iterator[Any]:
+        with explained(doing), rbd.Image(self.objects, image) as opened:
+            yield opened
+
+
+def _snapshots(opened: Any) -> list[dict[str, Any]]:
+    """A removed snapshot stays in the trash of its image while a clone needs it."""
+    found = opened.list_snaps()
+    return [each for each in found if each["namespace"] == rbd.RBD_SNAP_NAMESPACE_TYPE_USER]
+
+
+def _taken_at(opened: Any, snapshot_id: int) -> float:
+    return float(opened.get_snap_timestamp(snapshot_id).replace(tzinfo=timezone.utc).timestamp())
+
+
+def _clones(opened: Any) -> list[str]:
+    return sorted(each["image"] for each in opened.list_descendants())
+
+
+def _has_parent(opened: Any) -> bool:
+    try:
+        opened.parent_id()
+    except rbd.ImageNotFound:
+        return False
+    return True

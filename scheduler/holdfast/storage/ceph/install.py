@@ -1,0 +1,87 @@
+"""Installs this program as the `dvdcli` of an agent, with the key of a class."""
+
+from __future__ import annotations
+
+import argparse
+import codecs
+import json
+import os
+from pathlib import Path
+from typing import Sequence
+
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph import check, names
+from holdfast.storage.ceph.dvdcli import FORMER, is_ours
+from holdfast.storage.ceph.files import only_key_of, replace_file
+from holdfast.storage.ceph.places import keys_folder, own_file
+
+MOST_BYTES = 1 << 20
+
+
+def run(arguments: Sequence[str]) -> int:
+    parser = check.parser("install", "Install the driver, and the key of the storage class NAME.")
+    parser.add_argument("name", metavar="NAME", nargs="?")
+    parser.add_argument("--conf", type=Path, help="the ceph.conf of the cluster")
+    parser.add_argument("--keyring", type=Path, help="a keyring with the key of the user")
+    parser.add_argument("--user", default=names.DEFAULT)
+    parser.add_argument("--pool", default=names.DEFAULT)
+    given = parser.parse_args(arguments)
+    if len({each is None for each in (given.name, given.conf, given.keyring)}) > 1:
+        parser.error("NAME, --conf and --keyring must be given together")
+    check.require_root()
+    files = _files_of_class(given) if given.name is not None else {}
+    try:
+        _install_driver(given.folder)
+        keys_folder().mkdir(mode=0o700, parents=True, exist_ok=True)
+        for name, text in files.items():
+            replace_file(keys_folder() / name, text.encode(), 0o600)
+    except OSError as error:
+        raise StorageError(Fault.AGENT, f"cannot install: {error}") from error
+    if files:
+        print(f"Installed the key of storage {given.name} in {keys_folder()}.")
+    return check.report(given.folder, given.agent_pid)
+
+
+def _files_of_class(given: argparse.Namespace) -> dict[str, str]:
+    user = given.user[len("client.") :] if given.user.startswith("client.") else given.user
+    forms = ((given.name, names.CLASS_NAME), (user, names.CEPH_NAME), (given.pool, names.CEPH_NAME))
+    for name in (name for name, form in forms if not form.fullmatch(name)):
+        raise StorageError(Fault.REFUSED, f"{name!r} is no name: expected {names.ALLOWED}")
+    try:
+        keyring = only_key_of(user, _text(given.keyring))
+    except ValueError as error:
+        raise StorageError(Fault.REFUSED, f"{given.keyring} {error}") from None
+    return {
+        f"{given.name}.conf": _text(given.conf),
+        f"{given.name}.json": json.dumps({"user": user, "pool": given.pool}),
+        f"{given.name}.keyring": keyring,
+    }
+
+
+def _text(file: Path) -> str:
+    try:
+        with file.open("rb") as stream:
+            content = stream.read(MOST_BYTES + 1)
+        is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+        if len(content) <= MOST_BYTES:
+            return "\n".join(
+                [*content.decode("utf-16" if is_wide else "utf-8-sig").splitlines(), ""]
+            )
+        why = "it is too large. Check that it is the right file"
+    except OSError as error:
+        why = str(error.strerror)
+    except UnicodeDecodeError:
+        why = "it is not UTF-8 text"
+    raise StorageError(Fault.REFUSED, f"{file} cannot be read: {why}")
+
+
+def _install_driver(folder: Path) -> None:
+    """There is a dvdcli at every moment, because the agent may call it."""
+    target, former = folder / "dvdcli", folder / FORMER
+    folder.mkdir(parents=True, exist_ok=True)
+    if target.exists() and not is_ours(target):
+        former.unlink(missing_ok=True)
+        os.link(target, former, follow_symlinks=False)
+        print(f"Kept the former dvdcli as {former}. It still serves the other drivers.")
+    replace_file(target, own_file().read_bytes(), 0o755)
+    print(f"Installed the driver as {target}.")

@@ -1,0 +1,108 @@
+"""Makes an image a block device with the kernel's driver."""
+
+from __future__ import annotations
+
+import os
+import re
+from pathlib import Path
+from typing import Callable, Mapping
+
+from holdfast.core.storage.attachment import Attachment
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph.places import log
+from holdfast.storage.ceph.processes import run
+from holdfast.storage.ceph.settings import location
+
+TOOLS = {"rbd": "ceph-common"}
+"""With their Debian packages."""
+BUS = Path("/sys/bus/rbd")
+LEAST_KERNEL = (5, 1)
+"""It brought `deep-flatten`."""
+NEAR_READS_SINCE = (5, 8)
+END_SECONDS = 10.0
+
+
+def kernel() -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
+
+
+def why_unusable() -> str:
+    """Return why this machine cannot use the kernel's driver; "" if it can."""
+    if kernel() < LEAST_KERNEL:
+        return f"the kernel is older than {'.'.join(map(str, LEAST_KERNEL))}"
+    try:
+        if not BUS.exists():
+            run("modprobe", "rbd", "single_major=Y", seconds=END_SECONDS)
+    except StorageError:
+        return "the kernel has no module rbd"
+    return ""
+
+
+def map_options(wanted: Attachment, release: tuple[int, ...]) -> str:
+    """With `noshare` the image has a client of its own, so a fence hits no other volume."""
+    options = ["noshare"]
+    if "v1:" not in wanted.monitors and "v2:" in wanted.monitors:
+        options.append("ms_mode=prefer-crc")
+    if (places := location(wanted)) and release >= NEAR_READS_SINCE:
+        where = "|".join(f"{kind}:{name}" for kind, name in places)
+        options += ["read_from_replica=localize", f"crush_location={where}"]
+    if not Path("/run/udev/control").exists():
+        options.append("noudev")
+    return ",".join(options)
+
+
+class KernelClient:
+    KIND = "kernel"
+
+    def __init__(self, folder: Path) -> None:
+        self._folder, self._record = folder, folder / "device"
+
+    def start(self, wanted: Attachment, watchers: Callable[[], Mapping[int, str]]) -> str:
+        """Return the client's address, which must be one of the image's `watchers`."""
+        output = run(
+            *("rbd", "device", "map", "--conf", self._folder / "ceph.conf", "--id", wanted.user),
+            *("--options", map_options(wanted, kernel()), f"{wanted.pool}/{wanted.image}"),
+        )
+        found = re.search(r"^/dev/rbd\d+$", output, re.MULTILINE)
+        if found is None:
+            raise StorageError(Fault.AGENT, f"`rbd device map` named no device: {output[-200:]}")
+        address = _address(found[0])
+        self._record.write_text(f"{found[0]} {address}")
+        if address is None or address not in watchers().values():
+            raise StorageError(Fault.AGENT, f"Ceph does not list the new client of {wanted.image}")
+        return address
+
+    def device(self) -> str | None:
+        """The number of a device is used again, and its client's address is not."""
+        if not self._record.exists():
+            return None
+        device, _, address = self._record.read_text().partition(" ")
+        return device if _address(device) == address else None
+
+    def mounted(self) -> None:
+        """The device stays until `stop`."""
+
+    def follow(self, image_size: Callable[[], int | None]) -> None:
+        """The kernel watches the image itself."""
+
+    def stop(self, is_idle: bool) -> bool:
+        """End the client. Return whether it has completed all its writes, and said so."""
+        device = self.device()
+        if device is None:
+            return False
+        udev = [] if Path("/run/udev/control").exists() else ["noudev"]
+        for options in [udev, [*udev, "force"]] if is_idle else [[*udev, "force"]]:
+            given = ("--options", ",".join(options)) if options else ()
+            try:
+                run("rbd", "device", "unmap", *given, device, seconds=END_SECONDS)
+                return "force" not in options
+            except StorageError as error:
+                log(f"{self._folder.name}: {error.text}")
+        return False
+
+
+def _address(device: str) -> str | None:
+    try:
+        return (BUS / "devices" / device[len("/dev/rbd") :] / "client_addr").read_text().strip()
+    except OSError:  # no such device
+        return None

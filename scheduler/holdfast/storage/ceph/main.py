@@ -1,0 +1,33 @@
+"""Chooses the job of the program by its first argument."""
+
+from __future__ import annotations
+
+import os
+import sys
+from importlib import import_module
+from typing import NoReturn
+
+from holdfast.core.storage.faults import StorageError
+
+_JOBS = {
+    "holdfast-request": "serve",
+    "holdfast-watch": "watcher",
+    "install": "install",
+    "check": "check",
+}
+"""The modules by argument. All else is a call of Mesos to `dvdcli`."""
+
+
+def main() -> NoReturn:
+    """Exit without waiting for Ceph's threads, which may wait for a cluster that is away."""
+    arguments = sys.argv[1:]
+    job = _JOBS.get(arguments[0]) if arguments else None
+    module = import_module(f"holdfast.storage.ceph.{job or 'dvdcli'}")
+    try:
+        code = module.run(arguments[1:] if job else arguments)
+    except StorageError as error:
+        print(f"Error: {error.text}." if job else error.line(), file=sys.stderr)
+        code = 1
+    sys.stdout.flush()
+    sys.stderr.flush()
+    os._exit(code)

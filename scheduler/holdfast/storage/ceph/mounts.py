@@ -1,0 +1,79 @@
+"""Looks at mounts and block devices without touching them, and ends a mount."""
+
+from __future__ import annotations
+
+import errno
+import os
+import re
+import tempfile
+import time
+from pathlib import Path
+
+from holdfast.storage.ceph.processes import POLL_SECONDS, run, start, wait
+
+STALLED_SECONDS = 30.0
+"""An unmount is given up when its device has completed no request for so long."""
+MOST_SECONDS = 480.0
+"""Mesos gives an unmount 10 minutes."""
+FREE_SECONDS = 2.0
+
+# Each container that began meanwhile has a copy of the mount. Removing the folder ends the copies.
+_UNMOUNT = 'sync -f "$1"; umount --lazy --no-canonicalize "$1"; rmdir "$1"'
+
+
+def is_mounted(path: Path) -> bool:
+    lines = Path("/proc/self/mountinfo").read_bytes().splitlines()
+    escaped = re.sub(rb"[ \t\n\\]", lambda found: b"\\%03o" % found[0][0], os.fsencode(path))
+    return any(line.split(b" ")[4] == escaped for line in lines)
+
+
+def detach(path: Path) -> None:
+    """Take a mount out of this namespace at once."""
+    if is_mounted(path):
+        run("umount", "--lazy", "--no-canonicalize", path, seconds=STALLED_SECONDS)
+
+
+def device_size(device: str) -> int:
+    return int(_facts(device, "size") or 0) * 512
+
+
+def unmount(path: Path, device: str | None) -> bool:
+    """Write what the file system has cached, and end it. Return whether that was done in time."""
+    with tempfile.TemporaryFile() as output:
+        process = start(["sh", "-c", _UNMOUNT, "sh", path], output)
+    began = progress_at = time.monotonic()
+    done = _completed(device)
+    while process.poll() is None:
+        now = time.monotonic()
+        if (latest := _completed(device)) != done:
+            done, progress_at = latest, now
+        if now - progress_at > STALLED_SECONDS or now - began > MOST_SECONDS:
+            process.kill()
+            return False
+        time.sleep(POLL_SECONDS)
+    return True
+
+
+def becomes_free(device: str) -> bool:
+    """Return whether no file system is left on the device, in any mount namespace."""
+    return wait(lambda: _is_free(device), FREE_SECONDS)
+
+
+def _is_free(device: str) -> bool:
+    try:
+        os.close(os.open(device, os.O_RDONLY | os.O_EXCL))
+    except OSError as error:
+        return error.errno in (errno.ENXIO, errno.ENOENT)
+    return True
+
+
+def _completed(device: str | None) -> list[str]:
+    """Return the numbers of reads and writes so far (Linux: Documentation/block/stat.rst)."""
+    return _facts(device, "stat").split()[0:5:4] if device else []
+
+
+def _facts(device: str, name: str) -> str:
+    try:
+        return Path("/sys/block", Path(device).name, name).read_text()
+    except OSError:  # the device has ended
+        return ""

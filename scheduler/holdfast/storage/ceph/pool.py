@@ -1,0 +1,117 @@
+"""Claims and the blocklist on Ceph: the port `Pool`."""
+
+from __future__ import annotations
+
+import errno
+from datetime import datetime
+from typing import Sequence
+
+from holdfast.core.storage.claim import Claim, decode
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.fence import LEAST_BLOCK_SECONDS
+from holdfast.storage.ceph.connection import Connection, explained
+from holdfast.storage.ceph.processes import wait
+
+import rados  # isort: skip  # `connection` tells what to do if they are missing
+import rbd  # isort: skip
+
+MOST_CLAIM_BYTES = 1 << 16
+IN_FORCE_SECONDS = 10.0
+
+_OVERTAKEN = (errno.EEXIST, errno.ENOENT, errno.ERANGE, errno.EOVERFLOW)
+_FULL_FORCE = 128
+"""LIBRADOS_OPERATION_FULL_FORCE, which the bindings do not name: write also in a full pool."""
+
+
+def claim_object(image: str) -> str:
+    return f"claim.{image}"
+
+
+class CephPool:
+    """Images have no `exclusive-lock`. So Ceph blocks no client by itself, and there is no lock."""
+
+    def __init__(self, connection: Connection) -> None:
+        self.connection, self.objects = connection, connection.objects
+
+    def read_claim(self, image: str) -> tuple[Claim | None, int]:
+        with explained(f"read the claim of {image}"):
+            try:
+                content = self.objects.read(claim_object(image), MOST_CLAIM_BYTES)
+            except rados.ObjectNotFound:
+                return None, 0
+        try:
+            return decode(content), self.objects.get_last_version()
+        except (ValueError, RecursionError) as error:
+            text = f"the object {claim_object(image)} cannot be read: {error}"
+            raise StorageError(Fault.DAMAGED, text) from None
+
+    def write_claim(self, image: str, claim: Claim, version: int) -> bool:
+        with explained(f"write the claim of {image}"), rados.WriteOpCtx() as operation:
+            if version:
+                operation.assert_version(version)
+            else:
+                operation.new(rados.LIBRADOS_CREATE_EXCLUSIVE)
+            operation.write_full(claim.encode())
+            try:
+                self.objects.operate_write_op(operation, claim_object(image), flags=_FULL_FORCE)
+            except rados.Error as error:
+                if error.errno in _OVERTAKEN:
+                    return False
+                raise
+        return True
+
+    def has_image(self, image: str) -> bool:
+        return self.size_of(image) is not None
+
+    def size_of(self, image: str) -> int | None:
+        """Return the bytes of the image; None if it does not exist."""
+        with explained(f"open the image {image}"):
+            try:
+                with rbd.Image(self.objects, image, read_only=True) as opened:
+                    return int(opened.size())
+            except rbd.ImageNotFound:
+                return None
+
+    def watchers(self, image: str) -> dict[int, str]:
+        """Return the addresses of the clients that have the image open, by their ids."""
+        with explained(f"list the clients of {image}"):
+            try:
+                with rbd.Image(self.objects, image, read_only=True) as opened:
+                    return {each["id"]: each["addr"] for each in opened.watchers_list()}
+            except rbd.ImageNotFound:
+                return {}
+
+    def block(self, address: str, seconds: float) -> None:
+        """Ceph never prolongs an entry. Nor is a short one removed here: a launch that stalls
+        between removing and adding would free a client that a later launch takes for blocked."""
+        self.connection.ask("osd blocklist", blocklistop="add", addr=address, expire=float(seconds))
+        if 0 < (left := self.blocked_for(address)) < min(seconds / 2, LEAST_BLOCK_SECONDS):
+            raise StorageError(
+                Fault.NOT_FENCED,
+                f"the former client has a blocklist entry that ends in {left:.0f} s, and Ceph does"
+                f" not prolong it. Wait for its end, or type `ceph osd blocklist rm {address}`",
+            )
+
+    def blocked_for(self, address: str) -> float:
+        """The cluster's time is that of its latest map, and adding an entry makes a new one."""
+        osd_map = self.connection.ask("osd dump")
+        until = osd_map["blocklist"].get(address)
+        return max(_time(until) - _time(osd_map["modified"]), 0.0) if until else 0.0
+
+    def after_fence(self, image: str, addresses: Sequence[str]) -> None:
+        """An OSD serves a client only with a map as new as the client's, and gives it a newer one.
+
+        So the OSD with the image's header has the block once it has answered here. A new client
+        gets the block from it when it opens the image, and brings it to every OSD that it uses.
+        """
+        with explained("get the map with the blocklist"):
+            status = self.connection.cluster.wait_for_latest_osdmap()
+        if status or not wait(
+            lambda: set(addresses).isdisjoint(self.watchers(image).values()), IN_FORCE_SECONDS
+        ):
+            text = f"the OSDs do not confirm that they block the former client of {image}"
+            raise StorageError(Fault.NOT_FENCED, f"{text}. Look at `ceph status`")
+
+
+def _time(text: str) -> float:
+    return datetime.strptime(text, "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()

@@ -1,0 +1,101 @@
+"""Runs the tools and daemons of the driver, and never waits for one without a limit.
+
+A process that waits for a block device cannot be killed. It is left behind then, and ends when its
+device fails or answers.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import IO, Callable, Sequence
+
+from holdfast.core.storage.faults import Fault, StorageError
+
+SECONDS = 45.0
+POLL_SECONDS = 0.01
+_SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def find(tool: str) -> str | None:
+    return shutil.which(tool, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}".lstrip(":"))
+
+
+def start(command: Sequence[object], output: IO[bytes]) -> subprocess.Popen[bytes]:
+    """Start a tool. It gets none of Mesos' pipes, because Mesos reads those to their end."""
+    tool = find(str(command[0]))
+    if tool is None:
+        raise StorageError(
+            Fault.AGENT, f"the agent has no {command[0]}. Type `holdfast storage check` there"
+        )
+    environment = {k: v for k, v in os.environ.items() if not k.startswith("CEPH_")}
+    return subprocess.Popen(
+        [tool, *map(str, command[1:])],
+        stdin=subprocess.DEVNULL,
+        stdout=output,
+        stderr=output,
+        cwd="/",
+        env={**environment, "LC_ALL": "C"},
+    )
+
+
+def run(*command: object, fault: Fault = Fault.AGENT, seconds: float = SECONDS) -> str:
+    """Return the output of a tool. Raises StorageError, with `fault` if it fails."""
+    with tempfile.TemporaryFile() as output:
+        process = start(command, output)
+        if not wait(lambda: process.poll() is not None, seconds):
+            process.kill()
+            raise StorageError(Fault.UNREACHABLE, f"{command[0]} did not end in {seconds:g} s")
+        output.seek(0)
+        text = output.read().decode(errors="replace").strip()
+    if process.returncode:
+        raise StorageError(fault, f"{command[0]} failed: {text[-250:] or process.returncode}")
+    return text
+
+
+def wait(reached: Callable[[], object], seconds: float) -> bool:
+    """Return whether `reached` became true in time."""
+    deadline = time.monotonic() + seconds
+    while not reached():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(POLL_SECONDS)
+    return True
+
+
+def as_daemon(*command: object) -> list[object]:
+    """Return a command whose processes outlive the agent's. systemd ends all in a unit's cgroup."""
+    if Path("/run/systemd/system").is_dir() and find("systemd-run"):
+        return ["systemd-run", "--scope", "--quiet", "--collect", *command]
+    return list(command)
+
+
+class Daemon:
+    """A process of one attachment. It writes its id to `pid_file`, which its command line names."""
+
+    def __init__(self, pid_file: Path) -> None:
+        self.pid_file = pid_file
+
+    def pid(self) -> int | None:
+        """Return its id if it runs. Another process may have got that id since."""
+        try:
+            pid = int(self.pid_file.read_text())
+            words = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
+        except (FileNotFoundError, ProcessLookupError, ValueError):
+            return None
+        return pid if os.fsencode(self.pid_file) in words else None
+
+    def end(self, number: signal.Signals, seconds: float) -> bool:
+        """Return whether it ran, and has ended after the signal."""
+        pid = self.pid()
+        if pid is None:
+            return False
+        with suppress(ProcessLookupError):
+            os.kill(pid, number)
+        return wait(lambda: self.pid() is None, seconds)

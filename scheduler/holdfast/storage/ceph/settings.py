@@ -1,0 +1,46 @@
+"""Builds the settings with which the clients of an attachment reach Ceph."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from holdfast.core.storage.attachment import Attachment
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph.places import keys_folder
+from holdfast.storage.ceph.topology import ZONE_TYPES
+
+
+def keyring_of(storage: str) -> Path:
+    """Return the agent's key for that class. Raises StorageError without one."""
+    keyring = keys_folder() / f"{storage}.keyring"
+    if not keyring.is_file():
+        raise StorageError(
+            Fault.AGENT,
+            f"the agent has no key for storage {storage} in {keyring}. Type `holdfast storage"
+            " install` there",
+        )
+    return keyring
+
+
+def location(wanted: Attachment) -> list[tuple[str, str]]:
+    """Return where the agent is. Ceph ignores the types that its CRUSH map does not use."""
+    places = [("host", wanted.host), *((kind, wanted.zone) for kind in ZONE_TYPES)]
+    return [(kind, name) for kind, name in places if name]
+
+
+def conf_text(wanted: Attachment) -> str:
+    """Return a ceph.conf: the operator's settings, and then those that must hold."""
+    settings = {
+        "mon_host": wanted.monitors,
+        "keyring": keyring_of(wanted.storage),
+        "auth_client_required": "cephx",  # also proves that the cluster is the key's
+        "admin_socket": '""',
+        "rbd_cache": "false",
+        "rados_osd_op_timeout": 0,  # a write waits for the storage, and never fails by a clock
+    }
+    if places := location(wanted):
+        settings["crush_location"] = " ".join(f"{kind}={name}" for kind, name in places)
+        settings["rbd_read_from_replica_policy"] = "localize"
+    further = keys_folder() / f"{wanted.storage}.conf"
+    lines = [further.read_text() if further.exists() else "", f"[client.{wanted.user}]"]
+    return "\n".join([*lines, *(f"{key} = {value}" for key, value in settings.items()), ""])

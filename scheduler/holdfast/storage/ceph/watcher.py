@@ -1,0 +1,45 @@
+"""Lets a mounted file system follow the growth of its image. No data passes through it."""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Sequence
+
+from holdfast.core.storage.faults import StorageError
+from holdfast.storage.ceph import mounts
+from holdfast.storage.ceph.host import Folder, grow
+from holdfast.storage.ceph.places import log
+
+if TYPE_CHECKING:
+    from holdfast.storage.ceph.pool import CephPool
+
+LOOK_SECONDS = 2.0
+
+
+def run(arguments: Sequence[str]) -> int:
+    """The argument is the file for its process id. It ends with the mount."""
+    folder = Folder(Path(arguments[0]).parent.name)
+    folder.write(folder.watcher.pid_file.name, str(os.getpid()))
+    client, image = folder.client(), folder.wanted().image
+    pool: CephPool | None = None
+
+    def image_size() -> int | None:
+        nonlocal pool
+        pool = pool or folder.connect()
+        return pool.size_of(image)
+
+    trouble = ""
+    time.sleep(LOOK_SECONDS)  # the mount has just done the same
+    while mounts.is_mounted(folder.mount_point) and folder.watcher.pid() == os.getpid():
+        try:
+            client.follow(image_size)
+            grow(folder)
+            trouble = ""
+        except (StorageError, OSError) as error:
+            if str(error) != trouble:
+                log(f"{folder.name}: cannot follow the size of its image: {error}")
+            trouble = str(error)
+        time.sleep(LOOK_SECONDS)
+    return 0

@@ -1,0 +1,107 @@
+"""A service with a replicated volume on real Mesos and real Ceph."""
+
+import pytest
+
+from holdfast_playground import ceph as playground_ceph
+from holdfast_playground import faults, leftovers, network
+from holdfast_playground.ceph import Ceph
+from holdfast_playground.cluster import ClusterSpec, running
+from holdfast_playground.launchers import obstacle_to_linux
+from tests.cluster.running_service import Scheduler, holdfast, wait_until
+
+OBSTACLE = playground_ceph.obstacle() or obstacle_to_linux() or network.obstacle()
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(OBSTACLE is not None, reason=str(OBSTACLE))]
+
+SPEC = ClusterSpec(
+    agents=3, launcher="linux", network_namespaces=True, ping_timeout_seconds=2, max_ping_timeouts=3
+)
+SERVICE = """\
+name: single
+scheduler:
+  zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
+pods:
+  db:
+    count: 1
+    volume: {path: data, type: REPLICATED, size: 512, storage: ceph}
+    failover: {after-secs: 2}
+    tasks:
+      server:
+        goal: RUNNING
+        cpus: 0.1
+        memory: 64
+        cmd: |
+          cp data/log {{{OUT}}}/found-$MESOS_TASK_ID
+          n=0
+          while n=$((n + 1)); echo "$MESOS_TASK_ID $n" >> data/log && sync data/log; do
+            echo "$MESOS_TASK_ID $n" >> {{{OUT}}}/acknowledged
+            sleep 0.2
+          done
+"""
+
+
+@pytest.mark.timeout(600)
+def test_an_instance_outlives_its_agent_with_all_acknowledged_writes(tmp_path):
+    (tmp_path / "svc.yml").write_text(SERVICE)
+    (tmp_path / "acknowledged").touch()
+
+    def acknowledged():
+        return (tmp_path / "acknowledged").read_text().split("\n")[:-1]
+
+    def writers():
+        return list(dict.fromkeys(line.split()[0] for line in acknowledged()))
+
+    def its_agent():
+        (found,) = (a for a in cluster.agents if a.ip == scheduler.instances()["db-0"]["agent"])
+        return found
+
+    def continues(count):
+        wait_until(f"writer {count} writes", lambda: len(writers()) == count, 180)
+        scheduler.wait_well()
+        *_, last = writers()
+        before = [line for line in acknowledged() if not line.startswith(last)]
+        found = (tmp_path / f"found-{last}").read_text().splitlines()
+        assert set(before) <= set(found)
+
+    with running(tmp_path / "cluster", SPEC, keep_logs=True) as cluster:
+        ceph = Ceph.beside(cluster)
+        ceph.up()
+        scheduler = Scheduler(
+            *(cluster, tmp_path / "svc.yml", tmp_path),
+            options=[f"--storage={ceph.add_class(cluster)}"],
+            environment={"OUT": str(tmp_path), "FRAMEWORK_USER": "root"},
+        )
+        with scheduler.start():
+            scheduler.wait_well()
+            wait_until("it writes", acknowledged)
+
+            first = its_agent()
+            cluster.agent_crash(first.number)
+            cluster.agent_start(first.number)
+            cluster.wait_for_agents([first.number])
+            count = len(acknowledged())
+            wait_until("it writes on", lambda: len(acknowledged()) > count + 5)
+            assert len(writers()) == 1
+
+            cluster.agent_kill(first.number)
+            assert not list(leftovers.mounts_under(cluster.layout.agent(first.number)))
+            continues(2)
+            second = its_agent()
+            assert second.number != first.number
+
+            cluster.agent_start(first.number)
+            frozen = faults.machine_freeze(cluster, second.number)
+            try:
+                wait_until("a third one writes", lambda: len(writers()) == 3, 180)
+            finally:
+                faults.thaw(frozen)
+            attachments = cluster.layout.agent_attachments(second.number)
+            wait_until("it is unmounted", lambda: not list(leftovers.mounts_under(attachments)))
+            continues(3)
+
+            blocked = ceph.ceph("osd", "blocklist", "ls")
+            holdfast(scheduler.url, "pod", "restart", "db-0")
+            continues(4)
+            assert ceph.ceph("osd", "blocklist", "ls") == blocked
+    assert not leftovers.marked(leftovers.DRIVER_VARIABLE, tmp_path)
+    assert not leftovers.marked(leftovers.DAEMON_VARIABLE, tmp_path)
+    assert not list(leftovers.mounts_under(tmp_path))
