@@ -26,7 +26,7 @@ def encoded(secret: bytes) -> str:
 
 def key_of(name: str) -> str:
     """Return the key of ADMIN, CLIENT or MONITOR. Its secret can be any text."""
-    return encoded(hashlib.sha256(os.fsencode(os.environ[SECRETS[name]]).strip()).digest()[:16])
+    return encoded(hashlib.sha256(os.fsencode(os.environ[SECRETS[name]])).digest()[:16])
 
 
 def keyring(name: str, key: str, **rights: str) -> str:

@@ -12,7 +12,7 @@
 #   FEW_ZONES (true: the agents have fewer than three zones, or none)
 #   MON_PLACEMENT, OSD_PLACEMENT ([["hostname", "UNIQUE"], ["@zone", "GROUP_BY", "3"]])
 #
-# Secrets, of which the keys are made: <service>/monitor, <service>/admin, <service>/client-key.
+# Secrets, of which the keys are made: <service>/monitor, <service>/admin, <service>/client.
 name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}
 scheduler:
   user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
@@ -45,8 +45,8 @@ pods:
       monitor:
         secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/monitor
         env-key: MONITOR_SECRET
-      client-key:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/client-key
+      client:
+        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/client
         env-key: CLIENT_SECRET
     rlimits: &limits
       RLIMIT_NOFILE: {soft: 100000, hard: 100000}
