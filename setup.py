@@ -86,6 +86,7 @@ setup(
             "build",
             "cloudevents",
             "greenlet",  # suspends the steps of backups in the simulation
+            "grpcio",  # a CSI plugin
             "httpx",
             "hypothesis",
             "import-linter",

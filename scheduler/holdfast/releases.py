@@ -81,6 +81,20 @@ DECLARED: Mapping[str, Feature] = {
             "CloneSpec.snapshot",
         ),
     ),
+    "csi-volumes": Feature(
+        7,
+        (
+            "ExternalVolumeSpec.csi",
+            "CsiSpec.access",
+            "CsiSpec.fs_type",
+            "CsiSpec.mount_flags",
+            "CsiAccess.SINGLE_NODE_WRITER",
+            "CsiAccess.SINGLE_NODE_READER_ONLY",
+            "CsiAccess.MULTI_NODE_READER_ONLY",
+            "CsiAccess.MULTI_NODE_SINGLE_WRITER",
+            "CsiAccess.MULTI_NODE_MULTI_WRITER",
+        ),
+    ),
 }
 """Declare each new feature here."""
 

@@ -1,7 +1,6 @@
-"""Reads the container settings of a pod: networks, secrets, host and external volumes, limits."""
+"""Reads the container settings of a pod: networks, secrets, host volumes, limits."""
 
 import re
-from enum import StrEnum
 
 from holdfast.inputs.document import Scalar
 from holdfast.inputs.section import Section, open_section
@@ -9,7 +8,6 @@ from holdfast.inputs.units import BYTES, SECONDS
 from holdfast.service import vocabulary
 from holdfast.service.model import (
     AccessMode,
-    ExternalVolumeSpec,
     HostVolumeSpec,
     NetworkSpec,
     RLimitSpec,
@@ -17,7 +15,6 @@ from holdfast.service.model import (
     SecretSpec,
 )
 from holdfast.service.resource_section import HIGHEST_PORT, empty_as_mapping, env_key
-from holdfast_executor.contract.replicated import DRIVER
 
 _RLIMIT_UNITS = {"RLIMIT_CPU": SECONDS} | {
     f"RLIMIT_{name}": BYTES
@@ -28,10 +25,6 @@ _LARGEST = 2**63 - 1
 # The patterns of dcos-commons' DefaultSecretSpec and DefaultHostVolumeSpec, without slow parts.
 _RELATIVE_PATH = re.compile(r"[.a-zA-Z0-9][.a-zA-Z0-9_/\\-]*\Z")
 _ABSOLUTE_PATH = re.compile(r"/[.a-zA-Z0-9][.a-zA-Z0-9_/\\-]*\Z")
-
-
-class _ExternalType(StrEnum):
-    DOCKER = "DOCKER"
 
 
 def read_networks(section: Section) -> tuple[NetworkSpec, ...]:
@@ -119,41 +112,6 @@ def read_host_volumes(section: Section) -> tuple[HostVolumeSpec, ...]:
         _check_path(volume, "container-path", inside)
         mode = volume.member("mode", AccessMode) or AccessMode.RW
         volumes.append(HostVolumeSpec(entry.name, host, inside, mode))
-    return tuple(volumes)
-
-
-def read_external_volumes(section: Section) -> tuple[ExternalVolumeSpec, ...]:
-    """Return the volumes of Docker volume drivers that a pod uses."""
-    volumes = []
-    for entry in section.named("external-volumes", what="volume"):
-        volume = open_section(entry, vocabulary.EXTERNAL_VOLUME, section.report)
-        if volume is None:
-            continue
-        volume.member("type", _ExternalType, required=True)
-        options = volume.pairs("driver-options", ";", "=", strict=True)
-        if "name" in options:
-            volume.error("driver-options", "must not contain `name`; use `volume-name` instead")
-        driver = volume.words("driver-name")
-        if driver.strip() == DRIVER:
-            volume.error(
-                "driver-name",
-                f"{DRIVER} mounts only what the scheduler has created and fenced; use a `volume`"
-                " with `type: REPLICATED`",
-            )
-        inside = volume.words("container-path")
-        if ".." in re.split(r"[/\\]", inside):
-            volume.error("container-path", f"must not contain '..', found {inside!r}")
-        volumes.append(
-            ExternalVolumeSpec(
-                name=entry.name,
-                driver_name=driver,
-                container_path=inside,
-                volume_name=volume.words("volume-name") if volume.has("volume-name") else None,
-                mode=volume.member("volume-mode", AccessMode),
-                driver_options=options,
-                fenced=volume.boolean("fenced", False),
-            )
-        )
     return tuple(volumes)
 
 

@@ -7,6 +7,8 @@ from holdfast.service.model import AccessMode, ExternalVolumeSpec, PodSpec, Serv
 
 PORTWORX = "pxd"
 """The driver whose volumes are named with dashes, and asked for on the node itself."""
+INDEX = "{index}"
+"""Stands for the instance's index in the id and the context of a CSI volume."""
 
 
 def external_volume_name(
@@ -17,6 +19,8 @@ def external_volume_name(
 
     As dcos-commons forms it, so that a service that moves here finds its volumes.
     """
+    if volume.csi is not None:
+        return (volume.volume_name or "").replace(INDEX, str(index))
     dash = volume.driver_name == PORTWORX
     separator = "-" if dash else "_"
     name = volume.volume_name or f"{service}{separator}{pod_type}"
@@ -75,5 +79,5 @@ def shared_with_others(service: ServiceSpec, others: Iterable[ServiceSpec]) -> s
 
 SHARING_RISK = (
     "That destroys its data unless it is a file system for several hosts, such as NFS; otherwise"
-    " give each its own `volume-name`"
+    " give each its own `volume-name` or `volume-id`"
 )

@@ -8,7 +8,6 @@ from holdfast.inputs.section import Section, open_section
 from holdfast.inputs.units import SECONDS
 from holdfast.service import vocabulary
 from holdfast.service.container_section import (
-    read_external_volumes,
     read_host_volumes,
     read_networks,
     read_rlimits,
@@ -16,6 +15,7 @@ from holdfast.service.container_section import (
     read_secrets,
 )
 from holdfast.service.disruption_section import read_disruption_check
+from holdfast.service.external_section import read_external_volumes
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.failure_section import read_min_serving_copies, read_replacement
 from holdfast.service.missing_volume import warn_of_missing_volume
@@ -123,7 +123,7 @@ def read_pod(
         pre_reserved_role=_role(section),
         secrets=read_secrets(section),
         host_volumes=read_host_volumes(section),
-        external_volumes=read_external_volumes(section),
+        external_volumes=read_external_volumes(section, count),
         share_pid_namespace=section.boolean("share-pid-namespace", False),
         seccomp=read_seccomp(section),
         ipc_mode=_ipc_mode(section),
@@ -276,7 +276,13 @@ def _check_external_volumes(section: Section, pod: PodSpec) -> None:
     known: dict[tuple[str, str | None], str] = {}
     for volume in pod.external_volumes:
         first = known.setdefault((volume.driver_name, volume.volume_name), volume.name)
-        if first != volume.name:
+        if first != volume.name and volume.csi is not None:
+            section.report.error(
+                section.node.lines["external-volumes"],
+                section.at(f"external-volumes.{volume.name}.volume-id"),
+                f"is also the id of {first!r}, and Mesos mounts a volume only once; remove one",
+            )
+        elif first != volume.name:
             section.report.error(
                 section.node.lines["external-volumes"],
                 section.at(f"external-volumes.{volume.name}.volume-name"),

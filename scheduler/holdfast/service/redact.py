@@ -15,7 +15,10 @@ _AFTER_HOST = re.compile(r"://[^\s/?]*([/?]\S*)")
 _KEPT_BY_CLIENTS = "!#$%&'()*+,/:;=?@[]~"
 """The characters that HTTP clients do not encode in a URL."""
 _PAIRS = frozenset(
-    {"env", "driver_options", "environment", "driver-options", "labels", "task-labels"}
+    (
+        *("env", "environment", "labels", "task-labels"),
+        *("driver_options", "driver-options", "volume_context"),
+    )
 )
 """Parts of a configuration with names and values that the author of svc.yml chose."""
 

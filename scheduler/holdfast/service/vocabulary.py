@@ -4,7 +4,7 @@ The format is that of dcos-commons (its `Raw*Spec` classes), with `endpoints`, `
 `validation`, `hooks`, `after-replace`, `max-unavailable`, `min-ready-secs`, `min-serving-copies`,
 `shutdown-delay`, `disruption-check`, `replacement-failure-policy`, `disaster`, `backups`, `render`
 of configs, `kill-signal` of tasks, the `order` of phases, `parameters` of plans, `failover`, `grow`
-of volumes and their types PATH and REPLICATED added beside it.
+of volumes, their types PATH and REPLICATED, and external volumes of CSI added beside it.
 """
 
 from holdfast.inputs.keys import Keys
@@ -74,12 +74,11 @@ RLIMIT = Keys(("soft", "hard"))
 NETWORK = Keys(("host-ports", "container-ports", "labels"))
 SECRET = Keys(("secret", "env-key", "file"))
 HOST_VOLUME = Keys(("host-path", "container-path", "mode"))
+OF_DOCKER = ("driver-name", "volume-name", "driver-options")
+OF_CSI = ("plugin", "volume-id", "context", "access-mode", "fs-type", "mount-flags")
 EXTERNAL_VOLUME = Keys(
-    (
-        *("type", "volume-name", "volume-mode", "driver-name", "driver-options"),
-        "container-path",
-        "fenced",
-    )
+    ("type", "container-path", "volume-mode", "fenced", *OF_DOCKER, *OF_CSI),
+    synonyms={"volumehandle": "volume-id", "volumeattributes": "context"},
 )
 
 _RESOURCES = ("cpus", "gpus", "memory", "resource-limits", "ports", "volume", "volumes")

@@ -138,7 +138,9 @@ def _pod(pod: PodSpec) -> Yaml:
             }
             for network in pod.networks
         },
-        "volumes": _volumes(pod.shared_volumes),
+        "volumes": _volumes(pod.shared_volumes)
+        | {volume.path: _replicated(volume) for volume in pod.replicated_volumes},
+        "failover": pod.failover and {"after-secs": pod.failover.after},
         "resource-sets": {each.id: _resources(each) for each in pod.resource_sets},
         "pre-reserved-role": pod.pre_reserved_role,
         "secrets": {secret.name: _secret(secret) for secret in pod.secrets},
@@ -150,18 +152,7 @@ def _pod(pod: PodSpec) -> Yaml:
             }
             for v in pod.host_volumes
         },
-        "external-volumes": {
-            v.name: {
-                "type": "DOCKER",
-                "driver-name": v.driver_name,
-                "driver-options": _pairs(v.driver_options, "=", ";"),
-                "volume-name": v.volume_name,
-                "volume-mode": str(v.mode or ""),
-                "fenced": v.fenced,
-                "container-path": v.container_path,
-            }
-            for v in pod.external_volumes
-        },
+        "external-volumes": {v.name: _external(v) for v in pod.external_volumes},
         "share-pid-namespace": pod.share_pid_namespace,
         "seccomp-unconfined": pod.seccomp.unconfined,
         "seccomp-profile-name": pod.seccomp.profile,
@@ -180,6 +171,43 @@ def _pod(pod: PodSpec) -> Yaml:
         ],
         "replacement-failure-policy": _replacement(pod.replacement) or "none",
         "disruption-check": pod.disruption_check and _url_or_command(pod.disruption_check),
+    }
+
+
+def _replicated(volume):
+    rule, clone = volume.snapshots, volume.clone
+    (local,) = _volumes([VolumeSpec(volume.path, volume.size_mb, grow=volume.grow)]).values()
+    return local | {
+        "type": "REPLICATED",
+        "profiles": None,
+        "storage": volume.storage,
+        "near-replica": str(volume.near_replica),
+        "snapshots": rule and {"schedule": rule.schedule, "keep": rule.keep},
+        "clone": clone and {"service": clone.service, "snapshot": clone.snapshot or None},
+    }
+
+
+def _external(volume):
+    common = {
+        "volume-mode": str(volume.mode or ""),
+        "fenced": volume.fenced,
+        "container-path": volume.container_path,
+    }
+    if volume.csi is None:
+        return common | {
+            "type": "DOCKER",
+            "driver-name": volume.driver_name,
+            "driver-options": _pairs(volume.driver_options, "=", ";"),
+            "volume-name": volume.volume_name,
+        }
+    return common | {
+        "type": "CSI",
+        "plugin": volume.driver_name,
+        "volume-id": volume.volume_name,
+        "context": dict(volume.driver_options),
+        "access-mode": str(volume.csi.access),
+        "fs-type": volume.csi.fs_type or None,
+        "mount-flags": list(volume.csi.mount_flags),
     }
 
 

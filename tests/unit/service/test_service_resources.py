@@ -261,7 +261,11 @@ def test_limits() -> None:
             "'a' is given twice",
         ),
         (f"volume: {{path: a, type: MOUNT, size: 1, profiles: [{'a' * 129}]}}", None, "1 to 128"),
-        ("volume: {path: a, type: RAW, size: 1}", "volume.type", "expected ROOT, MOUNT or PATH"),
+        (
+            "volume: {path: a, type: RAW, size: 1}",
+            "volume.type",
+            "expected ROOT, MOUNT, PATH or REPLICATED",
+        ),
         ("volume: {path: a, type: '', size: 1}", "volume.type", "found ''"),
     ],
 )

@@ -16,11 +16,15 @@ from holdfast.service.model import (
     AccessMode,
     AfterReplaceSpec,
     BackupSpec,
+    CloneSpec,
     ConfigSpec,
     Constraint,
+    CsiAccess,
+    CsiSpec,
     DiscoverySpec,
     EncryptionType,
     ExternalVolumeSpec,
+    FailoverPolicy,
     Goal,
     GrowthRule,
     HealthCheckSpec,
@@ -31,6 +35,7 @@ from holdfast.service.model import (
     IpcMode,
     KillSignal,
     LimitsSpec,
+    NearReplica,
     NetworkSpec,
     Operator,
     PhaseSpec,
@@ -39,12 +44,14 @@ from holdfast.service.model import (
     PortRange,
     PortSpec,
     ReadinessCheckSpec,
+    ReplicatedVolumeSpec,
     ResourceSetSpec,
     RLimitSpec,
     SeccompSpec,
     SecretSpec,
     ServiceSpec,
     SnapshotMode,
+    SnapshotRule,
     Strategy,
     TaskSpec,
     TransportEncryptionSpec,
@@ -223,6 +230,33 @@ DISRUPTION_CHECK = st.sampled_from(
     ]
 )
 
+REPLICATED = st.builds(
+    ReplicatedVolumeSpec,
+    st.just("copied"),
+    st.integers(512, 9000),
+    st.sampled_from(["fast", "a.b"]),
+    st.sampled_from(NearReplica),
+    st.sampled_from([None, GrowthRule(10_000, approve=True)]),
+    st.sampled_from([None, SnapshotRule("5 * * * *", 3)]),
+    st.sampled_from([None, CloneSpec("/the/source"), CloneSpec("the-source", "monday")]),
+)
+
+OF_A_PLUGIN = st.lists(
+    st.builds(
+        ExternalVolumeSpec,
+        *map(st.just, ("csi", "nfs.csi.example", "/mnt/csi", "v-{index}")),
+        driver_options=st.dictionaries(st.sampled_from(["server", "share"]), VALUE),
+        fenced=st.booleans(),
+        csi=st.builds(
+            CsiSpec,
+            st.sampled_from([each for each in CsiAccess if each.endswith("WRITER")]),
+            st.sampled_from(["", "xfs"]),
+            st.sampled_from([(), ("noatime", "vers=4")]),
+        ),
+    ),
+    max_size=1,
+)
+
 
 @st.composite
 def pods(draw: st.DrawFn, type_: str, number: int) -> PodSpec:
@@ -240,7 +274,7 @@ def pods(draw: st.DrawFn, type_: str, number: int) -> PodSpec:
         made = [_discovered(task, prefix) for task in made]
     unconfined = draw(st.booleans())
     shared = draw(volumes([f"own-{i}" for i in range(draw(st.integers(0, 2)))]))
-    return PodSpec(
+    pod = PodSpec(
         type=type_,
         count=count,
         tasks=tuple(made),
@@ -285,6 +319,18 @@ def pods(draw: st.DrawFn, type_: str, number: int) -> PodSpec:
         ),
         replacement=draw(st.none() | REPLACEMENT),
         disruption_check=draw(st.none() | DISRUPTION_CHECK),
+    )
+    pod = replace(pod, external_volumes=(*pod.external_volumes, *draw(OF_A_PLUGIN)))
+    if draw(st.integers(0, 3)):
+        return pod
+    return replace(
+        pod,
+        shared_volumes=(),
+        tasks=tuple(replace(task, volumes=()) for task in pod.tasks),
+        resource_sets=tuple(replace(each, volumes=()) for each in pod.resource_sets),
+        replacement=None,
+        replicated_volumes=(draw(REPLICATED),),
+        failover=draw(st.none() | st.builds(FailoverPolicy, st.integers(1, 900))),
     )
 
 

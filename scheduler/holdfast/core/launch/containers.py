@@ -10,8 +10,9 @@ from typing import Any
 from holdfast.core.instances.limits import raised_limits
 from holdfast.core.records.pods import Port
 from holdfast.mesos.operations import as_labels
-from holdfast.service.external_volumes import PORTWORX, external_volume_name
+from holdfast.service.external_volumes import INDEX, PORTWORX, external_volume_name
 from holdfast.service.model import (
+    CsiSpec,
     ExternalVolumeSpec,
     HostVolumeSpec,
     IpcMode,
@@ -132,18 +133,39 @@ def _host_volume(volume: HostVolumeSpec) -> Json:
 
 
 def _external_volume(service: str, pod: PodSpec, index: int, volume: ExternalVolumeSpec) -> Json:
-    options = dict(volume.driver_options)
-    if volume.driver_name == PORTWORX:
-        options["nodes"] = "LocalNode"
-    docker: Json = {
-        "driver": volume.driver_name,
-        "name": external_volume_name(service, pod.type, index, volume),
-    }
-    if options:
-        pairs = [{"key": key, "value": value} for key, value in options.items()]
-        docker["driver_options"] = {"parameter": pairs}
+    name = external_volume_name(service, pod.type, index, volume)
     return {
         "container_path": volume.container_path,
         "mode": volume.mode.value if volume.mode else "RW",
-        "source": {"type": "DOCKER_VOLUME", "docker_volume": docker},
+        "source": _of_plugin(volume, volume.csi, name, index)
+        if volume.csi
+        else _of_driver(volume, name),
     }
+
+
+def _of_plugin(volume: ExternalVolumeSpec, csi: CsiSpec, id_: str, index: int) -> Json:
+    mount = {"fs_type": csi.fs_type, "mount_flags": list(csi.mount_flags)}
+    existing: Json = {
+        "volume_id": id_,
+        "volume_capability": {
+            "mount": {key: value for key, value in mount.items() if value},
+            "access_mode": {"mode": csi.access.value},
+        },
+    }
+    if volume.driver_options:
+        existing["volume_context"] = {
+            key: value.replace(INDEX, str(index)) for key, value in volume.driver_options.items()
+        }
+    plugin = {"plugin_name": volume.driver_name, "static_provisioning": existing}
+    return {"type": "CSI_VOLUME", "csi_volume": plugin}
+
+
+def _of_driver(volume: ExternalVolumeSpec, name: str) -> Json:
+    options = dict(volume.driver_options)
+    if volume.driver_name == PORTWORX:
+        options["nodes"] = "LocalNode"
+    docker: Json = {"driver": volume.driver_name, "name": name}
+    if options:
+        pairs = [{"key": key, "value": value} for key, value in options.items()]
+        docker["driver_options"] = {"parameter": pairs}
+    return {"type": "DOCKER_VOLUME", "docker_volume": docker}

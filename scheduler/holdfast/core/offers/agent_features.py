@@ -96,6 +96,11 @@ _EXTERNAL_VOLUMES = _isolators(
     *("filesystem/linux", "docker/volume"),
     further=" and dvdcli in its PATH",
 )
+_CSI_VOLUMES = _isolators(
+    "external-volumes of type CSI",
+    *("filesystem/linux", "volume/csi"),
+    further=" --csi_plugin_config_dir=..., which needs Mesos 1.11 or later",
+)
 _REPLICATED_VOLUMES = _isolators(
     "replicated volumes",
     *("filesystem/linux", "docker/volume"),
@@ -119,8 +124,10 @@ def _needs(pod: PodSpec) -> Iterator[Need]:
         yield _NETWORKS
     if pod.host_volumes:
         yield _HOST_VOLUMES
-    if pod.external_volumes:
+    if any(volume.csi is None for volume in pod.external_volumes):
         yield _EXTERNAL_VOLUMES
+    if any(volume.csi for volume in pod.external_volumes):
+        yield _CSI_VOLUMES
     if pod.replicated_volumes:
         yield _REPLICATED_VOLUMES
     if pod.seccomp != SeccompSpec():

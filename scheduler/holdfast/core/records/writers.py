@@ -68,6 +68,11 @@ def has_external_volumes(records: Records) -> bool:
     return any(pod.external_volumes for each in records.configs.values() for pod in each.pods)
 
 
+def _types_with_csi(records: Records) -> set[str]:
+    pods = (pod for each in records.configs.values() for pod in each.pods)
+    return {pod.type for pod in pods if any(volume.csi for volume in pod.external_volumes)}
+
+
 def possible_writers(
     records: Records, name: str, config_id: str | None = None, away: Container[str] = ()
 ) -> list[Writer]:
@@ -84,12 +89,20 @@ def possible_writers(
     definitions = [records.configs[config_id] if config_id else records.service]
     if config_id is None and own is not None and own.tasks:
         definitions.append(records.configs[own.launched_with])
-    # Only volumes that are declared as shared have the same name at another index.
+    # Of Docker volumes, only those that are declared as shared have one name at several indexes.
     types = sorted({pod.type for each in records.configs.values() for pod in each.pods})
     holders: list[tuple[Pod, Retired | None]] = [
         (pod, None) for type_ in types if (pod := records.pods.get(f"{type_}-{index}")) is not None
     ]
     holders += [(old.former, old) for old in records.retired.values() if old.former.index == index]
+    if of_plugins := _types_with_csi(records):  # an update can give an id to any other instance
+        everyone = [(pod, None) for pod in records.pods.values()]
+        former = [(old.former, old) for old in records.retired.values()]
+        holders += [
+            (pod, old)
+            for pod, old in (*everyone, *former)
+            if pod.index != index and pod.type in of_plugins
+        ]
     launches = [task for pod, _ in holders if pod.name == name for task in pod.tasks]
     found = []
     for pod, left in holders:
@@ -148,10 +161,12 @@ def unfenced_volumes(records: Records, pod: Pod, task: Task) -> set[str]:
     launched = _volumes(records.configs[task.config_id], pod.type, pod.index)
     if not launched:
         return set()
+    of_plugin = any(volume.csi and volume.fenced for volume in launched.values())
     denied = {
         name
         for spec in records.service.pods
-        for name, volume in writable_volumes(records.service.name, spec, pod.index).items()
+        for index in {pod.index, *range(spec.count if of_plugin else 0)}
+        for name, volume in writable_volumes(records.service.name, spec, index).items()
         if not volume.fenced
     }
     return {
@@ -222,6 +237,8 @@ def waiting_instances(records: Records) -> Iterator[tuple[str, list[Writer]]]:
         return
     holders = (*records.pods.values(), *(left.former for left in records.retired.values()))
     indexes = {pod.index for pod in holders if any(t.uncertain or t.mount for t in pod.tasks)}
+    if indexes and _types_with_csi(records):
+        indexes = set(range(max(spec.count for spec in records.service.pods)))
     for spec in records.service.pods:
         for name in (f"{spec.type}-{index}" for index in sorted(indexes) if index < spec.count):
             pod = records.pods.get(name)
@@ -257,8 +274,9 @@ def _taken_over(
     wanted = {volume for each in definitions for volume in _volumes(each, type_, index)}
     for each in (*definitions, records.configs[task.config_id]):
         counts = {pod.type: pod.count for pod in each.pods}
-        if index < min(counts.get(type_, 0), counts.get(other.type, 0)):
-            wanted -= _volumes(each, type_, index).keys() & _volumes(each, other.type, index).keys()
+        if index < counts.get(type_, 0) and other.index < counts.get(other.type, 0):
+            of_other = _volumes(each, other.type, other.index)
+            wanted -= _volumes(each, type_, index).keys() & of_other.keys()
     for launch in launches:
         if launch.launched > task.launched:
             wanted -= _volumes(records.configs[launch.config_id], type_, index).keys()

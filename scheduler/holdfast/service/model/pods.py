@@ -137,11 +137,31 @@ class HostVolumeSpec:
     mode: AccessMode = AccessMode.RW
 
 
+class CsiAccess(StrEnum):
+    """The access modes of CSI: how many hosts may mount a volume, and write to it."""
+
+    SINGLE_NODE_WRITER = "SINGLE_NODE_WRITER"
+    SINGLE_NODE_READER_ONLY = "SINGLE_NODE_READER_ONLY"
+    MULTI_NODE_READER_ONLY = "MULTI_NODE_READER_ONLY"
+    MULTI_NODE_SINGLE_WRITER = "MULTI_NODE_SINGLE_WRITER"
+    MULTI_NODE_MULTI_WRITER = "MULTI_NODE_MULTI_WRITER"
+
+
+@dataclass(frozen=True, slots=True)
+class CsiSpec:
+    """How a CSI plugin is asked to mount a volume."""
+
+    access: CsiAccess
+    fs_type: str = ""
+    mount_flags: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True, slots=True)
 class ExternalVolumeSpec:
-    """A volume of a Docker volume driver. It is kept if the agent is lost.
+    """A volume of a Docker volume driver or a CSI plugin. It is kept if the agent is lost.
 
     `fenced` if the driver cuts off the former host before it mounts the volume on another one.
+    With `csi` the driver is the plugin, `volume_name` its id, and `driver_options` its context.
     """
 
     name: str
@@ -151,6 +171,7 @@ class ExternalVolumeSpec:
     mode: AccessMode | None = None
     driver_options: Mapping[str, str] = field(default_factory=dict)
     fenced: bool = False
+    csi: CsiSpec | None = None
 
 
 @dataclass(frozen=True, slots=True)
