@@ -45,12 +45,21 @@ pods:
     seccomp-unconfined: true
     tasks:
       server: {goal: RUNNING, cmd: run, cpus: 1, memory: 32}
+  replicated:
+    count: 1
+    failover: {}
+    volume:
+      {path: data, type: REPLICATED, size: 1000, storage: any, snapshots: {schedule: "0 0 * * *", keep: 1}, clone: {service: other}}
+    external-volumes: {remote: {type: CSI, plugin: plugin, volume-id: remote, container-path: remote}}
+    tasks:
+      server: {goal: RUNNING, cmd: run, cpus: 1, memory: 32}
 plans:
   deploy:
     phases:
       plain: {pod: plain}
       sections: {pod: sections, steps: [default: [[server]]]}
       contained: {pod: contained}
+      replicated: {pod: replicated}
   custom:
     phases:
       tool: {pod: sections, steps: [0: [[tool]]]}
