@@ -96,7 +96,7 @@ def _introduce(api: Connection, followed: move_watch.Followed, seconds: float, s
         if now["expected_pause"] is not None or now["queued"] or now["blocked"] or has_waited:
             break
     last = followed.last
-    if says and last["phase"] in ("waiting", "copying", "stopped"):
+    if says and last["phase"] in ("waiting", "copying", "reserved", "stopped"):
         click.echo(move_words.amount(last))
         click.echo(f"Target: {last['target'] or last['to'] or 'not chosen yet'}")
         click.echo(move_words.pause(last))

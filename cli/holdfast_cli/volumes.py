@@ -347,9 +347,9 @@ def forget_volumes(api: Connection, name: str, yes: bool) -> Reply:
 _STAYS = "It stays in its storage and takes room there, also after an uninstall."
 _IF_FORGOTTEN = {
     "retired": _STAYS,
-    "to-be-destroyed": _STAYS,
+    "to-be-destroyed": "Its record is removed. Unless it is gone already, it stays in its storage.",
     "foreign": f"{_STAYS} An instance that waits because of it starts EMPTY.",
-    "missing": "Its record is removed. That is refused while an instance has it.",
+    "missing": "What is left of it is not destroyed. This is refused while an instance has it.",
 }
 """What it means for a replicated volume in each state."""
 

@@ -62,7 +62,14 @@ def test_an_example_is_understood(
     example: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)  # the files examples name
-    for file in ("svc.yml", "scheduler.env", "notify.yml", "options.json"):
+    for file in (
+        "svc.yml",
+        "scheduler.env",
+        "notify.yml",
+        "options.json",
+        "fast.conf",
+        "fast.keyring",
+    ):
         Path(file).touch()
     Path("frameworks/hdfs").mkdir(parents=True)
     command: click.Command = main

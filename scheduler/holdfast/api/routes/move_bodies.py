@@ -23,7 +23,8 @@ from holdfast.core.work.replicated import is_replicated
 
 
 class MoveBody(TypedDict):
-    """`phase` is `waiting`, `copying`, `stopped`, `switched`, `done`, `failed` or `cancelled`.
+    """`phase` is `waiting`, `copying`, `stopped`, `switched`, `done`, `failed` or `cancelled`;
+    with replicated volumes `reserved` takes the place of `copying`.
     `source` and `target` are hosts; `to` is the one that the order named. `limit` and `rate` are in
     bytes per second, and a `limit` of 0 is none. The `stage` of the copy (`copy`, `ready`,
     `last-pass` or `verify`) has `done` so many bytes of the `total`, which is `estimated` until the

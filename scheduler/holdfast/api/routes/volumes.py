@@ -506,6 +506,8 @@ def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState
     waits = f"it cannot {change}: {why}" if change and why else None
     if volume.destroy:
         return VolumeState.TO_BE_DESTROYED, waits or (left.reason.text if left else None)
+    if volume.foreign and left is None:
+        return VolumeState.FOREIGN, waits or f"{volume.pod} takes it over"
     if volume.foreign:
         return VolumeState.FOREIGN, "it was forgotten, and stays in its storage"
     if missing := why_missing(known, volume):

@@ -30,7 +30,7 @@ def of_replicated_volumes(view: View) -> Iterator[Condition]:
     """Yield the conditions that follow from the records and from what the storage has."""
     known = view.replicas
     for _, volume in sorted(known.volumes.items()):
-        if volume.foreign and not volume.destroy:
+        if work.is_ignored(volume):
             continue
         if why := why_missing(known, volume):
             yield _missing(view, volume, why)
@@ -82,8 +82,9 @@ def _without_record(view: View) -> Iterator[Condition]:
     seen = work.storages(view)
     if not seen or any(map(view.replicas.why_away, seen)):
         return
+    known = {*view.replicas.volumes, *view.replicas.foreign()}
     for name, pod in view.pods.items():
-        for id_ in (each for each in pod.replicated if each not in view.replicas.volumes):
+        for id_ in (each for each in pod.replicated if each not in known):
             text = f"volume {id_} of {name} has no record, and is not found in the storage"
             yield condition(
                 Code.VOLUME_MISSING, Subject(About.VOLUME, id_, name), view.begun, text, LIST
@@ -180,7 +181,8 @@ def _far(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
 
 
 def _held_back(view: View) -> Iterator[Condition]:
-    """Yield the instances that get no volume, because another installation has one for them."""
+    """Yield the instances that get no volume, because another installation has one for them, or
+    has taken theirs."""
     for id_, (storage, image) in sorted(view.replicas.foreign().items()):
         assert image.claim is not None
         name, path = image.claim.owner.pod, image.claim.owner.path
@@ -189,11 +191,16 @@ def _held_back(view: View) -> Iterator[Condition]:
             continue
         if any(each.path == path for each in work.replicated_of(view, view.pods.get(name))):
             continue
+        other = f"another installation with this name (framework {image.claim.owner.framework_id})"
         text = (
-            f"{name} does not start: storage {storage} has volume {id_} for it, from another"
-            f" installation with this name (framework {image.claim.owner.framework_id}). If that is"
-            f" gone for good, `holdfast volumes restore {id_}` continues with its data. `holdfast"
-            f" volumes forget {id_}` leaves it alone, and {name} starts EMPTY"
+            f"{name} does not start: storage {storage} has volume {id_} for it, from {other}. If"
+            f" that is gone for good, `holdfast volumes restore {id_}` continues with its data."
+            f" `holdfast volumes forget {id_}` leaves it alone, and {name} starts EMPTY"
         )
+        if name in view.pods and id_ in view.pods[name].replicated:
+            text = (
+                f"{other} has taken volume {id_} of {name} over. `holdfast volumes restore {id_}`"
+                " takes it back, and cuts that one off"
+            )
         subject = Subject(About.VOLUME, path, name)
         yield condition(Code.VOLUME_FOREIGN, subject, _answers_since(view, storage), text, LIST)

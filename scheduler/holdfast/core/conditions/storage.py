@@ -16,8 +16,8 @@ PASSING_SECONDS = 30.0
 
 UNCHECKED_SECONDS = 120.0
 
-FILLING, ALMOST_FULL = 0.8, 0.95
-"""Shares of the pool. Ceph needs the rest to make new copies after a loss."""
+ALMOST_FULL = 0.95
+"""From this share on, a pool that fills up is an error."""
 
 LIST = "holdfast volumes list"
 _ASK_CEPH = "`ceph health detail` tells why"
@@ -65,7 +65,7 @@ def _of_pool(
     view: View, subject: Subject, seen: StorageSeen, pool: PoolState
 ) -> Iterator[Condition]:
     def told(code: Code, state: str, text: str, severity: Severity | None = None) -> Condition:
-        since = seen.since or view.begun
+        since = seen.began.get(state, seen.at)
         return condition(code, subject, since, f"{subject} {text}", LIST, severity)
 
     if why := why_unfit(pool):
@@ -86,7 +86,7 @@ def _of_pool(
     room = "Add disks to the storage, or destroy retired volumes and snapshots"
     if is_full(pool):
         yield told(Code.STORAGE_FULL, "full", f"is full. {room}")
-    elif pool.used >= FILLING:
+    elif "filling" in seen.began:
         text = f"is {pool.used:.0%} full, and has {pool.free_mb} MB left. {room}"
         yield told(
             Code.STORAGE_FILLING, "filling", text, ERROR if pool.used >= ALMOST_FULL else None

@@ -62,9 +62,11 @@ def of_volumes(view: View) -> Iterator[Condition]:
     silent: list[Condition] = []
     for name, pod in view.pods.items():
         for replicated in replicated_of(view, pod) if pod.replicated else ():
+            if replicated.id not in pod.mounted:
+                continue
             yield from of_its_use(view, pod, replicated, (name, replicated.path) in proposed)
             known = view.evidence.volumes.get(replicated.id)
-            if replicated.id in pod.mounted and not (known and _is_fresh(known, view.at)):
+            if not (known and _is_fresh(known, view.at)):
                 silent += filter(None, [_unmeasured(view, pod, replicated, known)])
         for volume in pod.reservation.volumes if pod.reservation else ():
             known = view.evidence.volumes.get(volume.id)

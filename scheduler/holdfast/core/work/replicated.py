@@ -33,10 +33,15 @@ def volumes_of(view: View, pod: Pod) -> list[Volume | ReplicatedVolume]:
     return [*(pod.reservation.volumes if pod.reservation else ()), *replicated_of(view, pod)]
 
 
+def is_ignored(volume: ReplicatedVolume) -> bool:
+    """Return whether it was forgotten, and is neither being taken over nor destroyed."""
+    return volume.foreign and volume.left is not None and not volume.destroy
+
+
 def storages(view: View) -> dict[str, StorageSeen]:
     """Return by name the classes that svc.yml names, or that have volumes of the service."""
     names = {volume.storage for spec in view.service.pods for volume in spec.replicated_volumes}
-    names.update(each.storage for each in view.replicas.volumes.values() if not each.foreign)
+    names.update(each.storage for each in view.replicas.volumes.values() if not is_ignored(each))
     return {name: view.replicas.storages.get(name, StorageSeen()) for name in sorted(names)}
 
 
@@ -77,11 +82,13 @@ def pending_change(view: View, volume: ReplicatedVolume) -> str:
         return "be destroyed"
     if not volume.created:
         return "be created"
+    if volume.foreign:
+        return "be taken over" if volume.left is None else ""
     if size := growing_to(view, volume):
         return f"grow to {size} MB"
-    if volume.take:
-        return f"get the snapshot {volume.take[0]}"
-    return f"be rid of the snapshot {volume.drop[0]}" if volume.drop else ""
+    if volume.drop:
+        return f"have its snapshot {volume.drop[0]} removed"
+    return f"get the snapshot {volume.take[0]}" if volume.take else ""
 
 
 def claim_of(view: View, volume: ReplicatedVolume) -> Claim | None:
@@ -98,6 +105,9 @@ def mounted_epochs(pod: Pod) -> dict[str, int]:
 
 def is_fenced(view: View, pod: Pod) -> bool:
     """Return whether a later launch has taken a volume from the last executor of the instance."""
-    claims = [(each.id, claim_of(view, each)) for each in replicated_of(view, pod)]
-    epochs = mounted_epochs(pod) if claims else {}
-    return any(claim and id_ in epochs and claim.epoch > epochs[id_] for id_, claim in claims)
+    epochs = mounted_epochs(pod) if pod.replicated else {}
+    seen = (each.images for each in view.replicas.storages.values() if each.images is not None)
+    claims = (
+        (images[id_].claim, epochs[id_]) for images in seen for id_ in epochs if id_ in images
+    )
+    return any(claim is not None and claim.epoch > epoch for claim, epoch in claims)

@@ -1,0 +1,182 @@
+"""The edges of the conditions of replicated volumes, and what endpoints and alerts make of them."""
+
+from dataclasses import replace
+
+import pytest
+from immutables import Map
+
+from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code
+from holdfast.core.conditions.summary import conditions
+from holdfast.core.records.replicated import Replicas, Trouble
+from holdfast.core.recovery.decision import Choice
+from holdfast.core.storage.faults import Fault
+from holdfast.core.storage.state import ImageState
+from holdfast.discovery import instances as endpoints
+from holdfast.discovery.leader_watch import NO_LEADERS
+from holdfast.notify.alerts import by_subject, is_unknown
+from holdfast.service.model import NearReplica, SnapshotRule
+from tests.simulation.condition_judge import unsound
+from tests.unit.api import replicated_pictures as made
+from tests.unit.api.pictures import NOW, framework
+from tests.unit.api.replicated_pictures import AT, healthy
+
+WELL = healthy()
+HOURLY = healthy(snapshots=SnapshotRule("0 * * * *", 2))
+GROWN = made.with_volume(WELL, made.volume(0, size_mb=2000))
+UNASKED = replace(WELL, replicas=Replicas(WELL.replicas.volumes))
+
+
+def failing(view, seconds):
+    troubles = Map(vol0=Trouble(Fault.REFUSED, "no room", AT - seconds))
+    return replace(view, replicas=replace(view.replicas, troubles=troubles))
+
+
+def pending(seconds):
+    return made.with_volume(HOURLY, made.volume(0, take=("auto-1",), scheduled=AT - seconds))
+
+
+def only(view):
+    (found,) = conditions(view)
+    assert not unsound(found, view.at)
+    return found
+
+
+CASES = {
+    "new scheduler": (replace(UNASKED, begun=AT - 5), Code.STORAGE_UNCHECKED, INFO),
+    "never answered": (UNASKED, Code.STORAGE_UNCHECKED, WARNING),
+    "slow answer": (made.with_storage(WELL, at=AT - 70), Code.STORAGE_UNCHECKED, INFO),
+    "silent": (made.with_storage(WELL, at=AT - 130), Code.STORAGE_UNCHECKED, WARNING),
+    "a blip": (made.away(WELL, 5), Code.STORAGE_UNREACHABLE, INFO),
+    "away": (made.away(WELL), Code.STORAGE_UNREACHABLE, ERROR),
+    "away explains a change": (made.away(failing(WELL, 90)), Code.STORAGE_UNREACHABLE, ERROR),
+    "refusing": (made.away(WELL, 1, Fault.REFUSED), Code.STORAGE_REFUSES, CRITICAL),
+    "unfit": (made.with_pool(WELL, copies_for_writes=1), Code.STORAGE_UNSAFE, WARNING),
+    "a spare copy": (
+        made.with_pool(WELL, copies=4, degraded=3, fewest_copies=3), Code.STORAGE_DEGRADED, WARNING
+    ),
+    "no spare copy": (
+        made.with_pool(WELL, degraded=3, fewest_copies=2), Code.STORAGE_DEGRADED, ERROR
+    ),
+    "filling": (made.with_pool(WELL, "filling", used=0.78), Code.STORAGE_FILLING, WARNING),
+    "almost full": (made.with_pool(WELL, "filling", used=0.96), Code.STORAGE_FILLING, ERROR),
+    "a full disk": (made.with_pool(WELL, "filling", full=True), Code.STORAGE_FULL, CRITICAL),
+    "no image": (
+        made.with_image(WELL, "vol0", ImageState(None, None)), Code.VOLUME_MISSING, CRITICAL
+    ),
+    "no retired image": (
+        made.with_image(made.with_unused(WELL), "old", ImageState(None, None)),
+        Code.VOLUME_MISSING,
+        WARNING,
+    ),
+    "no claim": (
+        made.with_image(WELL, "vol0", ImageState(None, 1000)), Code.CLAIM_DAMAGED, CRITICAL
+    ),
+    "later claim": (
+        made.with_image(WELL, "vol0", made.image(0, epoch=3)), Code.CLAIM_MISMATCH, CRITICAL
+    ),
+    "earlier claim": (
+        made.with_image(WELL, "vol0", made.image(0, epoch=1)), Code.CLAIM_MISMATCH, CRITICAL
+    ),
+    "one failure": (failing(WELL, 5), Code.VOLUME_CHANGE_FAILS, INFO),
+    "failures": (failing(WELL, 90), Code.VOLUME_CHANGE_FAILS, WARNING),
+    "just grown": (replace(GROWN, begun=AT - 60), Code.VOLUME_NOT_GROWN, INFO),
+    "not followed": (GROWN, Code.VOLUME_NOT_GROWN, WARNING),
+    "late snapshot": (pending(600), Code.SNAPSHOT_LATE, WARNING),
+    "far": (healthy(near_replica=NearReplica.REQUIRE), Code.NEAR_COPY_MISSING, WARNING),
+    "nearly full": (made.measured(WELL, used=895.0), Code.VOLUME_FILLING, WARNING),
+    "full": (made.measured(WELL, used=936.0), Code.VOLUME_FULL, CRITICAL),
+    "few inodes": (made.measured(WELL, inodes_free=50), Code.INODES_LOW, WARNING),
+    "errors": (made.measured(WELL, fault="io-error"), Code.VOLUME_IO_ERROR, CRITICAL),
+    "unmounted": (made.measured(WELL, fault="vanished"), Code.VOLUME_IO_ERROR, CRITICAL),
+    "hanging": (made.measured(WELL, probed_ago=400.0), Code.VOLUME_UNMEASURED, ERROR),
+    "failover pending": (made.lost(WELL), Code.AGENT_UNREACHABLE, ERROR),
+    "no policy": (made.lost(WELL, Choice.WAIT), Code.AGENT_UNREACHABLE, CRITICAL),
+    "asked": (made.lost(WELL, Choice.ASK), Code.DECISION_NEEDED, CRITICAL),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_a_state_has_one_condition_which_never_gives_the_data_up(case):
+    view, code, severity = CASES[case]
+    found = only(view)
+    assert (found.code, found.severity) == (code, severity)
+    words = f"{found.text} {found.data} {found.command}"
+    assert "replace" not in words
+    assert "on that agent, out of reach" not in words
+
+
+@pytest.mark.parametrize(
+    "view",
+    [
+        WELL,
+        made.with_unused(WELL),
+        pending(30),
+        made.measured(GROWN, disk=1936.0),
+        made.with_pool(WELL, used=0.78),
+        # The answer may be from before the mount.
+        replace(
+            made.with_storage(made.with_image(WELL, "vol0", made.image(0, epoch=1)), at=NOW + 30),
+            at=NOW + 40,
+        ),
+    ],
+)
+def test_what_is_normal_has_no_condition(view):
+    assert conditions(view) == []
+
+
+@pytest.mark.parametrize("case", ["nearly full", "full", "few inodes"])
+def test_a_lack_of_room_proposes_a_growth_without_a_restart(case):
+    found = only(CASES[case][0])
+    assert found.command == "holdfast volumes grow etcd-0 1500"
+    assert found.text.endswith("It can grow without a restart")
+
+
+def test_a_pending_failover_says_when_it_happens_or_why_it_cannot():
+    found = only(made.lost(WELL))
+    assert found.text.endswith("Unless it is back, it fails over in 40 s, at 22:24:00 UTC")
+    assert found.command == "holdfast pod failover etcd-0"
+    held = next(e for e in conditions(made.away(made.lost(WELL))) if e.instance == "etcd-0")
+    assert held.text.endswith("Its failover has to wait: storage fast cannot be used: timed out")
+    assert "failover" not in held.command
+
+
+def test_a_lost_instance_whose_volume_is_missing_is_promised_no_data():
+    found = conditions(made.with_image(made.lost(WELL), "vol0", ImageState(None, None)))
+    lost = next(each for each in found if each.code is Code.AGENT_UNREACHABLE)
+    assert "out of reach or lost" in lost.data
+
+
+def test_a_volume_that_another_framework_has_taken_is_not_called_missing():
+    view = made.with_image(WELL, "vol0", made.image(0, framework="other", epoch=3))
+    view = replace(
+        view, replicas=replace(view.replicas, volumes=view.replicas.volumes.delete("vol0"))
+    )
+    assert "(framework other) has taken volume vol0 of etcd-0 over" in only(view).text
+    assert [e.instance for e in endpoints.serving(view, "client", NO_LEADERS)] == [
+        "etcd-1",
+        "etcd-2",
+    ]
+
+
+def test_endpoints_drop_a_fenced_task_also_if_no_other_is_left():
+    view = made.with_image(made.lost(WELL), "vol0", made.image(0, epoch=3))
+    for each in (view, made.with_image(WELL, "vol0", made.image(0, epoch=3))):
+        alone = replace(each, pods={"etcd-0": each.pods["etcd-0"]})
+        assert endpoints.serving(alone, "client", NO_LEADERS) == ()
+    unfenced = replace(made.lost(WELL), pods={"etcd-0": view.pods["etcd-0"]})
+    assert [e.instance for e in endpoints.serving(unfenced, "client", NO_LEADERS)] == ["etcd-0"]
+
+
+@pytest.mark.parametrize(
+    "cases", [("away", "refusing", "silent"), ("filling", "almost full", "a full disk")]
+)
+def test_states_that_turn_into_each_other_are_one_incident(cases):
+    assert len({subject for c in cases for subject in by_subject(framework(CASES[c][0]))}) == 1
+
+
+@pytest.mark.parametrize("case", ["no spare copy", "filling", "no image", "later claim"])
+def test_an_incident_does_not_end_because_the_storage_is_silent(case):
+    (subject,) = by_subject(framework(CASES[case][0]))
+    assert is_unknown(framework(made.away(WELL)), subject)
+    assert is_unknown(framework(UNASKED), subject)
+    assert not is_unknown(framework(WELL), subject)
