@@ -59,9 +59,8 @@ from holdfast.core.plans.explain import (
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Plan
+from holdfast.core.recovery.countdown import Countdown
 from holdfast.core.recovery.policy import RecoveryPolicy
-from holdfast.core.replicated.failover import FailedAttaches
-from holdfast.core.replicated.near_copy import NearCopies
 from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.failed_calls import FailedCalls
@@ -125,8 +124,6 @@ class Core:
         self._unreachable = UnreachableAgents(ledger, self._reconciler, self._out)
         self._unmounts = Unmounts(ledger)
         self._storage = StorageRunner(ledger, self._out, new_id)
-        near = NearCopies(ledger)
-        self._attaches = FailedAttaches(ledger, self._out, near, new_id, self._storage.inspect_now)
         self._coordinator = PlanCoordinator(
             ledger,
             self._headroom,
@@ -140,9 +137,10 @@ class Core:
         self._inverse_offers = InverseOffers(ledger, self._out, self._gate)
         self._quotas = Quotas(self._out)
         self._evaluator = OfferEvaluator(
-            ledger, settings, new_id, self._inspections, self._headroom, near
+            ledger, settings, new_id, self._inspections, self._headroom
         )
-        self._move_offers = MoveOffers(ledger, self._out, settings, new_id, self._inspections, near)
+        self._countdown = Countdown(ledger, self._recovery, self._inspections)
+        self._move_offers = MoveOffers(ledger, self._out, settings, new_id, self._inspections)
         self._moves = MoveRunner(
             ledger,
             self._out,
@@ -173,7 +171,6 @@ class Core:
             self._tasks.kill,
             self._demand.sweep,
             self._growth,
-            near,
             self._errors,
         )
         self._schedule = BackupSchedule(
@@ -424,6 +421,7 @@ class Core:
                     self._inspections.forget(agent_id)
                     concerned = self.ledger.unsettled_on
                 self._unmounts.executor_exited(event)
+                self._evaluator.unexpected.executor_exited(executor_id)
                 self._uninstall.agent_failed(agent_id)
                 self._tasks.ask(concerned(agent_id), now)
             case ev.CallFailed():
@@ -511,11 +509,13 @@ class Core:
 
     def _keep_up(self, now: float) -> None:
         self._decide(now)
-        if self.ledger.unrecorded.settled(now) or not self._coordinator.starts_instances:
+        soon = self._countdown.look(self._offers.values(), now)
+        may_start = self.ledger.unrecorded.settled(now) or not self._coordinator.starts_instances
+        if may_start and not self._countdown.keeps_offers:
             # Those of moves are read after the offers were used: a target may be new by then.
-            closing = chain(self._restores.agents(), self._move_offers.agents())
+            closing = chain(self._restores.agents(), self._move_offers.agents(), soon)
             self._match(self._coordinator.wanted.values(), closing, now)
-        self._follow_up((), now)
+        self._follow_up(self._countdown.needs, now)
 
     def _take_down(self, now: float) -> None:
         self._waits.nobody_waits()
@@ -533,7 +533,7 @@ class Core:
             self._renewal.step(now)
             self._growth.step(now)
         give_way_to_restores(self.ledger, now)
-        if self._attaches.step(now):
+        if self._storage.prepare(now):
             self._demand.sweep(now)
         self._moves.step(self._subscribed_at, now)
         self._out.send(*self._schedule.step(self._connected, now))

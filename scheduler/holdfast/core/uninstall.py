@@ -207,7 +207,7 @@ class Uninstall:
             found = tuple(
                 Left(q.id, q.kind, q.size, q.hostname, q.owner) for q in quarantined.values()
             )
-        record = replace(record, deregistering=True, left=found)
+        record = replace(record, deregistering=True, left=(*found, *replicated.left(self._ledger)))
         self._ledger.put_uninstalling(record)
         yield Log(_report(record))
 

@@ -10,4 +10,6 @@ option of the operator (`choices`) is refused, and then no record is made at all
 the resources of one, `present` decides which of them it uses, `restores` finds what is being
 restored, and `pod` and `configs` make its records. None of them does any input or output. Nothing
 is started, stopped or destroyed.
+
+Replicated volumes get their records later, from their claims: see `core/replicated/adoption.py`.
 """

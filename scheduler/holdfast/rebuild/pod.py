@@ -18,6 +18,7 @@ from holdfast.rebuild.holdings import Holding
 from holdfast.rebuild.instances import CONFIG, Instance
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import ANY_ROLE, PodSpec, PortSpec, ServiceSpec, TaskSpec
+from holdfast_executor.contract.replicated import replicated_ids
 
 FOUND = Cause(CauseCode.REBUILT, "it was there when the lost records were made again")
 
@@ -64,13 +65,15 @@ def pod_record(ledger: Ledger, instance: Instance, held: Holding, seen: Launches
             f"{instance.name} runs without the port {port_name} that this svc.yml gives"
             f" {task_name}. Give the svc.yml that it was launched with, and update afterwards"
         )
+    executor = _without_allocation(instance.executors[0].info) if instance.executors else None
     return Pod(
         type_,
         index,
         reservation=_reservation(ledger.service, held, ports),
         tasks=tasks,
-        executor=_without_allocation(instance.executors[0].info) if instance.executors else None,
+        executor=executor,
         spared=spared,
+        replicated=tuple(replicated_ids(executor or {}).values()),
     )
 
 

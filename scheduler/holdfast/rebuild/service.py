@@ -3,7 +3,7 @@
 All or nothing: a pod instance without a record would be started a second time, on empty volumes.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.core.instances.pod_plans import spared_tasks
@@ -16,6 +16,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor, Reservation, Retired
 from holdfast.core.records.step_status import planned_tasks
+from holdfast.core.replicated.supply import is_rebuilt
 from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.configs import Definition, add_configs, definition_of
@@ -27,7 +28,8 @@ from holdfast.rebuild.restores import being_restored, broke_off, last_restore, l
 from holdfast.service.encode import config_id
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.instance_names import type_and_index, type_of
-from holdfast.service.model import ServiceSpec
+from holdfast.service.model import PodSpec, ServiceSpec
+from holdfast_executor.contract.replicated import replicated_ids
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,10 +51,15 @@ class RebuiltService:
 
 
 def _instance_line(pod: Pod) -> str:
+    if is_rebuilt(pod) and pod.reservation is None:
+        return f"{pod.name} runs nowhere in reach, and starts with the data in its storage"
     if pod.reservation is None:
         return f"{pod.name} has left its data for a restore of all instances, and waits"
     running = ", ".join(task.name for task in pod.tasks if task.live) or "nothing"
-    line = f"{pod.name} on {pod.reservation.hostname}: {running} runs; {_volumes(pod.reservation)}"
+    volumes = _volumes(pod.reservation)
+    if pod.replicated:
+        volumes = f"replicated volumes: {', '.join(pod.replicated)}"
+    line = f"{pod.name} on {pod.reservation.hostname}: {running} runs; {volumes}"
     paused = ", ".join(task.name for task in pod.tasks if task.paused)
     return f"{line}; paused: {paused}" if paused else line
 
@@ -74,6 +81,8 @@ class FoundService:
         self.instances = find_instances(service, cluster, ids)
         self.holdings = {name: holdings_of(each) for name, each in self.instances.items()}
         self.present: dict[str, Holding] = {}
+        self._in_storage: list[str] = []
+        """The instances that do not run in sight, and whose volumes are replicated."""
         self._refuse_unknown()
         problems = []
         for name in self._wanted:
@@ -124,6 +133,11 @@ class FoundService:
     def _choose(self, name: str) -> None:
         service, spec = self._service, self._service.pod(type_of(name))
         instance, holdings = self.instances[name], self._candidates(name)
+        runs = instance.executors or any(task.is_active for task in instance.tasks)
+        _refuse_other_kind(spec, instance, holdings)
+        if spec.replicated_volumes and not runs:  # its reservations have no data
+            self._in_storage += [] if name in self._choices.lost else [name]
+            return
         held = Evidence(instance, spec, holdings, self._cluster, self._choices).present()
         if held is None or (name in self._choices.lost and broke_off(service, instance, held)):
             return
@@ -181,8 +195,9 @@ class FoundService:
         if there := [name for name in lost if name in self.present and name not in writers]:
             raise CannotRebuild(f"{', '.join(there)} are there: leave out --rebuild-lost for them")
         known = {*self.present, *self._joining, *lost}
-        missing = [name for name in self._wanted if name not in known]
-        writers |= {name for name in missing if self._may_write(self.instances[name])}
+        unseen = [name for name in self._wanted if name not in known]
+        writers |= {name for name in unseen if self._may_write(self.instances[name])}
+        missing = [name for name in unseen if name not in self._in_storage]
         if unstopped := sorted(writers - set(lost)):
             raise CannotRebuild(
                 f"{', '.join(unstopped)} may still run on an unreachable agent and write to an"
@@ -248,6 +263,8 @@ class FoundService:
             notes += unconfirmed(ledger, pod, seen)
         for name, source in self._joining.items():
             ledger.put_pod(self._without_place(name, source, target))
+        for name in self._in_storage:
+            ledger.put_pod(Pod(*type_and_index(name)))
         for name in self.instances:
             notes += self._retire(ledger, name, now)
         if away := [task.id for each in self.instances.values() for task in each.away]:
@@ -305,6 +322,21 @@ class FoundService:
                 " together: `holdfast volumes restore` gives back only the one that you name"
             )
         return list(dict.fromkeys(notes))
+
+
+def _refuse_other_kind(spec: PodSpec, instance: Instance, holdings: Iterable[Holding]) -> None:
+    """With another kind of volume in svc.yml, the instance would start on an empty one."""
+    if spec.replicated_volumes and any(each.volumes and each.is_whole for each in holdings):
+        raise CannotRebuild(
+            f"{instance.name} has local volumes, but this svc.yml gives it replicated ones."
+            f" {RIGHT_FILE}"
+        )
+    mounted = {path for each in instance.executors for path in replicated_ids(each.info)}
+    if lacking := sorted(mounted - {volume.path for volume in spec.replicated_volumes}):
+        raise CannotRebuild(
+            f"{instance.name} runs with the replicated volume `{lacking[0]}`, which this svc.yml"
+            f" lacks. {RIGHT_FILE}"
+        )
 
 
 def _differences(ledger: Ledger, launches: Mapping[str, Launches]) -> Iterator[str]:

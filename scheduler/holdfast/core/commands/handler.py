@@ -14,6 +14,7 @@ from holdfast.core.commands.backups import verify_backup
 from holdfast.core.commands.exec import admit_command
 from holdfast.core.commands.pause import carry_out, ordered_change, stopped_by
 from holdfast.core.commands.plans import command_plan
+from holdfast.core.commands.replicated import ReplicatedCommands
 from holdfast.core.commands.restore import VolumeRestores
 from holdfast.core.commands.state import confirm_records, store_file
 from holdfast.core.commands.writers import confirm_stopped, refuse_unconfirmed
@@ -28,9 +29,8 @@ from holdfast.core.disruption.gate import (
 )
 from holdfast.core.effects import Effect, Log, Reply, RotateAuthority
 from holdfast.core.errors import CannotRestore, CommandRefused, Conflict, NotYet, Outcome
-from holdfast.core.instances.availability import away_since
 from holdfast.core.instances.data_loss import DataLoss, loss_of, put_off, refuse_unnamed
-from holdfast.core.instances.replace import ORDERED, known_pod, replace_pod, restart_pod
+from holdfast.core.instances.replace import ORDERED, replace_pod, restart_pod
 from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, stop_emptying
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
@@ -42,8 +42,6 @@ from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, FAIL_OVER, REPLACE_POD, proposal
 from holdfast.core.recovery.recover import chosen, recover
 from holdfast.core.replicated import orders as replicated
-from holdfast.core.replicated.failover import fail_over
-from holdfast.core.replicated.near_copy import NearCopies
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.destroy import destroy_volume, forget_retired
 from holdfast.core.volumes.grow import grow_volumes
@@ -108,7 +106,6 @@ class CommandHandler:
         kill: Callable[[str, str | None, float], bool],
         sweep: Callable[[float], None],
         growth: GrowthRules,
-        near: NearCopies,
         errors: tuple[str, ...],
     ) -> None:
         """`kill` has a task killed, `sweep` looks for what is left behind; both at a time."""
@@ -125,7 +122,9 @@ class CommandHandler:
         self._kill = kill
         self._sweep = sweep
         self._growth = growth
-        self._near = near
+        self._replicated = ReplicatedCommands(
+            ledger, unreachable, new_id, self._pass_gate, self._has_left
+        )
         self._errors = errors
         self._handlers = dict(self._table())
 
@@ -137,7 +136,7 @@ class CommandHandler:
             _on(ev.ReplacePod, self._disrupt),
             _on(ev.MovePod, lambda c, now: move_pod(ledger, c, self._new_id, now)),
             _on(ev.CancelMove, lambda c, now: cancel_move(ledger, c.target, now)),
-            _on(ev.FailOverPod, self._fail_over),
+            _on(ev.FailOverPod, self._replicated.fail_over),
             _on(
                 ev.SnapshotVolume, lambda c, now: replicated.snapshot(ledger, c.target, c.name, now)
             ),
@@ -283,28 +282,11 @@ class CommandHandler:
         self._gate.checks.done(name)
         return text + self._waits_for_writers(name)
 
-    def _fail_over(self, command: ev.FailOverPod, now: float) -> str:
-        """Have an instance start on another agent, without a word of its own."""
-        name, pod = command.target, known_pod(self._ledger, command.target)
-        if not pod.replicated:
-            raise Conflict(
-                f"{name} has no replicated volume, so its data cannot follow it. Nothing was"
-                " changed. `holdfast recover` tells what can be done"
-            )
-        if pod.reservation is None or self._ledger.rank(name) is None:
-            raise Conflict(f"{name} has no agent to leave. `holdfast explain {name}` tells why")
-        serves = pod.has_live_tasks and away_since(pod, self._unreachable.away) is None
-        if serves and not command.force:
-            raise Conflict(
-                f"{name} runs on {pod.reservation.hostname}, as far as Mesos knows. Nothing was"
-                f" changed. `holdfast pod move {name}` stops it cleanly first. If that machine"
-                " hangs, repeat the command with --force: writes that it has not synced are lost"
-            )
-        self._pass_gate(Action.FAILOVER, name, now, skip=FORCE_SKIPS if command.force else ())
-        self._near.pass_over(pod.reservation.agent_id, f"{name} has just failed over from it", now)
-        text = fail_over(self._ledger, name, ORDERED.text, self._new_id, now)
+    def _has_left(self, name: str, now: float) -> str:
+        """The instance has left its agent. Return what to add to the answer."""
+        self._gate.checks.done(name)
         self._sweep(now)
-        return text + self._waits_for_writers(name)
+        return self._waits_for_writers(name)
 
     def _writers(self, name: str) -> list[Writer]:
         """Return the unreachable tasks that may write to external volumes of the instance."""
@@ -445,7 +427,7 @@ class CommandHandler:
         """
         insists = command.force
         if replicated.is_replicated(self._ledger, command.target):
-            return self._restore_replicated(command, now)
+            return self._replicated.restore(command, now)
         returning = self._restores.find(command.target, alone=insists)
         action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
         pod = self._ledger.pods.get(returning[0].pod)
@@ -465,16 +447,6 @@ class CommandHandler:
         for left in returning:
             self._gate.checks.done(left.pod)
             text += self._waits_for_writers(left.pod)
-        self._sweep(now)
-        return text
-
-    def _restore_replicated(self, command: ev.RestoreVolume, now: float) -> str:
-        name = replicated.instance_of(self._ledger, command.target, now)
-        pod = self._ledger.pods.get(name)
-        runs = pod is not None and not all(task.dead for task in pod.tasks)
-        self._pass_gate(Action.RESTORE, name, now, FORCE_SKIPS if command.force or not runs else ())
-        text = replicated.restore(self._ledger, command.target, self._new_id, now)
-        self._gate.checks.done(name)
         self._sweep(now)
         return text
 

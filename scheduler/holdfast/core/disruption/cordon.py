@@ -37,9 +37,12 @@ def start_maintenance(ledger: Ledger, hostname: str, now: float) -> str:
             f"{hostname} is in maintenance: nothing starts there. No pod of this service is there"
             " now; `holdfast pod status` shows the names of agents"
         )
+    data = "The data stays there"
+    if all(ledger.pods[name].replicated for name in names):
+        data = "The data is in its storage, so with --move they run elsewhere meanwhile"
     return (
         f"{hostname} is in maintenance: {', '.join(sorted(names))} will be stopped, within"
-        " max-unavailable. The data stays there. `holdfast maintenance show` shows when all are"
+        f" max-unavailable. {data}. `holdfast maintenance show` shows when all are"
         f" stopped, `holdfast maintenance end {hostname}` starts them again"
     )
 

@@ -38,7 +38,7 @@ from holdfast.state.store import LAST_RECORD
 
 RECORD_FOLDERS = (
     *("configs", "files", "intents", "journal", "paused", "plans", "pods", "retired", "starts"),
-    *("uninstall", "windows", "cordons", "backups", "moves", "evacuations"),
+    *("uninstall", "windows", "cordons", "backups", "moves", "evacuations", "replicated"),
     "backup-runs",
     "backup-results",
 )

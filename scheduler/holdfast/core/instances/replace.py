@@ -44,6 +44,8 @@ def restart_pod(ledger: Ledger, name: str, reason: Cause = RESTARTED) -> str:
         pod = replace(pod, replaced=None)
     ledger.put_pod(replace(pod, tasks=tasks, restart=None, replace_at=None))
     where = pod.reservation.hostname if pod.reservation else "?"
+    if pod.replicated and pod.reservation is None:
+        return f"{name} has left its agent, and starts on the next one that fits, with its data"
     if any(task.uncertain for task in pod.tasks):
         return f"{name} will start again on its volumes when agent {where} is back"
     return f"{name} is being restarted on agent {where}, on its own volumes"
@@ -71,7 +73,8 @@ def replace_pod(
     no task of the old one is known to run. One that is being restored is restored elsewhere.
     """
     pod = known_pod(ledger, name)
-    if pod.reservation is None and not pod.replicated:
+    replicates = any(s.type == pod.type and s.replicated_volumes for s in ledger.service.pods)
+    if pod.reservation is None and not pod.replicated and (pod.hook or not replicates):
         raise Conflict(f"{name} has no reservation yet; there is nothing to replace")
     if pod.replaced is not None and pod.replaced.home is not None:
         anywhere = replace(pod.replaced.home, preferred=False)
@@ -94,7 +97,7 @@ def replace_pod(
         ),
         leaves=reason,
     )
-    if not pod.replicated and not retired.reservation.volumes:
+    if not pod.replicated and not (pod.reservation and pod.reservation.volumes):
         return f"{name} is being replaced"
     text = f"{name} is being replaced and starts with an EMPTY volume. {what_is_kept(retired)}"
     return text + before_last_move(ledger, name)

@@ -326,6 +326,7 @@ def _data(
     made = TaskLaunch(
         command=spec.cmd,
         environment={
+            "POD_HOSTNAME": launch.reservation.hostname,
             **environment,
             **_replaced(launch.pod),
             **_moved(launch.pod),

@@ -12,12 +12,21 @@ from holdfast_executor.contract import features
 from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB, VolumeUse
 
 
+def unreachable_words(pod: Pod) -> str:
+    """Say that the agent of the instance is unreachable."""
+    assert pod.reservation is not None
+    host = pod.reservation.hostname
+    if pod.replicated:
+        return f"agent {host} is unreachable, and `holdfast pod failover {pod.name}` is for that"
+    return f"agent {host}, which has its data, is unreachable"
+
+
 def source_lost(pod: Pod) -> str:
     """Return why the data of the instance cannot be read where it is; "" if it can."""
     held = pod.reservation
     assert held is not None
     if any(task.uncertain or task.state is TaskState.GONE_BY_OPERATOR for task in pod.tasks):
-        return f"agent {held.hostname}, which has its data, is unreachable"
+        return unreachable_words(pod)
     gone = [volume.path for volume in held.volumes if volume.vanished is not None]
     return f"the folder of its volume {gone[0]} has vanished" if gone else ""
 
@@ -34,7 +43,8 @@ def obstacle(pod: Pod) -> str:
         return f"it has not started on {held.hostname} yet"
     if held.certain.volumes != {volume.id for volume in held.volumes}:
         return "one of its volumes is being created"
-    if pod.has_live_tasks and (lacking := release_of(pod.executor).lacks([features.TRANSFER])):
+    sends = pod.has_live_tasks and not pod.replicated
+    if sends and (lacking := release_of(pod.executor).lacks([features.TRANSFER])):
         return lacks_in_words(pod, lacking)
     return ""
 

@@ -10,18 +10,18 @@ from holdfast.core.moves import launch
 from holdfast.core.moves.obstacles import obstacle, source_full
 from holdfast.core.moves.target import target_spec
 from holdfast.core.offers.agent_features import Inspections
+from holdfast.core.offers.near import NearFirst
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Json, Placement
-from holdfast.core.placement.evaluate import has_volumes, place, resume
+from holdfast.core.placement.evaluate import has_volumes, missing_parts, place, resume
 from holdfast.core.placement.owner import Owner, role_for
 from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import RECEIVER, SENDER, Move, MovePhase, Session, TransferTask
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
-from holdfast.core.replicated.near_copy import NearCopies
 from holdfast.mesos import operations
 from holdfast.mesos.messages import TaskState
 
@@ -53,10 +53,9 @@ class MoveOffers:
         settings: LaunchSettings,
         new_id: Callable[[], str],
         inspections: Inspections,
-        near: NearCopies,
     ) -> None:
         self._ledger, self._out, self._new_id = ledger, out, new_id
-        self._inspections, self._near = inspections, near
+        self._inspections, self._near = inspections, NearFirst(ledger, inspections)
         self._launches = launch.TransferLaunches(ledger, settings, new_id)
         self._wants: dict[str, _Want] = {}
         self._former: dict[str, _Want] = {}
@@ -106,6 +105,9 @@ class MoveOffers:
                 why = f"{found} runs, but no record knows it"  # it may run on the target
                 want.refusals[move.target_host or move.source_host] = why
                 continue
+            if move.phase is MovePhase.RESERVED:
+                self._confirm(move, agents)
+                continue
             if move.session is not None:
                 launched = self._send(move, pod, agents, want, now)
             elif move.target is not None:
@@ -147,10 +149,9 @@ class MoveOffers:
             found = (
                 closed(ledger, pool.hostname, pool.unavailability, now)
                 or self._inspections.refusal(spec, pool, now)
-                or self._near.refusal(spec, pool, now)
                 or place(owner, spec, pod.name, pool, peers, region, self._new_id, held.ports)
             )
-            if isinstance(found, Refusal):
+            if isinstance(found, Refusal) or pod.replicated:
                 return found
             extra = self._launches.extra(pool, found.reservation, port=True)
             if isinstance(extra, Refusal):
@@ -164,17 +165,32 @@ class MoveOffers:
 
         without = {pool.agent_id for pool in agents.by_key.values() if is_out(pool)}
         role = role_for(ledger.service, spec.pre_reserved_role)
-        for farther in (*self._near.farther(spec, agents.by_key.values()), set[str]()):
-            found = agents.place(spec, role, peers, ask, without | farther)
-            if isinstance(found, Placement):
-                break
+        if pod.replicated:
+            found = self._near.place(spec, role, peers, ask, without, agents=agents, now=now)
+        else:
+            found = agents.place(spec, role, peers, ask, without)
         if not isinstance(found, Placement):
             want.refusals.update(found or {})
             return None
         host = found.reservation.hostname
+        if pod.replicated:
+            self._out.log(f"reserving room for {pod.name} on {host}")
+            reserved = replace(move.entering(MovePhase.RESERVED, now), target_host=host)
+            ledger.put_move(replace(reserved, target=found.reservation, disposable=True))
+            return found.pool, operations.accepting(reserve=found.reserve)
         self._out.log(f"copying {pod.name} from {held.hostname} to {host}")
         copying = replace(move.entering(MovePhase.COPYING, now), target_host=host)
         return self._receive(copying, pod, found, extras[-1], now)
+
+    def _confirm(self, move: Move, agents: OfferedAgents) -> None:
+        """Note that all of a target exists on which nothing was launched."""
+        target = move.target
+        assert target is not None
+        pool = agents.holding(target)
+        if pool is None or pool.agent_id != target.agent_id or target.confirmed:
+            return
+        if not missing_parts(target, pool.seen(target)):
+            self._ledger.put_move(replace(move, target=target.settled()))
 
     def _receive_again(
         self, owner: Owner, move: Move, pod: Pod, agents: OfferedAgents, want: _Want, now: float

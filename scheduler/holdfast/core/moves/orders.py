@@ -21,6 +21,8 @@ from holdfast.core.records.pods import Pod
 
 Order = ev.MovePod | ev.EmptyHost
 
+WITH_DATA = " with its data"
+
 
 def move_pod(
     ledger: Ledger, order: ev.MovePod, new_id: Callable[[], str], now: float
@@ -43,6 +45,8 @@ def move_pod(
         raise Conflict(f"{name} has no reservation yet; there is nothing to move")
     if ledger.rank(name) is None:
         raise Conflict(f"{name} is being decommissioned; nothing was changed")
+    if order.to == pod.reservation.hostname and pod.replicated:
+        return Outcome.UNCHANGED, f"{name} is already there, on {order.to}. Nothing was changed"
     if order.to == pod.reservation.hostname and not order.force and _has_its_volumes(ledger, pod):
         return Outcome.UNCHANGED, (
             f"{name} is already there, on {order.to}. Nothing was changed. To move it to another"
@@ -54,8 +58,8 @@ def move_pod(
         raise Conflict(f"{order.to} is in maintenance, and {refusal.detail}. Nothing was changed")
     move = _begin(ledger, pod, order, new_id, now)
     to = "another disk there" if move.to == move.source_host else move.to or "another agent"
-    text = f"{name} moves from {move.source_host} to {to} with its data"
-    return f"{text}{_left_behind(ledger, pod)}"
+    data = ". Its data stays in its storage, and is attached there" if pod.replicated else WITH_DATA
+    return f"{name} moves from {move.source_host} to {to}{data}{_left_behind(ledger, pod)}"
 
 
 def empty_host(ledger: Ledger, order: ev.EmptyHost, new_id: Callable[[], str], now: float) -> str:
@@ -116,6 +120,8 @@ def cancel_move(ledger: Ledger, name: str, now: float) -> str:
     if move.phase is MovePhase.FAILED:
         return f"the failed move of {name} is no longer reported"
     how = "starts again" if move.phase is MovePhase.STOPPED else "stays"
+    if name in ledger.pods and ledger.pods[name].replicated:
+        return f"the move is cancelled: {name} {how} on {move.source_host}"
     copy = f". The half copy on {move.target_host} is removed" if move.copies else ""
     return f"the move is cancelled: {name} {how} on {move.source_host} with all its data{copy}"
 

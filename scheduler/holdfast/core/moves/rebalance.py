@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.moves.launch import borrowed
-from holdfast.core.moves.obstacles import obstacle, source_full, source_lost
+from holdfast.core.moves.obstacles import obstacle, source_full, source_lost, unreachable_words
 from holdfast.core.moves.target import target_spec
 from holdfast.core.placement.constraints import Refusal, first_refusal
 from holdfast.core.placement.evaluate import other_region, place
@@ -18,6 +18,7 @@ from holdfast.core.records.index import Peers, Place
 from holdfast.core.records.moves import ENDED
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import size_key
+from holdfast.core.replicated.near_copy import remoteness, too_far
 from holdfast.core.view import View
 from holdfast.mesos.messages import Offer
 from holdfast.service.instance_names import type_of
@@ -118,7 +119,12 @@ class _Search:
         self._region = view.service.region or view.home_region
         self._owner = Owner(view.service, view.framework_id or "", view.settings.executor)
         self._free = {pool.agent_id: pool.free(spec.pre_reserved_role) for pool in pools}
-        self._pools = [pool for pool in pools if not other_region(spec, pool, self._region)]
+        self._pools = [
+            pool
+            for pool in pools
+            if not (other_region(spec, pool, self._region) or too_far(view.replicas, spec, pool))
+        ]
+        self._far = {p.hostname: remoteness(view.replicas, spec, p) for p in self._pools}
         usable = [p for p in self._pools if not first_refusal(spec.placement, p, Peers())]
         self._rules = [Spread(rule, usable) for rule in spec.placement]
         pods = (view.pods.get(f"{spec.type}-{index}") for index in range(spec.count))
@@ -171,7 +177,7 @@ class _Search:
     def _why_it_stays(self, pod: Pod) -> str:
         assert pod.reservation is not None
         if pod.reservation.agent_id in self._view.away:
-            return f"agent {pod.reservation.hostname}, which has its data, is unreachable"
+            return unreachable_words(pod)
         return source_lost(pod) or obstacle(pod) or source_full(self._view.used, pod)
 
     def _distances(self, places: Mapping[str, Place]) -> tuple[int, ...]:
@@ -188,7 +194,8 @@ class _Search:
 
         taken = [at.hostname for at in layout.places.values()]
         targets: dict[tuple[object, ...], list[AgentPool]] = {}
-        for pool in sorted(self._pools, key=lambda p: (taken.count(p.hostname), p.hostname)):
+        ranks = {host: (far, taken.count(host), host) for host, far in self._far.items()}
+        for pool in sorted(self._pools, key=lambda each: ranks[each.hostname]):
             targets.setdefault(kind(pool), []).append(pool)
         sources = {kind(layout.places[n]): n for n in sorted(names, key=self._cost, reverse=True)}
         for name in sorted(sources.values(), key=self._cost):
@@ -228,7 +235,8 @@ class _Search:
         if isinstance(found, Refusal):
             return found
         left = pool.free(spec.pre_reserved_role)
-        extra = borrowed(pool, found.reservation, self._owner.executor, port=True)
+        share = self._owner.executor
+        extra = None if spec.replicated_volumes else borrowed(pool, found.reservation, share, True)
         pool.leave(self._free[pool.agent_id])
         if isinstance(extra, Refusal):
             return extra

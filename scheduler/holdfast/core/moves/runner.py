@@ -7,15 +7,22 @@ from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.instances.replace import what_is_kept
 from holdfast.core.moves import switch as switching
-from holdfast.core.moves.obstacles import busy, obstacle, source_full, source_lost
+from holdfast.core.moves.obstacles import (
+    busy,
+    obstacle,
+    source_full,
+    source_lost,
+    unreachable_words,
+)
 from holdfast.core.moves.offers import MoveOffers
+from holdfast.core.moves.reattach import Reattach
 from holdfast.core.moves.sessions import Failure, failure_of
 from holdfast.core.moves.target import outgrown, unusable
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
 from holdfast.core.plans.actions import Stop
 from holdfast.core.plans.stopping import TaskStopper
-from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.causes import MOVING
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.move_doubt import why_held
 from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase, MoveWait
@@ -25,8 +32,6 @@ from holdfast.core.tasks.tracker import STAGING_SECONDS, TOLERANCE_SECONDS, Task
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer
-
-MOVING = Cause(CauseCode.MOVING, "it moves to another agent")
 
 MAX_FAILURES = 5
 RETRY_SECONDS = 2.0
@@ -77,6 +82,9 @@ class MoveRunner:
         self._gate, self._stopper, self._tasks = gate, stopper, tasks
         self._reports, self._unreachable, self._offers = reports, unreachable, offers
         self._sweep = sweep
+        self._reattach = Reattach(
+            ledger, out, new_id, gate=gate, stopper=stopper, unreachable=unreachable, offers=offers
+        )
         self._too_long: dict[str, float] = {}
         """By session, since when its pause would be too long."""
         self._asked: dict[str, float] = {}
@@ -121,6 +129,8 @@ class MoveRunner:
             return None
         if move.phase is MovePhase.WAITING:
             return self._wait_for_target(move, pod, turns, now)
+        if pod.replicated:
+            return self._advance_without_copy(move, pod, subscribed, now)
         assert move.target is not None
         assert pod.reservation is not None
         if why := unusable(self._ledger, pod, move.target, self._away()):
@@ -137,6 +147,17 @@ class MoveRunner:
             return self._copy(move, pod, now)
         return None
 
+    def _advance_without_copy(
+        self, move: Move, pod: Pod, subscribed: float, now: float
+    ) -> MoveWait | None:
+        found = self._reattach.advance(move, pod, self._away(), _pause_ends(move, subscribed), now)
+        if isinstance(found, Failure):
+            self._fail(move, found, now)
+            return None
+        if self._ledger.moves[move.pod].phase is MovePhase.SWITCHED:
+            self._sweep(now)
+        return found
+
     def _overtaken(self, move: Move) -> str:
         """Return which other order has made the move pointless; "" if none has."""
         ledger = self._ledger
@@ -146,13 +167,13 @@ class MoveRunner:
         if pod is None or ledger.rank(move.pod) is None:
             return "it is being decommissioned"
         if pod.reservation is None or pod.reservation.resource_id != move.source:
-            return "it was replaced or restored meanwhile"
+            return _left_otherwise(pod)
         return ""
 
     def _source_fault(self, pod: Pod) -> str:
         assert pod.reservation is not None
         if pod.reservation.agent_id in self._lost():
-            return f"agent {pod.reservation.hostname}, which has its data, is unreachable"
+            return unreachable_words(pod)
         return source_lost(pod)
 
     def _lost(self) -> set[str]:
@@ -169,7 +190,8 @@ class MoveRunner:
         if why := why_held(self._ledger, move.pod):
             return MoveWait(why, blocked=True)
         if move.target is not None or move.session is not None:
-            return MoveWait("the last half copy is being removed")
+            last = "target is being released" if pod.replicated else "half copy is being removed"
+            return MoveWait(f"the last {last}")
         if why := obstacle(pod) or source_full(self._ledger.used, pod):
             return MoveWait(why, blocked=True)
         if pod.type in turns:
@@ -325,7 +347,8 @@ class MoveRunner:
     def _end(self, move: Move, phase: MovePhase, why: str, now: float) -> None:
         self._ledger.put_move(replace(move.entering(phase, now).without_session(), message=why))
         if phase is MovePhase.FAILED:
-            stays = f"It stays on {move.source_host} with all its data"
+            data = "" if self._ledger.pods[move.pod].replicated else " with all its data"
+            stays = f"It stays on {move.source_host}{data}"
             self._out.log(f"the move of {move.pod} has failed: {why}. {stays}", warning=True)
         else:
             self._out.log(f"the move of {move.pod} is cancelled: {why}")
@@ -404,7 +427,7 @@ class MoveRunner:
         on_source = held is not None and held.resource_id == move.source
         if move.phase is MovePhase.SWITCHED:
             if pod is None or held is None or on_source or pod.replaced is not None:
-                self._end(move, MovePhase.CANCELLED, "it was replaced or restored meanwhile", now)
+                self._end(move, MovePhase.CANCELLED, _left_otherwise(pod), now)
             elif _has_started(ledger, pod):
                 if move.paused is None and move.stopped_at is not None:
                     move = replace(move, paused=now - move.stopped_at)
@@ -416,6 +439,12 @@ class MoveRunner:
             if pod is None or (not reported and now - move.since >= KEPT_SECONDS):
                 self._asked.pop(move.pod, None)
                 ledger.drop_move(move.pod)
+
+
+def _left_otherwise(pod: Pod | None) -> str:
+    if pod is not None and pod.replicated:
+        return "it has failed over, or was replaced or restored meanwhile"
+    return "it was replaced or restored meanwhile"
 
 
 def _pause_ends(move: Move, subscribed: float) -> float:

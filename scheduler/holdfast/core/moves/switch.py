@@ -97,6 +97,11 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     assert target is not None
     pod_type, index = ledger.instance(move.pod)
     ledger.put_move(replace(move, target=None, disposable=False, sent=False))
+    pod = ledger.pods.get(move.pod)
+    if not target.volumes and (pod is None or pod.replicated) and move.disposable:
+        unused = Cause(CauseCode.NEVER_STARTED, "the target of a move that did not finish")
+        ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), unused, now))
+        return f"releasing what was reserved for {move.pod} on {target.hostname}"
     disposable = move.disposable or not target.volumes
     reason = HALF_COPY if disposable else KEPT_TARGET
     ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), reason, now))

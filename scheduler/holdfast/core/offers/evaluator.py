@@ -14,6 +14,7 @@ from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.homes import Homes
+from holdfast.core.offers.near import NearFirst
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.unexpected_resources import UnexpectedResources, UnknownResource
 from holdfast.core.offers.unused import give_up, give_up_unused, is_outdated, refused_by
@@ -26,8 +27,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.move_doubt import why_held
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.writers import possible_writers
-from holdfast.core.replicated.near_copy import NearCopies
-from holdfast.core.replicated.supply import why_unusable
+from holdfast.core.replicated.supply import has_lost_storage
 from holdfast.core.volumes.grow import wait_to_grow
 from holdfast.core.volumes.shrink import Shrinking
 from holdfast.mesos.messages import Offer
@@ -61,6 +61,7 @@ Others = Callable[[Owner, OfferedAgents, str | None, float], Iterable[tuple[Pool
 """Uses what the instances have left of the offers, given the region: yields where, and what."""
 
 ANEW = "as a new instance"
+ATTACHING = "with its replicated volumes"
 FALLEN_BACK = "with its former resources on its volumes, since there is no room for it to grow"
 
 
@@ -113,9 +114,7 @@ class OfferEvaluator:
         new_id: Callable[[], str],
         inspections: Inspections,
         headroom: Headroom,
-        near: NearCopies,
     ) -> None:
-        self._near = near
         self._ledger = ledger
         self._settings = settings
         self._new_id = new_id
@@ -128,6 +127,7 @@ class OfferEvaluator:
         self._round: _Round | None = None
         self._shrinking = Shrinking(ledger)
         self._homes = Homes(ledger)
+        self._near = NearFirst(ledger, inspections)
         self.unexpected = UnexpectedResources(ledger)
         self.launcher = Launcher(ledger, settings, new_id)
 
@@ -375,7 +375,7 @@ class OfferEvaluator:
         if doubt := why_held(self._ledger, wanted.name):
             result.refuse(wanted.name, self._ledger.moves[wanted.name].source_host, doubt)
             return None, ""
-        if self._waits_for_writer(wanted, agents, result) or self._lacks_storage(wanted):
+        if self._waits_for_writer(wanted, agents, result) or has_lost_storage(self._ledger, wanted):
             return None, ""
         pod = self._ledger.pods.get(wanted.name)
         if pod is not None and pod.reservation is not None:
@@ -404,14 +404,8 @@ class OfferEvaluator:
                 return None, ""
             result.decisions.append(f"{pod.name}: {why}")
             agents.left(pod.reservation)
-        return self._place(owner, wanted, agents, home_region, result, now), ANEW
-
-    def _lacks_storage(self, wanted: Requirement) -> bool:
-        """Return whether a replicated volume has become unusable since this start was decided."""
-        if why_unusable(self._ledger.replicated.now, self._ledger.pods.get(wanted.name)) is None:
-            return False
-        self._ledger.look_again(wanted.name)
-        return True
+        how = ATTACHING if wanted.spec.replicated_volumes else ANEW
+        return self._place(owner, wanted, agents, home_region, result, now), how
 
     def _waits_for_writer(
         self, wanted: Requirement, agents: OfferedAgents, result: Evaluation
@@ -456,13 +450,12 @@ class OfferEvaluator:
             return (
                 closed(self._ledger, pool.hostname, pool.unavailability, now)
                 or self._inspections.refusal(spec, pool, now)
-                or self._near.refusal(spec, pool, now)
                 or place(owner, spec, name, pool, peers, home_region, self._new_id, ports)
             )
 
         alike = not refusing and not (spec.placement and self._ledger.index.alive_of(name))
         role = role_for(owner.service, spec.pre_reserved_role)
-        if pod is not None and home is not None and home.preferred and not refusing:
+        if pod and home and home.preferred and not refusing and not spec.replicated_volumes:
             offered = [pool for pool in agents.by_key.values() if pool.role == role]
             there = self._homes.place(pod, home, offered, ask, now)
             if isinstance(there, Refusal):
@@ -474,11 +467,10 @@ class OfferEvaluator:
                 elsewhere = agents.place(spec, role, peers, ask, spared)
                 if isinstance(elsewhere, Placement):
                     return elsewhere
-        for farther in self._near.farther(spec, agents.by_key.values()):
-            nearer = agents.place(spec, role, peers, ask, farther.union(refusing))
-            if isinstance(nearer, Placement):
-                return nearer
-        found = agents.place(spec, role, peers, ask, None if alike else refusing)
+        if spec.replicated_volumes:
+            found = self._near.place(spec, role, peers, ask, refusing, agents=agents, now=now)
+        else:
+            found = agents.place(spec, role, peers, ask, None if alike else refusing)
         if found is None or isinstance(found, Placement):
             return found
         known = result.refusals.get(name)

@@ -22,6 +22,7 @@ from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Retired
+from holdfast.core.records.unrecorded import newest
 from holdfast.core.records.writers import awaits_unmount, may_write
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos import operations
@@ -58,7 +59,17 @@ class UnexpectedResources:
         self._absent: dict[str, tuple[float, float]] = {}
         self._destroyed: set[str] = set()
         self._seen: set[str] = set()
+        self._exited = newest(())
+        """The ids of the executors whose containers are gone, with their replicated volumes."""
         self.releases = Releases()
+
+    def executor_exited(self, executor_id: str | None) -> None:
+        """Its part of a reservation is offered only from now on."""
+        if executor_id is not None and self._ledger.replicated.volumes:
+            self._exited = newest((*self._exited, executor_id))
+            for id_, left in self._ledger.retired.items():
+                if left.former.executor_id == executor_id:
+                    self._absent.pop(id_, None)
 
     def clean(self, pool: AgentPool, decisions: list[str], now: float) -> list[dict[str, Any]]:
         """Return the operations that free what may be freed on this agent."""
@@ -268,6 +279,8 @@ class UnexpectedResources:
             return UNMOUNT_SECONDS  # the executor's resources are offered only after that
         if left.tasks and self._ledger.spec_of(left.former).external_volumes:
             return UNSEEN_SECONDS  # nobody awaits the unmount of a fenced volume, but it takes time
+        if left.former.mounted and left.former.executor_id not in self._exited:
+            return UNSEEN_SECONDS
         seen_to_go = all(volume.id in self._destroyed for volume in left.reservation.volumes)
         return GONE_SECONDS if seen_to_go else UNSEEN_SECONDS
 

@@ -43,6 +43,7 @@ class UnreachableAgents:
         self.silent: frozenset[str] = frozenset()
         self.back: Map[str, str] = Map()
         self.left: Map[str, float] = Map()
+        self.last_offer = -math.inf
         self._hostnames: dict[str, str] = {}
         self._offered_at: dict[str, float] = {}
 
@@ -63,6 +64,7 @@ class UnreachableAgents:
     def offered(self, offers: Iterable[Offer], now: float) -> None:
         """The agents make offers."""
         agents = {offer.agent_id: offer.hostname for offer in offers}
+        self.last_offer = now
         self._hostnames.update(agents)
         self._offered_at.update(dict.fromkeys(agents, now))
         for agent_id in agents if self.away else ():
@@ -148,6 +150,8 @@ class UnreachableAgents:
         if pod.reservation.volumes:
             what, but = "its volumes", ", without its data"
         command = replace_command(name, has_check(self._ledger.service, pod.type))
+        if pod.replicated:
+            command, but = f"`holdfast pod failover {name}`", ", with its data"
         return (
             f"agent {pod.reservation.hostname}, which is back with another id ({agent_id}) but"
             f" without {what}, offers {what} again. If the agent has lost its records, that never"

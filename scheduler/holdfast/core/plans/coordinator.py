@@ -406,7 +406,8 @@ class PlanCoordinator:
         does one that is stopped for a move."""
         held, move = pod.reservation, self._ledger.moves.get(pod.name)
         if move is not None and move.phase is MovePhase.STOPPED:
-            return WorkResult(Reason(f"it is stopped until it is copied to {move.target_host}"))
+            until = "it has moved" if pod.replicated else "it is copied"
+            return WorkResult(Reason(f"it is stopped until {until} to {move.target_host}"))
         if held is None or held.hostname not in self._ledger.cordons:
             return None
         why = rest_reason(held.hostname)

@@ -8,6 +8,7 @@ from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.writers import may_write
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
@@ -61,7 +62,7 @@ class StartOrder:
         for id_ in self._ledger.index.alive_of(name):
             left = self._ledger.retired[id_]
             fails_over = left.reason.code is CauseCode.FAILED_OVER
-            if fails_over and not self._ledger.spec_of(left.former).external_volumes:
+            if fails_over and not may_write(self._ledger, left.former):
                 continue  # the next attach cuts it off
             held = left.reservation
             former = f"{called} on {held.hostname}"

@@ -100,6 +100,9 @@ BACK_AS_ANOTHER = Cause(
 )
 """The message of a task whose agent offers the volumes under another id."""
 
+MOVING = Cause(CauseCode.MOVING, "it moves to another agent")
+"""Why the tasks of an instance are stopped before the switch."""
+
 HALF_COPY = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not finish")
 """Why the target of a move is retired."""
 

@@ -1,8 +1,7 @@
 """All records of one service in memory, and which of them changed and must be stored."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from immutables import Map
@@ -14,13 +13,12 @@ from holdfast.core.records import maintenance, moves
 from holdfast.core.records.backups import BackupOf, BackupRecord, backup_path, backup_to_json
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
-from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.index import Index, PeerAddresses
 from holdfast.core.records.journal import ENTRY, Journal, journal_path
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
-from holdfast.core.records.replicated import Left, ReplicatedRecords
+from holdfast.core.records.replicated import Replicas, ReplicatedRecords
 from holdfast.core.records.restores import Restores
 from holdfast.core.records.runs import (
     INSTANCE_RESULTS,
@@ -183,22 +181,14 @@ class Ledger:
         """`leaves` is the reason if it no longer has one of its replicated volumes."""
         before = self.pods.get(pod.name)
         if before is not None and before.replicated != pod.replicated:
-            self._retire_replicated(before, pod.replicated, leaves)
+            self.replicated.retire(before, pod.replicated, leaves, self.finished(before))
         name = self._set_pod(pod)
         self._write(records.pod_path(name), records.pod_to_json(pod))
-
-    def _retire_replicated(self, pod: Pod, kept: Collection[str], reason: Cause) -> None:
-        """The runner of the storage adds the time."""
-        done = {**pod.spared, **self.finished(pod)}
-        left = Left(reason, 0.0, done, pod.hook, pod.replicated, is_half_restored(pod))
-        for id_ in pod.replicated:
-            if id_ not in kept and id_ in self.replicated.volumes:
-                self.replicated.put(replace(self.replicated.volumes[id_], left=left))
 
     def drop_pod(self, name: str, leaves: Cause = LEFT) -> None:
         pod = self.pods.pop(name)
         if pod.replicated:
-            self._retire_replicated(pod, (), leaves)
+            self.replicated.retire(pod, (), leaves, self.finished(pod))
         self.index.remove_pod(pod, for_good=True)
         self._addresses[pod.type].put(pod, None)
         self._kept = self._kept.delete(name)
@@ -434,14 +424,12 @@ class Ledger:
 
     def drop_unused_configs(self) -> None:
         """Forget the configurations that no pod instance needs, nor what one has left behind."""
-        used = {self.target_id, self.deployed}
+        used = {self.target_id, self.deployed, *self.replicated.configs()}
         for pod in (*self.pods.values(), *(left.former for left in self.retired.values())):
             for task in pod.tasks:
                 used.update({task.config_id, task.reached or task.config_id})
             used.update({pod.deployed} if pod.deployed else ())
             used.update(pod.spared.values())
-        for volume in self.replicated.volumes.values():
-            used.update((volume.left.done or {}).values() if volume.left else ())
         for config_id in set(self.configs) - used:
             del self.configs[config_id]
             self._write(config_path(config_id), None)
@@ -462,6 +450,10 @@ class Ledger:
     def task_prefix(self) -> str:
         """What the ids of the service's tasks begin with."""
         return task_prefix(self.service.name)
+
+    @property
+    def replicas(self) -> Replicas:
+        return self.replicated.now
 
     @property
     def roll_call(self) -> str:

@@ -34,8 +34,10 @@ class MovePhase(StrEnum):
     """It waits for its turn, or for an agent."""
     COPYING = "copying"
     """The target is reserved, and the instance runs on the source."""
+    RESERVED = "reserved"
+    """The same for an instance with replicated volumes, of which nothing is copied."""
     STOPPED = "stopped"
-    """The instance is kept down for the last pass."""
+    """The instance is kept down for the last pass, or until its tasks have ended."""
     SWITCHED = "switched"
     """The instance has the target, and starts there."""
     DONE = "done"
@@ -43,7 +45,9 @@ class MovePhase(StrEnum):
     CANCELLED = "cancelled"
 
 
-BEFORE_SWITCH = frozenset({MovePhase.WAITING, MovePhase.COPYING, MovePhase.STOPPED})
+BEFORE_SWITCH = frozenset(
+    {MovePhase.WAITING, MovePhase.COPYING, MovePhase.RESERVED, MovePhase.STOPPED}
+)
 ENDED = frozenset({MovePhase.DONE, MovePhase.FAILED, MovePhase.CANCELLED})
 
 
@@ -104,7 +108,7 @@ class Move:
     were of no use. `limit` is in bytes per second, 0 for none. `evacuates`: it was ordered with all
     others of its host, and waits for a target for as long as it takes.
 
-    `target` is reserved for the copy. In another phase than COPYING and STOPPED it is given up as
+    `target` is reserved for the copy. Unless the move `copies` it is given up as
     soon as the session has ended; its volumes are destroyed only if it is `disposable`. `sent`:
     a receiver has accepted this target, and data for it. `failures` counts failed sessions, and the
     next one begins `not_before` then. `witnesses` stores its entry of `Ledger.doubted`.
@@ -143,7 +147,7 @@ class Move:
     @property
     def copies(self) -> bool:
         """Whether it has a target that it still wants."""
-        return self.phase in (MovePhase.COPYING, MovePhase.STOPPED)
+        return self.phase in (MovePhase.COPYING, MovePhase.RESERVED, MovePhase.STOPPED)
 
     @property
     def tasks(self) -> tuple[TransferTask, ...]:

@@ -1,6 +1,6 @@
 """The records of replicated volumes, and what was last seen of their storage."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -8,6 +8,8 @@ from immutables import Map
 
 from holdfast.codec import Codec
 from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.half_restored import is_half_restored
+from holdfast.core.records.pods import Pod
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import ImageState, PoolState
@@ -44,7 +46,8 @@ class ReplicatedVolume:
     missing image is an error; once it is `used`, it is never formatted. `size_mb` is the size that
     it has, or gets at its creation. It begins with the data of `source`, if any.
 
-    `destroy` is the operator's order. A `foreign` one is of another installation, and is ignored.
+    `destroy` is the operator's order. A `foreign` one is of another installation, and is ignored;
+    if an instance was given it, it is foreign until its claim names this framework.
     `take` and `drop` are the snapshots that are still to be taken and removed, and `scheduled` is
     when the schedule last ordered one.
     """
@@ -86,7 +89,8 @@ class StorageSeen:
     """What this scheduler knows of one class. It is not stored.
 
     `pool` is as of `at`. `images` are by volume id; None until the pool has answered once.
-    `trouble` is why it cannot be used now, and without that it can be `since` then.
+    `trouble` is why it cannot be used now, and without that it can be `since` then. `began` tells
+    since when the pool is "degraded", "unfit", "full" or "filling".
     """
 
     pool: PoolState | None = None
@@ -94,6 +98,7 @@ class StorageSeen:
     at: float = 0.0
     trouble: Trouble | None = None
     since: float = 0.0
+    began: Map[str, float] = field(default_factory=Map)
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,6 +143,8 @@ class ReplicatedRecords:
         """`changed` is told the instances whose volumes change."""
         self._write, self._changed = write, changed
         self.now = Replicas()
+        self.unfit: dict[str, tuple[float, str]] = {}
+        """By agent id, when and why it was last found unable to hold one. It is not stored."""
         self._of_pod: dict[str, dict[str, None]] = {}
 
     @property
@@ -162,6 +169,20 @@ class ReplicatedRecords:
         del self._of_pod[pod][id_]
         self._write(REPLICATED + id_, None)
         self._changed(pod)
+
+    def retire(self, pod: Pod, kept: Collection[str], why: Cause, done: Mapping[str, str]) -> None:
+        """Note that the instance leaves its volumes, except those `kept`. The runner adds when."""
+        left = Left(
+            why, 0.0, {**pod.spared, **done}, pod.hook, pod.replicated, is_half_restored(pod)
+        )
+        for id_ in pod.replicated:
+            if id_ not in kept and id_ in self.volumes:
+                self.put(replace(self.volumes[id_], left=left))
+
+    def configs(self) -> Iterator[str]:
+        """Yield the ids of the configurations under which work was done on retired volumes."""
+        for volume in self.volumes.values():
+            yield from (volume.left.done or {}).values() if volume.left else ()
 
     def of_pod(self, name: str) -> list[ReplicatedVolume]:
         """Return the volumes that the instance uses, and those that it has left."""

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Protocol
 
 from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.sizes import OrderedSize
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.service.model import ServiceSpec
@@ -33,6 +34,9 @@ class StoredService(Records, Protocol):
 
     @property
     def sizes(self) -> Mapping[str, OrderedSize]: ...
+
+    @property
+    def replicas(self) -> Replicas: ...
 
     @property
     def uninstalling(self) -> Uninstalling | None: ...

@@ -57,7 +57,7 @@ class RecoveryInputs:
     `back` those whose agent has come back without what they hold, under the id given. `serving` is
     how many instances serve, by pod type. `writers` says of instances who may still write to their
     external volumes, and what to do about it. `replicated` has those with replicated volumes, and
-    since when their storage can be used; `lost_agents` are ids.
+    since when their storage can be used.
     """
 
     failures: Mapping[str, Failure]
@@ -70,7 +70,6 @@ class RecoveryInputs:
     serving: Mapping[str, int] = field(default_factory=dict)
     writers: Mapping[str, str] = field(default_factory=dict)
     replicated: Mapping[str, float] = field(default_factory=dict)
-    lost_agents: Container[str] = ()
 
 
 def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
@@ -79,7 +78,7 @@ def needs_operator(decision: RecoveryDecision, spec: PodSpec) -> bool:
     if decision.choice is Choice.ASK:
         return True
     waits = decision.choice is Choice.WAIT and decision.cause is not FailureCause.DOWN
-    return waits and spec.replacement is None and spec.failover is None
+    return waits and (spec.failover if decision.keeps_data else spec.replacement) is None
 
 
 def verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDecision:
@@ -98,8 +97,6 @@ def _with_replicas(name: str, spec: PodSpec, situation: RecoveryInputs) -> Recov
     """Its data is not on its agent, so another one can take over and nothing is lost."""
     failure, policy = situation.failures[name], spec.failover
     cause, host, since = failure.cause, failure.host, failure.since
-    if cause is FailureCause.DOWN and failure.agent_id in situation.lost_agents:
-        cause = FailureCause.UNREACHABLE
     state = _STATES[cause].format(host=host)
     command = f"`holdfast pod failover {name}` starts it on another agent, with its data"
 

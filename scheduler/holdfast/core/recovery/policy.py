@@ -25,6 +25,7 @@ from holdfast.core.recovery.decision import (
 )
 from holdfast.core.recovery.disaster import disaster
 from holdfast.core.recovery.failure import Failure, FailureCause, failure_of, serviced, stage
+from holdfast.core.recovery.stranded import stranded
 from holdfast.core.replicated.failover import fail_over
 from holdfast.service.instance_names import type_of
 
@@ -56,6 +57,8 @@ class RecoveryPolicy:
         self._ordered: set[str] = set()
         """The instances that an operator has ordered replaced unless they come back."""
         self._changes = ledger.follow()
+        wanted = any(spec.replicated_volumes for spec in ledger.service.pods)
+        self._replicates = wanted or bool(ledger.replicated.volumes)
         self._basis: object = None
         self._failures: dict[str, Failure] = {}
         self._replacing: dict[str, set[str]] = {}
@@ -100,7 +103,7 @@ class RecoveryPolicy:
                     for each in self._verdicts.values()
                     if each.choice in _ACTIONS
                     and self._earliest(each, subscribed) <= now
-                    and not any(unanswered(task.id) for task in self._ledger.pods[each.pod].tasks)
+                    and self._is_known(each.pod, unanswered)
                     and self._may_stop(_ACTIONS[each.choice], each.pod, BY_POLICY, now)
                 ),
                 None,
@@ -133,9 +136,14 @@ class RecoveryPolicy:
                 replaced.append(name)
         return replaced
 
+    def _is_known(self, name: str, unanswered: Callable[[str], bool]) -> bool:
+        """Return whether Mesos has answered for its tasks, or is not going to."""
+        pod = self._ledger.pods[name]
+        return pod.has_live_tasks or not any(unanswered(task.id) for task in pod.tasks)
+
     def _earliest(self, due: RecoveryDecision, subscribed: float) -> float:
         deadline = due.deadline or 0.0
-        if self._failures[due.pod].cause is FailureCause.MARKED_GONE:
+        if due.cause is FailureCause.MARKED_GONE:
             return deadline
         if due.choice is Choice.FAILOVER and due.cause is not FailureCause.DOWN:
             return deadline  # Mesos has answered for its tasks, and nothing is given up
@@ -180,12 +188,11 @@ class RecoveryPolicy:
             self._note(name)
         orders = self._ledger.orders.get(RECOVERY, PlanOverrides(RECOVERY))
         windows = stage(self._ledger.windows.values(), now)
-        replicated = self._replicated()
-        lost = set(self._unreachable.away) - self._unreachable.silent if replicated else set()
+        lost, replicated = self._replicated()
         basis = orders, self._ledger.history, self._unreachable.back, windows, replicated, lost
         if not changed and basis == self._basis:
             return
-        failures = serviced(self._failures, self._ledger.windows, now)
+        failures = serviced(self._failures | lost, self._ledger.windows, now)
         if failures or self.disaster:
             self._note_disaster(failures, now)
         self._basis = (orders, self._ledger.history, *basis[2:])
@@ -201,12 +208,11 @@ class RecoveryPolicy:
             self._replacing,
             self._ledger.history,
             self.disaster,
-            self._paused(orders),
+            {name for name in failures if paused_recovery(orders, name)},
             self._unreachable.back,
             {pod_type: self._serving(pod_type) for pod_type in map(type_of, failures)},
             writers,
             replicated,
-            lost,
         )
         before = self._verdicts
         self._verdicts = {
@@ -224,12 +230,15 @@ class RecoveryPolicy:
                 spec = self._ledger.service.pod(type_of(name))
                 self._out.log(text, warning=needs_operator(each, spec))
 
-    def _replicated(self) -> dict[str, float]:
-        """Return the failed instances with replicated volumes, and since when those answer."""
-        known = self._ledger.replicated.now
-        since = max((seen.since for seen in known.storages.values()), default=0.0)
-        pods = (self._ledger.pods[name] for name in self._failures)
-        return {pod.name: since for pod in pods if pod.replicated or pod.mounted}
+    def _replicated(self) -> tuple[dict[str, Failure], dict[str, float]]:
+        """Return the `stranded` instances, and for all failed ones with replicated volumes since
+        when their storage answers."""
+        ledger = self._ledger
+        if not self._replicates:
+            return {}, {}
+        lost = dict(stranded(ledger, self._unreachable, self._failures))
+        since = max((seen.since for seen in ledger.replicas.storages.values()), default=0.0)
+        return lost, {n: since for n in (*self._failures, *lost) if ledger.pods[n].replicated}
 
     def _cannot_start(self, name: str, why: str, now: float) -> RecoveryDecision:
         """Return the decision about an instance that has not failed, but waits for a writer."""
@@ -284,7 +293,3 @@ class RecoveryPolicy:
         elif not self.disaster and before.disaster is not None:
             ledger.put_history(ReplacementHistory(before.replacements, None, now))
             self._out.log("the disaster is over; automatic replacement is on again")
-
-    def _paused(self, orders: PlanOverrides) -> set[str]:
-        """Return the failed instances whose recovery an operator has interrupted."""
-        return {name for name in self._failures if paused_recovery(orders, name)}

@@ -4,27 +4,35 @@ from dataclasses import replace
 
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import FOUND, Left, ReplicatedVolume
 from holdfast.core.storage.state import ImageState
-from holdfast_executor.contract.replicated import replicated_ids
 
 NEVER_COMPLETE = Cause(CauseCode.NEVER_STARTED, "its creation was not finished")
+
+_NOBODY = Pod("", 0)
 
 
 def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: float) -> str:
     """Bring the record of a volume up to date. Return what an operator should know of that."""
     claim, known = image.claim, ledger.replicated.volumes.get(id_)
-    if claim is None or (known is not None and known.foreign):
+    if claim is None:
         return ""
-    told = ""
+    told, is_ours = "", claim.owner.framework_id in ledger.framework.all
+    if known is not None and known.foreign and not (is_ours and claim.epoch > known.epoch):
+        return ""
     if known is None:
-        ours = (ledger.framework.current, *ledger.framework.former)
-        if claim.owner.framework_id not in ours or ledger.uninstalling is not None:
+        if not is_ours or ledger.uninstalling is not None:
             return ""
         known = found_volume(storage, id_, image, now)
         told = f"volume {id_} of {known.pod} had no record, and was found in storage {storage}"
+        if id_ in ledger.pods.get(known.pod, _NOBODY).replicated:  # as after `--rebuild`
+            known = replace(known, left=None)
+    elif not is_ours and not claim.removed:
+        ledger.replicated.drop(id_)
+        return f"framework {claim.owner.framework_id} has taken volume {id_} of {known.pod} over"
     elif claim.epoch > known.epoch and known.left is not None and ledger.uninstalling is None:
-        known = replace(known, left=Left(FOUND, now), destroy=False)
+        known = replace(known, left=Left(FOUND, now), destroy=False, foreign=False)
         told = f"volume {id_} of {known.pod} was used later than the records knew, and is kept"
     volume = replace(
         known,
@@ -35,8 +43,6 @@ def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: floa
         destroy=known.destroy or (claim.removed and known.left is not None),
     )
     ledger.replicated.put(volume)
-    if volume.is_found:
-        _give_to_its_executor(ledger, volume)
     return told
 
 
@@ -56,13 +62,3 @@ def found_volume(storage: str, id_: str, image: ImageState, now: float) -> Repli
         used=claim.formatted,
         left=Left(FOUND, now) if claim.complete else Left(NEVER_COMPLETE, now, partial=True),
     )
-
-
-def _give_to_its_executor(ledger: Ledger, volume: ReplicatedVolume) -> None:
-    """After `--rebuild`, an instance that runs has its ExecutorInfo, which names its volumes."""
-    pod = ledger.pods.get(volume.pod)
-    if pod is None or not pod.has_live_tasks:
-        return
-    if volume.id in replicated_ids(pod.executor or {}).values():
-        ledger.put_pod(replace(pod, replicated=tuple(dict.fromkeys((*pod.replicated, volume.id)))))
-        ledger.replicated.put(replace(volume, left=None))

@@ -3,25 +3,29 @@
 from dataclasses import replace
 from typing import Any
 
+from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.pods import NEVER_STARTED, Pod, Reservation
 from holdfast.core.replicated.near_copy import host_of, zone_of
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.claim import image_name
 from holdfast.mesos.messages import TaskState
+from holdfast.service.model import PodSpec
 from holdfast_executor.contract.replicated import DRIVER
 
 PATIENCE_SECONDS = 20
 """An agent gives a new executor a minute to register, and that includes the mount."""
 
 
-def mounts_for(ledger: Ledger, pod: Pod, place: Reservation, launch: str) -> list[dict[str, Any]]:
+def mounts_for(
+    ledger: Ledger, pod: Pod, spec: PodSpec, place: Reservation, launch: str
+) -> list[dict[str, Any]]:
     """Raise the epoch in the records, and return that executor's volumes as mesos.v1.Volume."""
-    if not pod.replicated:
+    if not spec.replicated_volumes:
         return []
     records, mounts = ledger.replicated, []
-    epoch = records.next_epoch(pod.name)
-    for volume in [records.volumes[id_] for id_ in pod.replicated]:
+    epoch, paths = records.next_epoch(pod.name), spec.volume_paths
+    for volume in [v for id_ in pod.replicated if (v := records.volumes[id_]).path in paths]:
         records.put(replace(volume, epoch=epoch))
         pool = records.now.storages[volume.storage].pool
         assert pool is not None, "nothing is launched before its storage has answered"
@@ -47,15 +51,17 @@ def mounts_for(ledger: Ledger, pod: Pod, place: Reservation, launch: str) -> lis
 
 
 def _is_being_unmounted(ledger: Ledger, pod: Pod, volume_id: str) -> bool:
-    """Return whether the instance has just left the volume on an agent that is in reach."""
-    launched = max((task.launched for task in pod.tasks), default=0.0)
+    """Return whether its last tasks on the volume were stopped on another place, and have ended.
+
+    After a failover nobody waits for the former agent.
+    """
     places = (ledger.retired[id_] for id_ in ledger.index.left_by(pod.name))
-    return any(
-        volume_id in left.former.mounted
-        and left.at >= launched
-        and all(task.dead and task.state not in _WITH_THE_AGENT for task in left.tasks)
-        for left in places
-    )
+    had_it = [left for left in places if volume_id in left.former.mounted]
+    last = max(reversed(had_it), key=lambda left: left.at, default=None)
+    if last is None or last.reason.code is CauseCode.FAILED_OVER:
+        return False
+    has_run_since = any(t.launched > last.at and t.state not in NEVER_STARTED for t in pod.tasks)
+    return not has_run_since and all(t.dead and t.state not in _WITH_THE_AGENT for t in last.tasks)
 
 
 _WITH_THE_AGENT = (TaskState.GONE, TaskState.GONE_BY_OPERATOR)

@@ -5,6 +5,7 @@ from datetime import UTC, datetime
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.replicated.attachments import PATIENCE_SECONDS
 from holdfast.core.replicated.supply import wanted_size
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Owner
@@ -51,13 +52,13 @@ def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> 
     return replace(volume, drop=tuple(dict.fromkeys((*volume.drop, *old))))
 
 
-def next_change(ledger: Ledger, volume: ReplicatedVolume) -> ask.Change | None:
+def next_change(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ask.Change | None:
     """Return None while the volume is as it should be, or nothing can be done for it."""
     framework_id, image = ledger.framework_id, ledger.replicated.now.image_of(volume)
     if volume.destroy:
-        waits = _may_be_in_use(ledger, volume) or _cloned(ledger, volume)
+        waits = _may_be_in_use(ledger, volume, now) or _cloned(ledger, volume)
         return None if waits else ask.Remove(volume.id, volume.epoch)
-    if volume.foreign or framework_id is None:
+    if (volume.foreign and volume.left) or framework_id is None:
         return None
     if not volume.created:
         owner = Owner(ledger.service.name, framework_id, volume.pod, volume.path)
@@ -65,7 +66,7 @@ def next_change(ledger: Ledger, volume: ReplicatedVolume) -> ask.Change | None:
         return None if volume.left else create
     if image is None or image.claim is None or not image.usable:
         return None
-    if image.claim.owner.framework_id != framework_id:
+    if volume.foreign or image.claim.owner.framework_id != framework_id:
         return ask.Adopt(volume.id, framework_id)
     return _upkeep(ledger, volume, image)
 
@@ -74,16 +75,22 @@ def _upkeep(ledger: Ledger, volume: ReplicatedVolume, image: ImageState) -> ask.
     spec = spec_of(ledger.service, volume)
     if spec is not None and (size := wanted_size(ledger, volume.pod, spec)) > volume.size_mb:
         return ask.Grow(volume.id, size)
-    if volume.take:
-        return ask.TakeSnapshot(volume.id, volume.take[0])
     needed = _cloned(ledger, volume)
     if name := next((each for each in volume.drop if each not in needed), None):
-        return ask.RemoveSnapshot(volume.id, name)
+        # Before a new one is taken, for which a full pool has no room.
+        at = next((each.at for each in image.snapshots if each.name == name), 0.0)
+        return ask.RemoveSnapshot(volume.id, name, at)
+    if volume.take:
+        return ask.TakeSnapshot(volume.id, volume.take[0])
     return ask.Flatten(volume.id) if image.has_parent else None
 
 
 def after_change(volume: ReplicatedVolume, made: ask.Request) -> ReplicatedVolume:
     """Return the record without the order that was carried out."""
+    if isinstance(made, ask.Create):  # also if it was destroyed: it is missing then, and stays so
+        return replace(volume, created=True)
+    if isinstance(made, ask.Adopt) and volume.left is None:
+        return replace(volume, foreign=False)
     if isinstance(made, ask.TakeSnapshot):
         return replace(volume, take=tuple(each for each in volume.take if each != made.name))
     if isinstance(made, ask.RemoveSnapshot):
@@ -101,7 +108,12 @@ def _cloned(ledger: Ledger, volume: ReplicatedVolume) -> set[str]:
     }
 
 
-def _may_be_in_use(ledger: Ledger, volume: ReplicatedVolume) -> bool:
-    """A task in reach is stopped first. One out of reach is cut off by the removal."""
-    alive = (ledger.retired[id_].former for id_ in ledger.index.alive_of(volume.pod))
-    return any(volume.id in pod.replicated for pod in alive)
+def _may_be_in_use(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
+    """A task in reach is stopped and unmounted first. The removal cuts off any other one."""
+    formers = (ledger.retired[id_].former for id_ in ledger.index.left_by(volume.pod))
+    return any(
+        task.live or (task.dead and 0 <= now - task.since < PATIENCE_SECONDS)
+        for pod in formers
+        if volume.id in pod.mounted
+        for task in pod.tasks
+    )

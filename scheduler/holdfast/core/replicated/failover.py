@@ -9,7 +9,7 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired, Task
-from holdfast.core.replicated.near_copy import NearCopies
+from holdfast.core.replicated.near_copy import pass_over
 from holdfast.core.storage.faults import Fault, StorageError, error_in
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import task_id
@@ -48,6 +48,8 @@ def _carried_over(
     has_ended = task.dead and task.state is not TaskState.GONE_BY_OPERATOR
     if not has_ended:
         task = replace(task, state=TaskState.GONE, message=cause, since=now, last_status="")
+    elif task.message.code is CauseCode.DRAINED:  # it no longer waits for that agent
+        task = replace(task, message=cause)
     id_ = task_id(ledger.service.name, pod.name, task.name, new_id())
     return replace(
         task, id=id_, ready=False, failures=0, not_before=0.0, mount=None, fenced=(), ip=None
@@ -60,52 +62,45 @@ def attach_error(pod: Pod) -> StorageError | None:
         return None
     for task in pod.tasks:
         failed = task.failed
-        if failed and failed.kind is FailureKind.NOT_STARTED and failed.at >= task.launched:
+        if failed and failed.kind is FailureKind.NOT_STARTED and failed.at >= task.since:
             if (error := error_in(failed.text)) is not None:
                 return error
-            if _NOT_OURS in failed.text:
+            if any(sign in failed.text for sign in _OF_A_DRIVER):
                 return StorageError(Fault.AGENT, f"{failed.text}. {_INSTALL}")
     return None
 
 
-_NOT_OURS = "Failed to prepare isolator"
+_OF_A_DRIVER = ("Unexpected termination of the subprocess", "'mount' timed out", "dvdcli")
+"""What an agent says if `dvdcli` fails that is not Holdfast's (docker/volume/driver.cpp)."""
+
 _INSTALL = "Type `holdfast storage install` there"
 
 
 class FailedAttaches:
     """Has another agent tried when one could not attach a volume."""
 
-    def __init__(
-        self,
-        ledger: Ledger,
-        out: Outbox,
-        near: NearCopies,
-        new_id: Callable[[], str],
-        inspect: Callable[[], None],
-    ) -> None:
-        self._ledger, self._out, self._near = ledger, out, near
-        self._new_id, self._inspect = new_id, inspect
+    def __init__(self, ledger: Ledger, out: Outbox, new_id: Callable[[], str]) -> None:
+        self._ledger, self._out, self._new_id = ledger, out, new_id
         self._changes = ledger.follow()
         self._judged: dict[str, str | None] = {}
         """By instance, the executor whose failure was last acted on."""
 
     def step(self, now: float) -> bool:
-        """Return whether a place was given up."""
-        pods = [self._ledger.pods.get(n) for n in self._changes if self._ledger.replicated.volumes]
+        """Return whether an attach has failed."""
+        pods = [self._ledger.pods.get(name) for name in self._changes]
         self._changes.clear()
-        left = False
+        failed = False
         for pod in filter(None, pods):
             error = attach_error(pod)
             if error is None or self._judged.get(pod.name) == pod.executor_id:
                 continue
             assert pod.reservation is not None
             self._judged[pod.name] = pod.executor_id
-            self._inspect()
+            failed = True
             if error.fault in _OF_THE_VOLUME or self._ledger.rank(pod.name) is None:
                 continue
             unfit = f"it could not attach a volume: {error.text}"
-            self._near.pass_over(pod.reservation.agent_id, unfit, now)
+            pass_over(self._ledger, pod.reservation.agent_id, unfit, now)
             why = f"{pod.reservation.hostname} could not attach its volume: {error.text}"
             self._out.log(f"{fail_over(self._ledger, pod.name, why, self._new_id, now)}. {why}")
-            left = True
-        return left
+        return failed

@@ -1,11 +1,9 @@
 """Tells how near an agent is to a whole copy of a volume, and which agents cannot attach it."""
 
-from collections.abc import Collection, Iterator
 from enum import IntEnum
 from typing import Protocol
 
 from holdfast.core.placement.constraints import Refusal
-from holdfast.core.placement.pool import AgentPool
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.storage.state import HostCopy, PoolState
@@ -13,8 +11,9 @@ from holdfast.service.model import NearReplica, PodSpec
 
 RULE = "storage"
 
-UNFIT_SECONDS = 120.0
-"""For so long an agent that could not attach a volume gets no other one."""
+UNFIT_SECONDS = 60.0
+DOUBTED_SECONDS = 3600.0
+"""For so long an agent that could not attach a volume gets no other one, and is tried last."""
 
 
 class Machine(Protocol):
@@ -77,40 +76,41 @@ def nearness_in_words(known: Replicas, storage: str, machine: Machine) -> str:
             return f"neither {machine.hostname} nor its zone has a whole copy{part}"
 
 
-class NearCopies:
-    """Chooses among the agents for an instance with replicated volumes."""
+def too_far(known: Replicas, spec: PodSpec, machine: Machine) -> Refusal | None:
+    """Return why `near-replica: require` forbids the machine."""
+    for volume in spec.replicated_volumes:
+        is_far = distance(_pool(known, volume.storage), machine) is Distance.ELSEWHERE
+        if is_far and volume.near_replica is NearReplica.REQUIRE:
+            where = nearness_in_words(known, volume.storage, machine)
+            return Refusal(RULE, f"near-replica is `require`, and {where}")
+    return None
 
-    def __init__(self, ledger: Ledger) -> None:
-        self._ledger = ledger
-        self._unfit: dict[str, tuple[float, str]] = {}
 
-    def pass_over(self, agent_id: str, why: str, now: float) -> None:
-        """Place no replicated volume on that agent for a while."""
-        self._unfit = {id_: known for id_, known in self._unfit.items() if now < known[0]}
-        self._unfit[agent_id] = now + UNFIT_SECONDS, why
+def remoteness(known: Replicas, spec: PodSpec, machine: Machine) -> int:
+    """Return how far the machine is from the copies that the pod wants to be near; 0 is best."""
+    wanted = (v for v in spec.replicated_volumes if v.near_replica is not NearReplica.NO)
+    return sum(distance(_pool(known, volume.storage), machine) for volume in wanted)
 
-    def refusal(self, spec: PodSpec, agent: AgentPool, now: float) -> Refusal | None:
-        """Return why the agent is no new place for the instance."""
-        for volume in spec.replicated_volumes:
-            until, why = self._unfit.get(agent.agent_id, (now, ""))
-            if now < until:
-                return Refusal(RULE, why)
-            is_far = distance(self._pool(volume.storage), agent) is Distance.ELSEWHERE
-            if is_far and volume.near_replica is NearReplica.REQUIRE:
-                where = nearness_in_words(self._ledger.replicated.now, volume.storage, agent)
-                return Refusal(RULE, f"near-replica is `require`, and {where}")
-        return None
 
-    def farther(self, spec: PodSpec, agents: Collection[AgentPool]) -> Iterator[set[str]]:
-        """Yield the ids of the agents to pass over in each try, except in the last."""
-        wanted = (v for v in spec.replicated_volumes if v.near_replica is not NearReplica.NO)
-        pools = [self._pool(volume.storage) for volume in wanted]
-        if not pools:
-            return
-        far = {agent.agent_id: sum(distance(pool, agent) for pool in pools) for agent in agents}
-        for most in sorted(set(far.values()))[:-1]:
-            yield {id_ for id_, each in far.items() if each > most}
+def _pool(known: Replicas, storage: str) -> PoolState | None:
+    seen = known.storages.get(storage)
+    return seen.pool if seen is not None else None
 
-    def _pool(self, storage: str) -> PoolState | None:
-        seen = self._ledger.replicated.now.storages.get(storage)
-        return seen.pool if seen is not None else None
+
+def pass_over(ledger: Ledger, agent_id: str, why: str, now: float) -> None:
+    """Place no replicated volume on that agent for a while."""
+    records = ledger.replicated
+    records.unfit = {id_: was for id_, was in records.unfit.items() if is_doubted(ledger, id_, now)}
+    records.unfit[agent_id] = now, why
+
+
+def is_doubted(ledger: Ledger, agent_id: str, now: float) -> bool:
+    """Return whether the agent was passed over lately."""
+    known = ledger.replicated.unfit.get(agent_id)
+    return known is not None and now - known[0] < DOUBTED_SECONDS
+
+
+def unfit(ledger: Ledger, agent_id: str, now: float) -> Refusal | None:
+    """Return why the agent is passed over now."""
+    known = ledger.replicated.unfit.get(agent_id)
+    return Refusal(RULE, known[1]) if known and now - known[0] < UNFIT_SECONDS else None

@@ -13,7 +13,13 @@ from holdfast.core.records.replicated import Left, ReplicatedVolume
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.replicated.adoption import found_volume
 from holdfast.core.replicated.changes import SCHEDULED, spec_of, stamp
-from holdfast.core.replicated.supply import new_volume, on_data, volume_at, why_missing
+from holdfast.core.replicated.supply import (
+    new_volume,
+    on_data,
+    settle_found,
+    volume_at,
+    why_missing,
+)
 from holdfast.core.storage.manage import FOR_CLONE
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import ImageState
@@ -66,7 +72,7 @@ def destroy(ledger: Ledger, target: str, owner: str | None, now: float) -> str:
         _require_own(volume)
         ledger.replicated.put(replace(volume, drop=tuple(dict.fromkeys((*volume.drop, snapshot)))))
         return f"snapshot {snapshot} of volume {id_} will be destroyed"
-    _require_left(volume)
+    _require_left(ledger, volume)
     if volume.foreign:
         claim = _image(ledger, volume).claim
         assert claim is not None
@@ -87,22 +93,27 @@ def destroy(ledger: Ledger, target: str, owner: str | None, now: float) -> str:
 def forget(ledger: Ledger, id_: str, now: float) -> str:
     """Leave a volume to whoever else may want it: it is never used or destroyed by itself."""
     volume = _named(ledger, id_, now)
-    _require_left(volume)
-    if why_missing(ledger.replicated.now, volume) or not volume.created:
+    _require_left(ledger, volume)
+    if volume.destroy:
+        ledger.replicated.drop(id_)
+        return f"volume {id_} was forgotten. It was to be destroyed, and may be gone already"
+    image = ledger.replicas.image_of(volume)
+    if volume.created and image is not None and image.size_mb is None:
         ledger.replicated.drop(id_)
         return f"volume {id_}, which the storage does not have, was forgotten"
-    ledger.replicated.put(replace(volume, foreign=True, destroy=False))
+    ledger.replicated.put(replace(volume, foreign=True))
     return (
         f"volume {id_} was forgotten, but not destroyed: it stays in storage {volume.storage}, also"
         " after an uninstall"
     )
 
 
-def _require_left(volume: ReplicatedVolume) -> None:
-    if volume.left is None:
+def _require_left(ledger: Ledger, volume: ReplicatedVolume) -> None:
+    name, pod = volume.pod, ledger.pods.get(volume.pod)
+    if pod is not None and volume.id in pod.replicated:
         raise Conflict(
-            f"{volume.pod} uses volume {volume.id}. {_UNCHANGED}. To release it first, type"
-            f" `holdfast pod replace {volume.pod}`"
+            f"{name} uses volume {volume.id}. {_UNCHANGED}. `holdfast pod replace {name}"
+            f" --yes-empty {name}` releases it, and starts {name} EMPTY"
         )
 
 
@@ -173,18 +184,22 @@ def restore(ledger: Ledger, target: str, new_id: Callable[[], str], now: float) 
     """Have an instance start on a volume that it has left, or on a copy of a snapshot."""
     id_, at, name = target.partition("@")
     volume = _named(ledger, id_, now)
-    left: Left | None = volume.left
+    left = volume.left
+    if left is not None and left.done is None and not volume.used:  # it was found empty
+        left = replace(left, done={}, hook=CREATE)
     if at:
         wanted = replace(_spec_for(ledger, volume), storage=volume.storage)
         source = Source(ledger.service.name, id_, name)
         returning = [new_volume(ledger, volume.pod, wanted, new_id(), now, source)]
     else:
         others = (ledger.replicated.volumes.get(each) for each in (left.together if left else ()))
-        returning = [volume, *(v for v in others if v and v.id != id_ and v.left and not v.destroy)]
+        kept = (v for v in others if v and v.left and not (v.destroy or v.foreign))
+        returning = [volume, *(each for each in kept if each.id != id_)]
     given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
     _begin_on(ledger, volume.pod, [each.id for each in returning], given_up, left, new_id, now)
     for each in returning:
-        ledger.replicated.put(replace(each, left=None, foreign=False))
+        ledger.replicated.put(replace(each, left=None))
+        settle_found(ledger, each.pod, each.path)
     text = f"{volume.pod} starts on {f'a copy of {target}' if at else f'volume {id_}'}"
     if not given_up:
         return text
@@ -207,12 +222,13 @@ def _begin_on(
     old = ledger.pods.get(name) or Pod(*ledger.instance(name), hook=CREATE)
     if old.reservation is not None:
         ledger.put_retired(Retired(new_id(), replace(old, replace_at=None), cause, now))
+    kept = (each for each in old.replicated if each in ledger.replicated.volumes)
     pod = Pod(
         old.type,
         old.index,
         deployed=old.deployed,
         moved=origin_of(old) if old.reservation and old.deployed else old.moved,
-        replicated=(*(each for each in old.replicated if each not in given_up), *ids),
+        replicated=(*(each for each in kept if each not in given_up), *ids),
     )
     ledger.put_pod(on_data(ledger, pod, left), leaves=cause)
 

@@ -12,10 +12,11 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import StorageSeen, Trouble
 from holdfast.core.replicated.adoption import take_in
 from holdfast.core.replicated.changes import after_change, brought_up_to_date, next_change
+from holdfast.core.replicated.failover import FailedAttaches
 from holdfast.core.replicated.supply import supply
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.faults import Fault
-from holdfast.core.storage.state import ImageState, StorageState
+from holdfast.core.storage.state import ImageState, PoolState, StorageState, why_unfit
 from holdfast.service.model import PodSpec
 
 INSPECT_SECONDS = 20.0
@@ -23,8 +24,12 @@ AGAIN_SECONDS = 5.0
 """Between two looks at a storage, and after a request has failed."""
 
 INSPECTION_LOST_SECONDS = 120.0
-CHANGE_LOST_SECONDS = 3600.0
+CHANGE_LOST_SECONDS = 300.0
+LONG_CHANGE_LOST_SECONDS = 3600.0
 """By then an answer is not waited for any more. To copy or remove a large image takes long."""
+
+FILLING, EMPTIED = 0.8, 0.75
+"""A pool is filling from the first share of it on, until it is below the second."""
 
 MOST_CHANGES = 3
 """So many are under way at a time, and of those only one that may take long."""
@@ -42,6 +47,12 @@ class _Asked:
     at: float
     outdated: set[str]
 
+    @property
+    def patience(self) -> float:
+        if isinstance(self.request, ask.Inspect):
+            return INSPECTION_LOST_SECONDS
+        return LONG_CHANGE_LOST_SECONDS if isinstance(self.request, _LONG) else CHANGE_LOST_SECONDS
+
 
 class StorageRunner:
     """Keeps the replicated volumes of one ledger as their records ask."""
@@ -52,6 +63,8 @@ class StorageRunner:
         self._in_use = {v.storage for pod in ledger.service.pods for v in pod.replicated_volumes}
         self._in_use.update(volume.storage for volume in self._records.volumes.values())
         self._changes = ledger.follow() if self._in_use else {}
+        self._attaches = FailedAttaches(ledger, out, new_id) if self._in_use else None
+        self._framework_id = ledger.framework_id
         self._asked: dict[str, _Asked] = {}
         self._inspect_at: dict[str, float] = {}
         self._retry_at: dict[str, float] = {}
@@ -70,16 +83,23 @@ class StorageRunner:
             return "it continues with a volume that was found in its storage"  # so with other tasks
         return why
 
-    def inspect_now(self) -> None:
-        """Something has failed that the storage may explain."""
-        self._inspect_at.clear()
+    def prepare(self, now: float) -> bool:
+        """Act on failed attaches before starts are decided. Return whether there was one."""
+        if self._attaches is None:
+            return False
+        if self._framework_id != self._ledger.framework_id:  # claims name it
+            self._framework_id = self._ledger.framework_id
+            self._wake()
+        if failed := self._attaches.step(now):
+            self._inspect_at.clear()  # the storage may explain it
+        return failed
 
     def step(self, now: float) -> None:
+        """Send the requests that are due."""
         if not self._in_use:
             return
         for id_, asked in list(self._asked.items()):
-            inspects = isinstance(asked.request, ask.Inspect)
-            if now - asked.at > (INSPECTION_LOST_SECONDS if inspects else CHANGE_LOST_SECONDS):
+            if now - asked.at > asked.patience:
                 self.answered(StorageAnswered(id_, "", None, Fault.UNREACHABLE, "no answer"), now)
         self._inspect(now)
         ids = [volume.id for name in self._changes for volume in self._records.of_pod(name)]
@@ -93,7 +113,7 @@ class StorageRunner:
         for storage in sorted(self._in_use - busy):
             if now >= self._inspect_at.get(storage, 0.0):
                 own = self._records.volumes.values()
-                known = sorted(v.id for v in own if v.storage == storage and not v.foreign)
+                known = sorted(v.id for v in own if v.storage == storage)
                 self._ask(storage, ask.Inspect(tuple(known)), now)
 
     def _change(self, ids: Iterable[str], now: float) -> None:
@@ -102,8 +122,10 @@ class StorageRunner:
             self._records.put(volume)
             if self._records.now.why_away(volume.storage) or now < self._retry_at.get(id_, 0.0):
                 continue
-            change = next_change(self._ledger, volume)
-            if change is not None and self._has_room(change):
+            change = next_change(self._ledger, volume, now)
+            if change is None:
+                self._records.note_trouble(id_, None)
+            elif self._has_room(change):
                 self._ask(volume.storage, change, now)
 
     def _has_room(self, change: ask.Change) -> bool:
@@ -130,6 +152,9 @@ class StorageRunner:
             self._changed(asked.storage, asked.request, event.state, now)
         else:
             self._failed(asked.request.volume_id, event, now)
+        self._wake()
+
+    def _wake(self) -> None:
         self._all_at = 0.0
         for name in sorted(self.waiting):
             self._ledger.look_again(name)
@@ -139,7 +164,7 @@ class StorageRunner:
         storage, state = asked.storage, event.state
         before = seen = self._records.now.storages.get(storage, StorageSeen())
         if isinstance(state, StorageState):
-            seen = replace(seen, pool=state.pool, at=now)
+            seen = replace(seen, pool=state.pool, at=now, began=_began(state.pool, seen, now))
         if not isinstance(state, StorageState) or state.images is None:
             since = before.trouble.since if before.trouble else now
             trouble = Trouble(event.fault or Fault.UNREACHABLE, event.text or _INACTIVE, since)
@@ -176,15 +201,14 @@ class StorageRunner:
             self._records.drop(id_)
             self._out.log(f"destroyed volume {id_} of {volume.pod} in storage {storage}")
             return
-        # A claim that was destroyed answers a Create, too. Its volume is missing, and stays so.
-        created = volume.created or isinstance(made, ask.Create)
-        self._records.put(replace(after_change(volume, made), created=created))
+        self._records.put(after_change(volume, made))
         take_in(self._ledger, storage, id_, image, now)
         if isinstance(made, ask.Create):
             self._out.log(f"created volume {id_} of {volume.pod} in storage {storage}")
         elif isinstance(made, ask.Grow):
             self._out.log(f"volume {volume.path} of {volume.pod} has {image.size_mb} MB now")
-        if next_change(self._ledger, self._records.volumes[id_]) == made:
+        volume = self._records.volumes.get(id_)
+        if volume is not None and next_change(self._ledger, volume, now) == made:
             self._retry_at[id_] = now + AGAIN_SECONDS
 
     def _failed(self, id_: str, event: StorageAnswered, now: float) -> None:
@@ -196,6 +220,16 @@ class StorageRunner:
         )
         self._records.note_trouble(id_, trouble)
         self._retry_at[id_] = now + AGAIN_SECONDS
-        self.inspect_now()
+        self._inspect_at.clear()
         if before is None or before.text != trouble.text:
             self._out.log(f"volume {id_} of {volume.pod}: {trouble.text}", warning=True)
+
+
+def _began(pool: PoolState, before: StorageSeen, now: float) -> Map[str, float]:
+    states = {
+        "degraded": pool.degraded > 0,
+        "unfit": bool(why_unfit(pool)),
+        "full": pool.full or pool.used >= 1,
+        "filling": pool.used >= (EMPTIED if "filling" in before.began else FILLING),
+    }
+    return Map({state: before.began.get(state, now) for state, holds in states.items() if holds})

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core.instances.replace import CREATE
+from holdfast.core.instances.requirement import Requirement
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -15,20 +16,66 @@ from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
 
+_WITHOUT_RECORD = "its volume {} has no record, and is not found in the storage"
+
 
 def supply(
     ledger: Ledger, name: str, spec: PodSpec, new_id: Callable[[], str], now: float
 ) -> str | None:
     """Order the volumes that the instance lacks. Return why it cannot start yet; None if it can."""
+    if why := _why_not_now(ledger, name, spec):
+        return why
     for wanted in spec.replicated_volumes:
         own = volume_at(ledger, name, wanted.path)
-        if why := ledger.replicated.now.why_away(own.storage if own else wanted.storage):
-            return why
         if (later := _found_later(ledger, name, wanted.path, own)) is not None:
             _continue_with(ledger, later)
         elif own is None and (why := _order(ledger, name, wanted, new_id, now)):
             return why
-    return why_unusable(ledger.replicated.now, ledger.pods.get(name))
+        settle_found(ledger, name, wanted.path)
+    return why_unusable(ledger.replicas, ledger.pods.get(name))
+
+
+def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
+    """Return why it is not known which volumes the instance has. It gets no empty one then."""
+    known, pod = ledger.replicas, ledger.pods.get(name)
+    for wanted in spec.replicated_volumes:
+        own = volume_at(ledger, name, wanted.path)
+        if why := known.why_away(own.storage if own else wanted.storage):
+            return why
+    if pod is None:
+        return None
+    empty = f"To start it EMPTY, type `holdfast pod replace {name} --yes-empty {name}`"
+    if id_ := next((each for each in pod.replicated if each not in known.volumes), None):
+        _, image = known.foreign().get(id_, (None, None))
+        if image is not None and image.claim is not None:
+            return (
+                f"framework {image.claim.owner.framework_id} has taken its volume {id_} over."
+                f" `holdfast volumes restore {id_}` takes it back. {empty}"
+            )
+        return f"{_WITHOUT_RECORD.format(id_)}. {empty}"
+    for wanted in spec.replicated_volumes if is_rebuilt(pod) else ():
+        if _found_later(ledger, name, wanted.path, None) is None:
+            lacks = f"storage {wanted.storage} has no volume {wanted.path} of it"
+            return (
+                _foreign(known, name, wanted.path) or f"its records were lost, and {lacks}. {empty}"
+            )
+    return None
+
+
+def is_rebuilt(pod: Pod) -> bool:
+    """Return whether `--rebuild` has made the record, and only the claims name its volumes."""
+    return not (pod.replicated or pod.tasks or pod.hook or pod.replaced)
+
+
+def has_lost_storage(ledger: Ledger, wanted: Requirement) -> bool:
+    """Return whether a replicated volume has become unusable since that start was decided."""
+    if not wanted.spec.replicated_volumes:
+        return False
+    has_all = all(volume_at(ledger, wanted.name, v.path) for v in wanted.spec.replicated_volumes)
+    if has_all and why_unusable(ledger.replicas, ledger.pods.get(wanted.name)) is None:
+        return False
+    ledger.look_again(wanted.name)
+    return True
 
 
 def volume_at(ledger: Ledger, name: str, path: str) -> ReplicatedVolume | None:
@@ -43,12 +90,12 @@ def why_unusable(known: Replicas, pod: Pod | None) -> str | None:
     for id_ in pod.replicated if pod is not None else ():
         volume = known.volumes.get(id_)
         if volume is None:
-            return f"its volume {id_} has no record, and is not found in the storage"
+            return _WITHOUT_RECORD.format(id_)
         if why := known.why_away(volume.storage) or why_missing(known, volume):
             return why
-        if not volume.created:
-            trouble = known.troubles.get(id_)
-            state = f"cannot be created: {trouble.text}" if trouble else "is being created"
+        if not volume.created or volume.foreign:
+            trouble, made = known.troubles.get(id_), "taken over" if volume.foreign else "created"
+            state = f"cannot be {made}: {trouble.text}" if trouble else f"is being {made}"
             return f"its volume {volume.path} in storage {volume.storage} {state}"
     return None
 
@@ -78,10 +125,8 @@ def _order(
         return f"storage {wanted.storage} is refused, because {why}"
     if ledger.framework_id is None:
         return "its volume is created when the scheduler has subscribed to Mesos"
-    for id_, (_, image) in known.foreign().items():
-        owner = image.claim.owner if image.claim else None
-        if owner is not None and (owner.pod, owner.path) == (name, wanted.path):
-            return _of_another(id_, name, owner.framework_id)
+    if why := _foreign(known, name, wanted.path):
+        return why
     pod = _pod(ledger, name)
     is_first = pod.replaced is None and not any(
         each.path == wanted.path and not each.foreign for each in ledger.replicated.of_pod(name)
@@ -118,6 +163,15 @@ def new_volume(
     return volume
 
 
+def _foreign(known: Replicas, name: str, path: str) -> str:
+    """Return which other installation has a volume for that instance; "" if none has."""
+    for id_, (_, image) in sorted(known.foreign().items()):
+        owner = image.claim.owner if image.claim else None
+        if owner is not None and (owner.pod, owner.path) == (name, path):
+            return _of_another(id_, name, owner.framework_id)
+    return ""
+
+
 def _of_another(id_: str, name: str, framework_id: str) -> str:
     return (
         f"the storage has volume {id_} for {name}, from another installation with this name"
@@ -139,14 +193,22 @@ def _found_later(
     if own is None and pod is not None and pod.source is not None:
         return None  # the backup goes onto a new one
     there = [v for v in ledger.replicated.of_pod(name) if v.path == path and not v.foreign]
-    last = max(there, key=lambda each: (each.epoch, each is own), default=None)
+    last = max(there, key=lambda v: (v.used, v.epoch, v is own), default=None)
     return last if last is not None and last.is_found and not last.destroy else None
+
+
+def settle_found(ledger: Ledger, name: str, path: str) -> None:
+    """The instance has its volume. The others that were found are kept, like any that it left."""
+    for volume in ledger.replicated.of_pod(name):
+        if volume.left is not None and volume.is_found and volume.path == path:
+            ledger.replicated.put(replace(volume, left=replace(volume.left, reason=OLDER)))
 
 
 def _continue_with(ledger: Ledger, volume: ReplicatedVolume) -> None:
     pod, known = _pod(ledger, volume.pod), ledger.replicated.volumes
     others = (id_ for id_ in pod.replicated if id_ in known and known[id_].path != volume.path)
-    pod = replace(pod, replicated=(*others, volume.id))
+    hook = CREATE if is_rebuilt(pod) else pod.hook
+    pod = replace(pod, replicated=(*others, volume.id), hook=hook)
     ledger.put_pod(on_data(ledger, pod, None) if volume.used else pod, leaves=OLDER)
     ledger.replicated.put(replace(volume, left=None))
 

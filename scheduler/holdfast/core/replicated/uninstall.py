@@ -1,12 +1,13 @@
 """The part of an uninstall that destroys the service's replicated volumes."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Phase, Status, Step
 from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.records.uninstall import Forgotten
+from holdfast.core.records.uninstall import Forgotten, Left
 from holdfast.service.model import Strategy
 
 PHASE = "destroy-replicated-volumes"
@@ -39,6 +40,18 @@ def forget_all(ledger: Ledger, now: float) -> str:
     for volume in volumes:
         ledger.replicated.drop(volume.id)
     return f"{', '.join(v.id for v in volumes)} were forgotten, and may still be in their storage"
+
+
+def left(ledger: Ledger) -> Iterator[Left]:
+    """Yield what stays in the storage under the name of the service, and was not given up now."""
+    record, known = ledger.uninstalling, ledger.replicas
+    told = {id_ for each in record.forgotten for id_ in each.volumes} if record else set()
+    for storage, seen in sorted(known.storages.items()):
+        for id_, image in sorted((seen.images or {}).items()):
+            if image.size_mb is not None and image.claim is not None and id_ not in told:
+                framework = image.claim.owner.framework_id
+                owner = None if framework in ledger.framework.all else f"framework {framework}"
+                yield Left(id_, "volume", image.size_mb, STORAGE + storage, owner)
 
 
 def phases(ledger: Ledger) -> list[Phase]:

@@ -50,7 +50,7 @@ def change(pool: ManagedPool, service: str, request: ask.Change) -> ImageState:
         pool.flatten(image)
     elif isinstance(request, ask.TakeSnapshot):
         _take_snapshot(pool, image, request.name)
-    else:
+    elif any(s.name == request.name and s.at <= request.at for s in pool.image(image).snapshots):
         pool.remove_snapshot(image, request.name)
     return pool.image(image)
 
@@ -64,17 +64,19 @@ def _create(pool: ManagedPool, image: str, request: ask.Create) -> None:
     if why := why_unfit(pool.state()):
         raise StorageError(Fault.REFUSED, f"its pool is not safe: {why}")
     if claim is None:
-        if pool.has_image(image):
-            raise StorageError(Fault.DAMAGED, f"the image {image} exists, but has no claim")
         copied = source is not None
-        pool.write_claim(
-            image, Claim(request.owner, request.epoch, formatted=copied, copied=copied), 0
-        )
+        first = Claim(request.owner, request.epoch, formatted=copied, copied=copied)
+        if pool.has_image(image) and pool.read_claim(image)[0] is None:
+            raise StorageError(Fault.DAMAGED, f"the image {image} exists, but has no claim")
+        if not pool.write_claim(image, first, 0):  # another request for it was faster
+            _create(pool, image, request)
+            return
     if source is None:
         pool.create(image, request.size_mb)
     else:
         _clone(pool, image, request, source)
-    change_claim(pool, image, lambda claim: replace(claim, complete=True))
+    if change_claim(pool, image, lambda claim: replace(claim, complete=True)).removed:
+        pool.remove(image)  # the removal may have come before the image
 
 
 def _clone(pool: ManagedPool, image: str, request: ask.Create, source: ask.Source) -> None:

@@ -66,8 +66,11 @@ class TakeSnapshot:
 
 @dataclass(frozen=True)
 class RemoveSnapshot:
+    """Remove it, unless it was taken after `at`: then it is another one of that name."""
+
     volume_id: str
     name: str
+    at: float = 1e18
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ Nothing can be lost where nothing was placed or ran, whatever the last definitio
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from holdfast.core.records.pods import Pod
@@ -16,6 +16,7 @@ from holdfast.service.admission.admit import Former, Source, admit
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.changes import KEEP, resources_path
 from holdfast.service.model import PodSpec, ServiceSpec, VolumeSpec
+from holdfast_executor.contract.replicated import replicated_ids
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +26,8 @@ class Existing:
     `definition` has the pods, volumes and tasks that exist. Of its fields in `free` nothing depends
     yet. `formers` are the definitions that the service, or some of its pod instances, run with:
     going back to one loses nothing. `left` are the volumes, by pod type, that instances have kept
-    from a definition before the present one.
+    from a definition before the present one. `replicated` has the paths of the replicated volumes
+    that instances have, by pod type.
     """
 
     target: ServiceSpec
@@ -33,6 +35,7 @@ class Existing:
     free: tuple[str, ...]
     formers: tuple[ServiceSpec, ...]
     left: Mapping[str, tuple[VolumeSpec, ...]]
+    replicated: Mapping[str, Collection[str]]
 
     def refusals(
         self, new: ServiceSpec, source: Source = Source.FILE, policy: Policy = DEFAULT_POLICY
@@ -40,7 +43,20 @@ class Existing:
         """Return why the service cannot get the definition `new`; empty when it can."""
         there = replace(self.definition, **{name: getattr(new, name) for name in self.free})
         former = Former(self.target, there, self.formers)
-        return (*admit(new, former, source, policy), *self._unlike_what_is_left(new))
+        problems = (*admit(new, former, source, policy), *self._unlike_what_is_left(new))
+        return problems or tuple(self._mixed(new))
+
+    def _mixed(self, new: ServiceSpec) -> Iterator[Problem]:
+        """A failover would leave local volumes behind, also those from a former definition."""
+        for pod in new.pods:
+            if pod.replicated_volumes and self.left.get(pod.type):
+                wanted, has = "be REPLICATED", f"the local volume {self.left[pod.type][0].path}"
+            elif pod.volumes and self.replicated.get(pod.type):
+                wanted, has = "be local", f"the replicated volume {min(self.replicated[pod.type])}"
+            else:
+                continue
+            why = f"cannot {wanted}: instances have {has} from a former definition; {KEEP}"
+            yield Problem(0, f"pods.{pod.type}.volumes", why)
 
     def _unlike_what_is_left(self, new: ServiceSpec) -> Iterator[Problem]:
         for pod in new.pods:
@@ -68,22 +84,29 @@ def existing(known: StoredService) -> Existing:
     held = [pod for pod in known.pods.values() if pod.reservation is not None]
     given_up = [left.former for left in known.retired.values()]
     used: dict[str, list[Pod]] = defaultdict(list)
-    for pod in held:
-        if pod.may_hold_data:
+    wanted = {spec.type: spec for spec in target.pods}
+    paths: dict[str, set[str]] = defaultdict(set)
+    for pod in known.pods.values():
+        if pod.may_hold_data or (pod.replicated and (pod.tasks or pod.type in wanted)):
             used[pod.type].append(pod)
+        for id_ in pod.replicated:
+            # Until the storage has answered after `--rebuild`, only its executor knows the path.
+            volume = known.replicas.volumes.get(id_)
+            paths[pod.type].update([volume.path] if volume else replicated_ids(pod.executor or {}))
     free: tuple[str, ...] = ()
     if not used and not any(pod.may_hold_data for pod in given_up):
         free = ("user", "region")
     if not held and not given_up:
         free = (*free, "group_role", "principal")
-    wanted = {spec.type: spec for spec in target.pods}
     specs = {type_: wanted.get(type_) or _leaving(some, configs) for type_, some in used.items()}
+    real = (_real(specs[type_], used[type_], configs, paths[type_]) for type_ in specs)
     return Existing(
         target,
-        replace(target, pods=tuple(_real(specs[type_], used[type_], configs) for type_ in specs)),
+        replace(target, pods=tuple(real)),
         free,
         (target, *_formers(used, known.deployed, configs)),
         {type_: _left(specs[type_], used[type_]) for type_ in specs},
+        paths,
     )
 
 
@@ -104,7 +127,12 @@ def _leaving(pods: Sequence[Pod], configs: Mapping[str, ServiceSpec]) -> PodSpec
     return replace(_spec_of(pods[0], configs), count=0, allow_decommission=True)
 
 
-def _real(spec: PodSpec, pods: Sequence[Pod], configs: Mapping[str, ServiceSpec]) -> PodSpec:
+def _real(
+    spec: PodSpec,
+    pods: Sequence[Pod],
+    configs: Mapping[str, ServiceSpec],
+    replicated: Collection[str],
+) -> PodSpec:
     """Return the pod with those of its instances, tasks and volumes that there are."""
     sizes: dict[str, int] = {}
     for volume in _volumes(pods):
@@ -124,6 +152,7 @@ def _real(spec: PodSpec, pods: Sequence[Pod], configs: Mapping[str, ServiceSpec]
             if task.name in launched
         ),
         shared_volumes=real(spec.shared_volumes),
+        replicated_volumes=tuple(v for v in spec.replicated_volumes if v.path in replicated),
         resource_sets=tuple(replace(s, volumes=real(s.volumes)) for s in spec.resource_sets),
     )
 

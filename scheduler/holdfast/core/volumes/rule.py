@@ -34,7 +34,8 @@ class GrowthRules:
         self._rules = {
             (spec.type, volume.path): volume.grow
             for spec in ledger.service.pods
-            for volume in (*spec.volumes, *spec.replicated_volumes)
+            for volumes in (spec.volumes, spec.replicated_volumes)
+            for volume in volumes
             if volume.grow is not None
         }
         self._next = 0.0

@@ -1,0 +1,66 @@
+"""The commands that take an instance with replicated volumes off its agent."""
+
+from collections.abc import Callable, Container
+
+from holdfast.core import events as ev
+from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule
+from holdfast.core.errors import Conflict
+from holdfast.core.instances.availability import away_since
+from holdfast.core.instances.replace import ORDERED, known_pod
+from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.replicated import orders
+from holdfast.core.replicated.failover import fail_over
+from holdfast.core.replicated.near_copy import pass_over
+
+PassGate = Callable[[Action, str, float, Container[Rule]], None]
+"""Refuses or defers the command unless the instance may stop, apart from the given rules."""
+
+
+class ReplicatedCommands:
+    """Each method returns the answer, or raises CommandRefused."""
+
+    def __init__(
+        self,
+        ledger: Ledger,
+        unreachable: UnreachableAgents,
+        new_id: Callable[[], str],
+        pass_gate: PassGate,
+        has_left: Callable[[str, float], str],
+    ) -> None:
+        """`has_left` is told that an instance has left its agent, and returns what it waits for."""
+        self._ledger, self._unreachable, self._new_id = ledger, unreachable, new_id
+        self._pass_gate, self._has_left = pass_gate, has_left
+
+    def fail_over(self, command: ev.FailOverPod, now: float) -> str:
+        """Have an instance start on another agent, without a word of its own."""
+        ledger, name = self._ledger, command.target
+        pod = known_pod(ledger, name)
+        if not pod.replicated:
+            raise Conflict(
+                f"{name} has no replicated volume, so its data cannot follow it. Nothing was"
+                " changed. `holdfast recover` tells what can be done"
+            )
+        if ledger.rank(name) is None:
+            raise Conflict(f"{name} is being decommissioned. Nothing was changed")
+        if pod.reservation is None:
+            raise Conflict(f"{name} has no agent to leave. `holdfast explain {name}` tells why")
+        serves = pod.has_live_tasks and away_since(pod, self._unreachable.away) is None
+        if serves and not command.force:
+            raise Conflict(
+                f"{name} runs on {pod.reservation.hostname}, as far as Mesos knows. Nothing was"
+                f" changed. `holdfast pod move {name}` stops it cleanly first. If that machine"
+                " hangs, repeat the command with --force: writes that it has not synced are lost"
+            )
+        self._pass_gate(Action.FAILOVER, name, now, FORCE_SKIPS if command.force else ())
+        pass_over(ledger, pod.reservation.agent_id, f"{name} has just failed over from it", now)
+        return fail_over(ledger, name, ORDERED.text, self._new_id, now) + self._has_left(name, now)
+
+    def restore(self, command: ev.RestoreVolume, now: float) -> str:
+        """Have an instance start on a volume that it has left, or on a copy of a snapshot."""
+        name = orders.instance_of(self._ledger, command.target, now)
+        pod = self._ledger.pods.get(name)
+        runs = pod is not None and not all(task.dead for task in pod.tasks)
+        self._pass_gate(Action.RESTORE, name, now, FORCE_SKIPS if command.force or not runs else ())
+        text = orders.restore(self._ledger, command.target, self._new_id, now)
+        return text + self._has_left(name, now)
