@@ -53,7 +53,7 @@ class Cluster:
         request = json.dumps({"prefix": command, "format": "json", **arguments}).encode()
         data = given.encode()
         texts = [(ctypes.c_void_p(), ctypes.c_size_t()) for _ in ("output", "status")]
-        code = -getattr(self._library, f"rados_{to}_command")(
+        result = getattr(self._library, f"rados_{to}_command")(
             *(self._handle, (ctypes.c_char_p * 1)(request), ctypes.c_size_t(1)),
             *(data, ctypes.c_size_t(len(data))),
             *(ctypes.byref(part) for text in texts for part in text),
@@ -61,9 +61,10 @@ class Cluster:
         output, status = (ctypes.string_at(at, size.value).decode() for at, size in texts)
         for at, _ in texts:
             self._library.rados_buffer_free(at)
+        code = abs(result)  # of all errors, only the timeout of a manager is positive
         if code in NO_ANSWER:
-            raise ConnectionError(f"{silence} to `{command}`")
-        if code > 0:
+            raise ConnectionError(f"`{command}`: {silence}")
+        if code:
             raise Refused(code, f"`{command}`: {status.strip() or os.strerror(code)}")
         try:
             return json.loads(output)

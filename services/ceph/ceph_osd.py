@@ -151,7 +151,8 @@ def run() -> None:
     ceph_node.until_done(prepare)
     first, last = ceph_node.port_range()
     ceph_node.become(
-        *("ceph-osd", (STORE / "whoami").read_text().strip()),
+        "ceph-osd",
+        (STORE / "whoami").read_text().strip(),
         osd_data=STORE,
         keyring=KEYRING,
         admin_socket=SOCKET,
@@ -216,10 +217,10 @@ def may_stop(question: instance.Question) -> str:
         if osd is None or not osd["up"]:
             return ""
         try:
-            ceph.manager("osd ok-to-stop", ids=[str(osd["osd"])])
+            told = ceph.manager("osd ok-to-stop", ids=[str(osd["osd"])])
         except Refused as error:
             return str(error)
-    return ""
+    return "" if told["ok_to_stop"] else f"Ceph does not confirm that osd.{osd['osd']} may stop"
 
 
 def faults() -> Iterator[alerts.Alert]:

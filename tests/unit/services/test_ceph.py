@@ -1,5 +1,6 @@
 """Decisions of services/ceph, on answers that have the form of Ceph's."""
 
+import errno
 import json
 from pathlib import Path
 from types import ModuleType
@@ -271,6 +272,15 @@ def test_caches_leave_room_in_the_reservation(
 ) -> None:
     monkeypatch.setenv("MEMORY_MB", str(megabytes))
     assert 0.2 * megabytes < osd.memory_options()[option] >> 20 <= 0.7 * megabytes
+
+
+@pytest.mark.parametrize("result", [errno.ETIMEDOUT, -errno.ETIMEDOUT, -errno.EBUSY])
+def test_neither_silence_nor_a_refusal_of_the_manager_is_a_success(
+    osd: ModuleType, result: int
+) -> None:
+    library = Mock(**{"rados_mgr_command.return_value": result})
+    with pytest.raises(OSError, match="`osd ok-to-stop`"):
+        osd.Cluster(library, None).manager("osd ok-to-stop", ids=["1"])
 
 
 def health(*codes: str, muted: str = "") -> dict[str, Any]:
