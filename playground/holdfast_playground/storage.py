@@ -56,8 +56,8 @@ def add_class(cluster: "Cluster", name: str, conf: str, *key: str) -> None:
     agent = next((each for each in cluster.agents if each.state == "running"), None)
     if cluster.state.launcher != "linux" or not layout.storage.exists() or agent is None:
         raise PlaygroundError(
-            "The agents of this playground cannot attach replicated volumes. That needs a playground"
-            " that root has started with this release, with the linux launcher."
+            "The agents of this playground cannot attach replicated volumes. That needs a"
+            " playground that root has started with this release, with the linux launcher."
         )
     settings = agent_settings(layout, agent.number, agent.ip)
     with tempfile.NamedTemporaryFile("w") as file:

@@ -77,7 +77,7 @@ class Agent:
 
     def mount(self, volume):
         done = self._mount(volume)
-        assert (done.returncode, done.stderr) == (0, "")
+        assert (done.returncode, done.stderr) == (0, ""), done.stderr
         return Path(done.stdout.strip())
 
     def refusal(self, volume):

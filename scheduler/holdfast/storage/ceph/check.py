@@ -25,9 +25,8 @@ NOBODY = "192.0.2.0:0/1"
 
 _TOOLS = {
     "mkfs.xfs": "xfsprogs",
-    "xfs_growfs": "xfsprogs",
     "mount": "mount",
-    "setsid": "util-linux",
+    "unshare": "util-linux",
 }
 _QEMU_MODULES = ("usr/lib/*/qemu/block-rbd.so", "usr/lib*/qemu*/block-rbd.so")
 

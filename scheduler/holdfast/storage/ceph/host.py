@@ -8,7 +8,6 @@ from __future__ import annotations
 import fcntl
 import json
 import os
-import pwd
 import shutil
 import signal
 import tempfile
@@ -18,7 +17,7 @@ from typing import TYPE_CHECKING, Iterator
 
 from holdfast.core.storage.attachment import Attachment, attachment_of
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.storage.ceph import kernel_client, mounts, places
+from holdfast.storage.ceph import kernel_client, mounts, places, xfs
 from holdfast.storage.ceph.kernel_client import KernelClient
 from holdfast.storage.ceph.processes import Daemon, as_daemon, run, start, wait
 from holdfast.storage.ceph.settings import conf_text
@@ -29,7 +28,6 @@ if TYPE_CHECKING:
 
 # `nouuid`: a clone has the id of its origin, and a fenced mount may still exist on this machine.
 MOUNT_OPTIONS = "nouuid,nosuid,nodev"
-WATCHER_SECONDS = 10.0
 
 
 def client_kind() -> tuple[str, str]:
@@ -143,7 +141,7 @@ class Folder:
             return
         command = as_daemon(places.own_file(), "holdfast-watch", self.watcher.pid_file)
         with tempfile.TemporaryFile() as output:
-            start(["setsid", "--fork", *command], output).wait(WATCHER_SECONDS)
+            self.write(self.watcher.pid_file.name, str(start(command, output, apart=True).pid))
 
 
 class AgentHost:
@@ -164,15 +162,7 @@ class AgentHost:
         return address
 
     def format(self, attachment: Attachment) -> None:
-        """The top folder gets its owner from mkfs, so that no crash can come between the two."""
-        try:
-            owner = pwd.getpwnam(attachment.owner or "root")
-        except KeyError:
-            text = f"the agent has no user {attachment.owner}, who is to own the volume"
-            raise StorageError(Fault.AGENT, text) from None
-        self._folder.write("top", f"/dev/null\n0 0\nd--755 {owner.pw_uid} {owner.pw_gid}\n$\n")
-        top = self._folder.path / "top"
-        run("mkfs.xfs", "-q", "-f", "-K", "-m", "reflink=1", "-p", top, self._device())
+        xfs.create(self._device(), attachment.owner, self._folder.path / "top")
 
     def mount(self, attachment: Attachment) -> None:
         point, device = self._folder.mount_point, self._device()
@@ -215,6 +205,6 @@ def grow(folder: Folder) -> None:
     """Let the file system fill its device."""
     size = mounts.device_size(folder.client().device() or "none")
     if size > int(folder.read("filled") or 0):
-        run("xfs_growfs", "-d", folder.mount_point)
+        xfs.grow(folder.mount_point, size)
         folder.write("filled", str(size))
         places.log(f"{folder.name}: the file system fills {size >> 20} MB")

@@ -27,8 +27,13 @@ def find(tool: str) -> str | None:
     return shutil.which(tool, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}".lstrip(":"))
 
 
-def start(command: Sequence[object], output: IO[bytes]) -> subprocess.Popen[bytes]:
-    """Start a tool. It gets none of Mesos' pipes, because Mesos reads those to their end."""
+def start(
+    command: Sequence[object], output: IO[bytes], apart: bool = False
+) -> subprocess.Popen[bytes]:
+    """Start a tool. It gets none of Mesos' pipes, because Mesos reads those to their end.
+
+    One that runs `apart` is not killed with the process group of the driver.
+    """
     tool = find(str(command[0]))
     if tool is None:
         raise StorageError(
@@ -41,6 +46,7 @@ def start(command: Sequence[object], output: IO[bytes]) -> subprocess.Popen[byte
         stdout=output,
         stderr=output,
         cwd="/",
+        start_new_session=apart,
         env={**environment, "LC_ALL": "C"},
     )
 
@@ -77,7 +83,7 @@ def as_daemon(*command: object) -> list[object]:
 
 
 class Daemon:
-    """A process of one attachment. It writes its id to `pid_file`, which its command line names."""
+    """A process of one attachment. Its id is in `pid_file`, which its command line names."""
 
     def __init__(self, pid_file: Path) -> None:
         self.pid_file = pid_file

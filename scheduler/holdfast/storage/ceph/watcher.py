@@ -19,9 +19,8 @@ LOOK_SECONDS = 2.0
 
 
 def run(arguments: Sequence[str]) -> int:
-    """The argument is the file for its process id. It ends with the mount."""
+    """The argument is the file with its process id. It ends with the mount."""
     folder = Folder(Path(arguments[0]).parent.name)
-    folder.write(folder.watcher.pid_file.name, str(os.getpid()))
     client, image = folder.client(), folder.wanted().image
     pool: CephPool | None = None
 

@@ -1,0 +1,57 @@
+"""Creates and grows XFS without a look at other mounts.
+
+The tools of xfsprogs visit every mount of the machine, so one volume that hangs would stop all.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import pwd
+import struct
+from pathlib import Path
+
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph.processes import find, run
+
+_WITHOUT_MOUNTS = 'mount -t tmpfs none /proc && : > /proc/mounts && exec "$@"'
+
+# Linux: fs/xfs/libxfs/xfs_fs.h. The numbers are those of 64-bit x86 and ARM.
+_FSGEOMETRY_V1, _GEOMETRY_BYTES = 0x80705864, 112
+_GEOMETRY = struct.Struct("=I24xIQ")
+"""blocksize, imaxpct and datablocks of struct xfs_fsop_geom_v1."""
+_FSGROWFSDATA = 0x4010586E
+_GROWTH = struct.Struct("=QI4x")
+
+
+def create(device: str, owner: str, scratch: Path) -> None:
+    """The top folder gets its owner from mkfs, so that no crash can come between the two."""
+    try:
+        user = pwd.getpwnam(owner or "root")
+    except KeyError:
+        text = f"the agent has no user {owner}, who is to own the volume"
+        raise StorageError(Fault.AGENT, text) from None
+    mkfs = find("mkfs.xfs")
+    if mkfs is None:
+        raise StorageError(Fault.AGENT, "the agent has no mkfs.xfs. Install the package xfsprogs")
+    scratch.write_text(f"/dev/null\n0 0\nd--755 {user.pw_uid} {user.pw_gid}\n$\n")
+    run(
+        *("unshare", "--mount", "--propagation", "private", "sh", "-c", _WITHOUT_MOUNTS, "sh"),
+        *(mkfs, "-q", "-f", "-K", "-m", "reflink=1", "-p", scratch, device),
+    )
+
+
+def grow(mount_point: Path, size: int) -> None:
+    """Let the file system have `size` bytes, unless it has more. Raises StorageError."""
+    try:
+        handle = os.open(mount_point, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            geometry = fcntl.ioctl(handle, _FSGEOMETRY_V1, bytes(_GEOMETRY_BYTES))
+            block, for_inodes, blocks = _GEOMETRY.unpack_from(geometry)
+            if size // block > blocks:
+                fcntl.ioctl(handle, _FSGROWFSDATA, _GROWTH.pack(size // block, for_inodes))
+        finally:
+            os.close(handle)
+    except OSError as error:
+        text = f"cannot grow the file system to {size >> 20} MB: {error.strerror}"
+        raise StorageError(Fault.AGENT, text) from error
