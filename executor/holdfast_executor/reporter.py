@@ -70,6 +70,10 @@ class Reporter:
             wait = max(0.0, self._next_soon - self._reactor.now())
             self._reactor.call_later(wait, self._on_soon)
 
+    def measure_now(self) -> None:
+        """Probe the volumes, and report."""
+        self._measure(HASTE_SECONDS, anew=True)
+
     def _on_soon(self) -> None:
         self._is_soon_due, self._next_soon = False, self._reactor.now() + SOON_SECONDS
         self.send()
@@ -82,7 +86,7 @@ class Reporter:
         is_full = _is_full(sandbox)
         self._reactor.call_later(LOOK_SECONDS, lambda: self._look(sandbox, is_full))
         if is_full != was_full:
-            self._measure(HASTE_SECONDS, anew=True)
+            self.measure_now()
 
     def _measure(self, patience: float, anew: bool) -> None:
         if self._waiting is not None:

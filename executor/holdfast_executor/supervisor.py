@@ -114,7 +114,7 @@ class Supervisor:
         self._volumes: Volumes | None = None
         self._persistent: dict[str, Volume] = {}
         self._replicated: tuple[str, ...] = ()
-        self._watch = FenceWatch(reactor, self._groups, self._on_fenced)
+        self._watch = FenceWatch(reactor, self._groups, self._on_fenced, self._reporter.measure_now)
         self._named_streams: dict[str, tuple[Sink, Sink]] = {}
         self._secret_files: set[str] = set()
         self._reports_killing = False

@@ -10,7 +10,7 @@ import ctypes
 import errno
 import os
 from functools import partial
-from typing import Callable, Mapping
+from typing import Callable, Mapping, Sequence
 
 from holdfast_executor.contract.replicated import FENCED
 from holdfast_executor.reactor import Reactor
@@ -29,15 +29,24 @@ _CUT_OFF = (
 
 
 class FenceWatch:
-    """Calls `on_fenced` once. From then on `fenced` has the message for the tasks."""
+    """Calls `on_fenced` once. From then on `fenced` has the message for the tasks.
+
+    It calls `on_grown` when a probe finds that a file system has become larger.
+    """
 
     def __init__(
-        self, reactor: Reactor, groups: dict[int, str], on_fenced: Callable[[], None]
+        self,
+        reactor: Reactor,
+        groups: dict[int, str],
+        on_fenced: Callable[[], None],
+        on_grown: Callable[[], None],
     ) -> None:
         """`groups` are the process groups that the executor knows, with their owners."""
         self._reactor = reactor
         self._groups = groups
         self._on_fenced = on_fenced
+        self._on_grown = on_grown
+        self._sizes: dict[str, int] = {}
         self.folders: Mapping[str, str] = {}
         self.fenced = ""
 
@@ -74,17 +83,22 @@ class FenceWatch:
             begin(each)
 
     def _probe(self, path: str) -> None:
-        def ended(error: int | None) -> None:
+        def ended(found: Sequence[int] | None) -> None:
+            error, size = found or (0, 0)
             self._judge(path, error)
+            if size:
+                before, self._sizes[path] = self._sizes.get(path, size), size
+                if size > before:
+                    self._on_grown()
             if not self.fenced:
                 self._reactor.call_later(EVERY_SECONDS, partial(self._probe, path))
 
-        work = partial(_error_of, _write, self.folders[path])
+        work = partial(_error_and_size, self.folders[path])
         if not call_in_child(self._reactor, self._groups, work, ended):
             ended(None)
 
-    def _judge(self, path: str, error: int | None) -> None:
-        if error is not None and error in _CUT_OFF and not self.fenced:
+    def _judge(self, path: str, error: int) -> None:
+        if error in _CUT_OFF and not self.fenced:
             self.fenced = (
                 f"{FENCED} {path} ({os.strerror(error)}): another agent has taken it over, or it"
                 " has failed. All tasks were ended; what they wrote without fsync is lost"
@@ -98,6 +112,11 @@ def _error_of(function: Callable[[str], None], folder: str) -> int:
     except OSError as error:
         return error.errno or errno.EINVAL
     return 0
+
+
+def _error_and_size(folder: str) -> tuple[int, int]:
+    error = _error_of(_write, folder)
+    return error, 0 if error else os.statvfs(folder).f_blocks
 
 
 def _write(folder: str) -> None:

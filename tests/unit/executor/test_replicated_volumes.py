@@ -34,8 +34,8 @@ class Xfs:
     def __init__(self, image, cleanup):
         self.image, self._cleanup = image, cleanup
         with image.open("wb") as file:
-            file.truncate(300 * 2**20)
-        subprocess.run(["mkfs.xfs", "-q", image], check=True)
+            file.truncate(400 * 2**20)
+        subprocess.run(["mkfs.xfs", "-q", "-d", "size=300m", image], check=True)
 
     def mount(self, folder, *source):
         folder.mkdir()
@@ -104,6 +104,14 @@ def test_nothing_starts_on_a_bare_folder(agent, start_executor, xfs, tmp_path, o
     assert not agent.messages, "the folder was measured as the volume"
 
 
+def test_growth_is_reported_without_the_wait_for_the_next_round(agent, executor):
+    executor.launch("sleep 600")
+    executor.launch("true", "t2")  # its end shows that the storage has taken a write
+    agent.status("TASK_FINISHED", "t2")
+    subprocess.run(["xfs_growfs", executor.sandbox / "data"], check=True, capture_output=True)
+    eventually(lambda: decode(agent.messages[-1]).use["v-1"].disk > 300, "the new size")
+
+
 def test_a_fence_ends_all_tasks_without_grace(agent, executor):
     for name in ("t1", "t2"):
         executor.launch(SERVER, name, **PATIENT)
@@ -169,7 +177,7 @@ def test_the_wait_for_the_sync_has_a_limit(xfs, tmp_path, monkeypatch, state, re
     monkeypatch.setattr(last_sync, "PATIENCE", 0.2)
     monkeypatch.setattr(last_sync, "PATIENCE_FOR_WORK", 0.2)
     folder, reactor, groups, ends = xfs.mount(tmp_path / "data"), Reactor(), {}, []
-    watch = FenceWatch(reactor, groups, lambda: pytest.fail("a hanging write is no fence"))
+    watch = FenceWatch(reactor, groups, pytest.fail, pytest.fail)
     with hanging(folder):
         watch.start({"data": str(folder)})
         LastSync(reactor, watch, End(state, "exit code 0"), ends.append)
