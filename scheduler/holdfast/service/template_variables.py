@@ -21,7 +21,7 @@ MOST_REMARKS = 100
 
 OF_THE_AGENT = (
     *(contract.ENV_TASK_ID, contract.ENV_SANDBOX, contract.ENV_CONTAINER_IP, contract.ENV_LAUNCH),
-    *("LIBPROCESS_IP", "PATH", "REPLACED_IP", "REPLACED_HOSTNAME"),
+    *("LIBPROCESS_IP", "PATH", "POD_HOSTNAME", "REPLACED_IP", "REPLACED_HOSTNAME"),
 )
 """Variables that the agent and the executor set."""
 
