@@ -169,9 +169,9 @@ def test_versions_are_counted_and_older_executors_named():
 
 def test_an_executor_is_judged_by_evidence():
     assert release_of({"command": {"value": "something else"}}).features == frozenset()
-    labels = {"holdfast_version": "0.10.0", "holdfast_features": ",".join((*FEATURES, "teleport"))}
+    labels = {"holdfast_version": "0.100.0", "holdfast_features": ",".join((*FEATURES, "teleport"))}
     later = release_of({"labels": {"labels": [{"key": k, "value": v} for k, v in labels.items()]}})
-    assert (later.version, later.is_older) == ("0.10.0", False)
+    assert (later.version, later.is_older) == ("0.100.0", False)
 
 
 def test_what_is_foreseen_of_a_task_is_what_its_launch_requires():
