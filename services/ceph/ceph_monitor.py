@@ -184,9 +184,10 @@ def state() -> str:
 
 def ready() -> None:
     found = state()
-    if found not in ("leader", "peon"):
-        instance.fail(f"the monitor is not in a quorum, but {found}. A quorum needs most monitors")
-    if FORMER_STORE.exists():
+    votes = found in ("leader", "peon")
+    why = f"the monitor is not in a quorum, but {found}. A quorum needs most monitors"
+    ceph_node.require_ready("ceph-mon", lambda: "" if votes else why)
+    if votes and FORMER_STORE.exists():
         shutil.rmtree(FORMER_STORE)
 
 
@@ -212,12 +213,17 @@ def manager() -> None:
 
 def serves() -> None:
     ceph_client.ask_daemon("manager.asok", "version")  # the monitors may still list a former one
+    ceph_node.require_ready("ceph-mgr", why_no_manager)
+
+
+def why_no_manager() -> str:
     with ceph_node.cluster() as ceph:
         told = ceph.monitor("mgr dump")
     standbys: Sequence[Mapping[str, Any]] = told["standbys"]
     is_active = told["active_name"] == NAME and told["available"]
     if not is_active and all(each["name"] != NAME for each in standbys):
-        instance.fail("the manager is neither active nor a standby yet")
+        return "the manager is neither active nor a standby"
+    return ""
 
 
 def may_stop(question: instance.Question) -> str:

@@ -27,6 +27,8 @@ CONFIG = Path("ceph.conf")
 KNOWN = Path("data/cluster.json")
 """The cluster that this volume belongs to."""
 ROUND_SECONDS = 10.0
+SETTLE_SECONDS = 30.0
+"""Elections, peering and the change of the active manager are over by then."""
 
 OPTIONS = {
     **{"run_dir": ".", "crash_dir": "crash", "log_file": "", "mon_cluster_log_to_file": "false"},
@@ -180,10 +182,37 @@ def call(*command: str) -> None:
 
 def become(program: str, id_: str, **options: object) -> NoReturn:
     """Become a daemon, at this instance's address."""
+    _verdict_file(program).unlink(missing_ok=True)
     words = (f"--{name}={value}" for name, value in options.items())
     command = (program, "-d", "--conf", str(CONFIG), "--id", id_, *words)
     # Otherwise its process id tells it from its predecessor, and each container has the same ids.
     os.execvpe(program, command, {**ceph_keys.without_secrets(), "CEPH_USE_RANDOM_NONCE": "1"})
+
+
+def _verdict_file(program: str) -> Path:
+    """Return the file that exists once that daemon was ready. It has the time a fault began."""
+    return Path(f"{program}.ready")
+
+
+def require_ready(program: str, obstacle: Callable[[], str]) -> None:
+    """End the readiness check of a daemon that runs, unless `obstacle` returns "".
+
+    After its first success a short fault does not count: each restart of another daemon causes one.
+    """
+    file = _verdict_file(program)
+    try:
+        why = obstacle()
+    except OSError as error:
+        why = str(error)
+    if not why:
+        file.write_text("")
+        return
+    if not file.exists():
+        instance.fail(why)
+    if not (since := file.read_text()):
+        file.write_text(str(time.monotonic()))
+    elif time.monotonic() - float(since) > SETTLE_SECONDS:
+        instance.fail(why)
 
 
 def port_range() -> Tuple[int, int]:

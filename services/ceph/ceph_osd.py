@@ -186,13 +186,16 @@ def ready() -> None:
     state = ceph_client.ask_daemon(SOCKET, "status")["state"]
     if state != "active":
         instance.fail(f"the OSD is not up, but in the state {state}")
+    ceph_node.require_ready("ceph-osd", why_not_serving)
+
+
+def why_not_serving() -> str:
     with ceph_node.cluster() as ceph:
         osd = own_osd(ceph)
         told = ceph.manager("pg ls-by-osd", osd=osd["osd"])
     if not told["pg_ready"]:
-        instance.fail("the manager has just started, and does not know the placement groups yet")
-    if why := why_not_ready(osd, told.get("pg_stats", ())):
-        instance.fail(why)
+        return "the manager has just started, and does not know the placement groups yet"
+    return why_not_ready(osd, told.get("pg_stats", ()))
 
 
 def why_needed(ceph: Cluster, id_: int) -> str:

@@ -175,7 +175,7 @@ def test_a_rolling_restart_waits_until_ceph_allows_each_stop(service: Service) -
         name: harness.running_tasks(service, name) for name in harness.hosts_of(service, "osd")
     }
     ceph(service, "osd", "pool", "set", POOL, "min_size", "3")  # all are ready, and none can go
-    with under_load(service):
+    with under_load(service), looks.calm(service):
         update(service, TASKCFG_OSD_X="1")
         wait_until(
             "the update waits for Ceph",

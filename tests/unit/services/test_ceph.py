@@ -283,6 +283,22 @@ def test_neither_silence_nor_a_refusal_of_the_manager_is_a_success(
         osd.Cluster(library, None).manager("osd ok-to-stop", ids=["1"])
 
 
+def test_only_a_daemon_that_was_ready_stays_so_through_a_short_fault(
+    osd: ModuleType, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def passes(now: float, why: str | OSError) -> bool:
+        monkeypatch.setattr(osd.ceph_node, "time", Mock(monotonic=lambda: now))
+        try:
+            osd.ceph_node.require_ready("ceph-osd", Mock(side_effect=[why]))
+        except SystemExit:
+            return False
+        return True
+
+    checks = [(0, "peering"), (1, ""), (90, "peering"), (110, OSError("no")), (121, "peering")]
+    checks += [(122, ""), (200, "peering")]
+    assert [passes(*each) for each in checks] == [False, True, True, True, False, True, True]
+
+
 def health(*codes: str, muted: str = "") -> dict[str, Any]:
     summary = {"summary": {"message": "x" * 500}, "severity": "HEALTH_WARN"}
     return {"checks": {code: {**summary, "muted": code == muted} for code in codes}}
