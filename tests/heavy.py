@@ -1,4 +1,4 @@
-"""Chooses the tests of ready-made services and of packages for `./test --all`, and prints them.
+"""Chooses the tests of services, storage and packages for `./test --all`, and prints them.
 
 Each group is tested if its files changed, else one in turn. If the changed ones take too long
 together, some run only their main test.
@@ -46,6 +46,12 @@ def service(name, main, minutes, main_minutes, files=None):
 
 GROUPS = (
     service("cassandra", "test_ready_nodes_replicate", 9, 1.7),
+    service(
+        "ceph",
+        "test_the_pool_has_a_copy_in_each_zone_and_its_user_few_rights",
+        *(7, 2),
+        ["ceph", "on_ceph"],
+    ),
     service("etcd", "test_ready_members_vote_and_replicate", 6, 0.4, ["etcd_cluster", "etcd"]),
     service("hdfs", "test_ready_nodes_replicate", 11, 1.7),
     service("kafka", "test_ready_brokers_replicate_and_none_is_removed_with_partitions", 15, 3),
@@ -86,6 +92,18 @@ GROUPS = (
         8.5,
         0.7,
         ["zookeeper", "zookeeper_backup"],
+    ),
+    Group(
+        "ceph-volumes",
+        tuple(f"tests/storage/test_{each}.py" for each in ("driver", "pool", "on_mesos")),
+        (
+            *("scheduler/holdfast/storage/", "scheduler/holdfast/core/storage/", "tests/storage/"),
+            *(f"playground/holdfast_playground/{each}.py" for each in ("ceph", "storage")),
+            "tests/simulation/replicated/pool_contract.py",
+        ),
+        "test_a_live_client_is_fenced_and_its_data_is_there",
+        6,
+        0.4,
     ),
     Group(
         "package",

@@ -37,6 +37,14 @@ pods:
             sleep 0.2
           done
 """
+FAILS_TWICE = """\
+#!/bin/sh
+if [ "$1" = mount ]; then
+  mkdir {folder}/first 2>/dev/null && echo "unknown driver" >&2 && exit 1
+  mkdir {folder}/second 2>/dev/null && export HOLDFAST_STORAGE_KEYS={folder}/second
+fi
+exec {folder}/dvdcli "$@"
+"""
 
 
 @pytest.mark.timeout(600)
@@ -102,6 +110,18 @@ def test_an_instance_outlives_its_agent_with_all_acknowledged_writes(tmp_path):
             holdfast(scheduler.url, "pod", "restart", "db-0")
             continues(4)
             assert ceph.ceph("osd", "blocklist", "ls") == blocked
+
+            # The next mount gets another maker's dvdcli, and the one after it an agent without key.
+            driver = cluster.layout.drivers / "dvdcli"
+            driver.rename(tmp_path / "dvdcli")
+            driver.write_text(FAILS_TWICE.format(folder=tmp_path))
+            driver.chmod(0o755)
+            holdfast(scheduler.url, "pod", "restart", "db-0")
+            continues(5)
+            failed = "(Failed to launch container: Unexpected termination of the subprocess: "
+            assert f"{failed}unknown driver" in scheduler.log
+            assert f"{failed}holdfast-rbd: agent: the agent has no key" in scheduler.log
+            assert scheduler.log.count("could not attach its volume") >= 2
     assert not leftovers.marked(leftovers.DRIVER_VARIABLE, tmp_path)
     assert not leftovers.marked(leftovers.DAEMON_VARIABLE, tmp_path)
     assert not list(leftovers.mounts_under(tmp_path))

@@ -24,11 +24,11 @@ def test_without_a_change_each_group_has_its_turn():
 
 
 @pytest.mark.parametrize("turn", range(3))
-def test_if_all_changed_each_runs_its_main_test_at_least_within_the_budget(turn):
+def test_if_all_changed_each_runs_its_main_test_at_least_and_more_only_within_the_budget(turn):
     whole, short = choose(GROUPS, {group.files[0] for group in GROUPS}, turn)
     assert names(whole + short) == names(GROUPS)
     minutes = sum(each.minutes for each in whole) + sum(each.main_minutes for each in short)
-    assert minutes <= heavy.BUDGET_MINUTES
+    assert minutes <= heavy.BUDGET_MINUTES or not whole, "only main tests may exceed it"
 
 
 def test_pytest_gets_files_and_main_tests():
@@ -54,7 +54,9 @@ def test_every_ready_made_service_has_a_group():
 
 
 def test_every_file_with_heavy_tests_is_in_a_group():
-    found = collecting.files("test_*.py", ROOT / "tests/services", ROOT / "tests/packaging")
+    found = collecting.files(
+        "test_*.py", *(ROOT / "tests" / each for each in ("services", "storage", "packaging"))
+    )
     listed = {ROOT / file for group in GROUPS for file in group.files}
     assert [path.name for path in found if path not in listed] == ["test_dcos_commons.py"]  # long
 

@@ -20,7 +20,7 @@ LONG_SECONDS = 3300.0
 """For requests that touch all data. Each call to Ceph has a limit of its own, and a request that is
 cut off continues when it is repeated. The core waits for an hour."""
 
-LONG = (ask.Flatten, ask.Remove, ask.RemoveSnapshot)
+LONG = (ask.Flatten, ask.Remove)
 POLL_SECONDS = 0.2
 
 

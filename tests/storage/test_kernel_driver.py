@@ -1,0 +1,82 @@
+"""The way of users' agents: the kernel's driver, in an emulated machine."""
+
+import shutil
+
+import pytest
+
+from holdfast.core.storage import requests as ask
+from holdfast.storage import program
+from holdfast_playground import ceph as playground_ceph
+from holdfast_playground import network
+from holdfast_playground.ceph import Ceph
+from holdfast_playground.cluster import ClusterSpec, running
+from tests.cluster.running_service import wait_until
+from tests.storage import guest as guests
+from tests.storage.agents import CLASS, SIZE_MB, Agent, Pool, next_launch, write
+
+OBSTACLE = playground_ceph.obstacle() or guests.obstacle() or network.obstacle()
+pytestmark = [pytest.mark.long, pytest.mark.skipif(OBSTACLE is not None, reason=str(OBSTACLE))]
+
+
+@pytest.fixture
+def pool(tmp_path):
+    """The guest has a loopback of its own, so Ceph needs the addresses of a playground."""
+    with running(tmp_path / "cluster", ClusterSpec(agents=3, network_namespaces=True)) as cluster:
+        ceph = Ceph.beside(cluster)
+        ceph.up()
+        yield Pool(ceph)
+
+
+@pytest.mark.timeout(1200)
+def test_the_kernel_mounts_grows_fences_and_is_fenced(pool, tmp_path):
+    shutil.copy(pool.ceph.keyring, tmp_path / f"{CLASS}.keyring")
+    driver = program.write(tmp_path / "dvdcli")
+    other = Agent(tmp_path / "other", driver, tmp_path)
+    first = pool.create()
+    second = next_launch(first)
+    third = next_launch(second)
+    fourth = next_launch(third)
+    try:
+        with guests.running_guest(tmp_path, driver, tmp_path) as guest:
+
+            def output(line):
+                code, text = guest.shell(line)
+                assert code == 0, text
+                return text
+
+            def appends(folder, text):
+                return guest.shell(f"echo {text} >> {folder}/log && sync {folder}/log")[0] == 0
+
+            def megabytes(folder):
+                return int(output(f"stat -f -c %b {folder}")) >> 8
+
+            # The first start of these takes long in an emulator.
+            output("/usr/bin/python3 -c 'import rados, rbd'; rbd --version; mkfs.xfs -V")
+            folder = guest.mount(first)
+            assert output(f"findmnt -no SOURCE {folder}") == "/dev/rbd0\n"
+            assert "read_from_replica=localize" in output("cat /sys/bus/rbd/devices/0/config_info")
+            assert appends(folder, "one")
+            before = megabytes(folder)
+            pool.ask(ask.Grow(first.volume_id, 2 * SIZE_MB))
+            wait_until("it has grown", lambda: megabytes(folder) == before + SIZE_MB, every=1)
+            assert pool.ask(ask.TakeSnapshot(first.volume_id, "s")).snapshots
+            guest.unmount(first)
+            assert (pool.image(first).claim.clients, pool.blocked()) == ((), {})
+
+            there = other.mount(second)
+            write(there / "log", "two\n")
+            folder = guest.mount(third)
+            with pytest.raises(OSError, match="Input/output error"):
+                write(there / "log", "too late\n")
+            assert appends(folder, "three")
+
+            there = other.mount(fourth)
+            assert not appends(folder, "too-late")
+            guest.unmount(third)
+            assert (
+                output("ls /sys/bus/rbd/devices /run/guest/run | grep -v : | xargs")
+                == "driver.log\n"
+            )
+            assert (there / "log").read_text() == "one\ntwo\nthree\n"
+    finally:
+        other.lose_power()
