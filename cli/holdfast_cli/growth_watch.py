@@ -3,7 +3,6 @@
 from collections.abc import Mapping
 from typing import Any
 
-from holdfast.service.instance_names import type_of
 from holdfast_cli import watched
 from holdfast_cli.connection import Connection
 
@@ -16,7 +15,8 @@ def replicated_volumes(api: Connection, name: str, path: str | None) -> list[Vol
         each
         for each in api.get("volumes").data
         if "replicated" in each and each["state"] in ("in-use", "creating", "missing")
-        if name in (each["id"], each["pod"], type_of(each["pod"])) and path in (None, each["path"])
+        if name in (each["id"], each["pod"], each["pod"].rpartition("-")[0])
+        if path in (None, each["path"])
     ]
 
 

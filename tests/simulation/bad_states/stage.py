@@ -14,6 +14,7 @@ from types import SimpleNamespace
 
 import yaml
 
+from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.conditions.summary import conditions
 from holdfast.core.settings import CoreSettings
@@ -137,6 +138,12 @@ class _Process(Scheduler):
     def connected(self):
         """Whether ZooKeeper answers, as the monitor asks it."""
         return self._clock.now >= self.store._shared.away_until
+
+    def _ask(self, question):
+        if isinstance(question, ef.AskStorage):
+            self._clock.after(0.0, lambda: self._stage.world.requests.send(question, self))
+        else:
+            super()._ask(question)
 
     def _cycle_soon(self, low, high):
         super()._cycle_soon(low, high * 10)

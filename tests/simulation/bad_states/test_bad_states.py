@@ -7,11 +7,12 @@ import pytest
 from holdfast.core.conditions.codes import INFO, WARNING, Code
 from holdfast.notify.message import Status
 from tests import chromium
-from tests.simulation.bad_states import of_data, of_instances, of_moves, of_scheduler
+from tests.simulation.bad_states import of_data, of_instances, of_moves, of_scheduler, of_storage
 from tests.simulation.bad_states.state import OWN_COMMAND
 from tests.simulation.condition_judge import unsound
 
-STATES = [*of_scheduler.STATES, *of_instances.STATES, *of_data.STATES, *of_moves.STATES]
+TABLES = of_scheduler, of_instances, of_data, of_moves, of_storage
+STATES = [state for table in TABLES for state in table.STATES]
 
 WITH_OWN_TEST = {Code.SCHEDULER_STALLED: "test_a_scheduler_that_hangs_is_named_by_status"}
 

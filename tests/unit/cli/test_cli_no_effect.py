@@ -83,6 +83,7 @@ CASES = (
     Case("plan force backup-nightly db", REFUSED, "backup-nightly has no run"),
     Case("pod restart db-2", UNKNOWN, "There is no pod instance 'db-2'"),
     Case("pod replace dv-1 --yes", UNKNOWN, "Did you mean 'db-1'?"),
+    Case("pod failover db-0 --force", REFUSED, "db-0 has no replicated volume"),
     Case("pod move db-0 --to hots-1", UNKNOWN, "Did you mean 'host-1'?"),
     Case("pod move db-0 --cancel", UNKNOWN, "db-0 is not moving"),
     Case("rebalance --yes", AS_ASKED, "All placement rules hold"),
@@ -103,6 +104,7 @@ CASES = (
     Case("volumes restore v9 --yes", UNKNOWN, "v9"),
     Case("volumes grow db 100", REFUSED, "has 100 MB already"),
     Case("volumes shrink db 100 --yes", REFUSED, "has 100 MB already"),
+    Case("volumes snapshot db-0", REFUSED, "db-0 names none"),
     Case("volumes forget db-0 --yes", UNKNOWN, "There is no retired reservation"),
     Case("orphans --apply v9 --yes-destroy v9", UNKNOWN, "v9"),
     Case("orphans --yes-destroy v9", USAGE, "are for --apply"),
@@ -133,6 +135,7 @@ CHANGE_NOTHING = {
     *("debug state refresh_cache", "completion", "access password", "access token", "connect"),
     *("service list", "certificates show", "notify check", "notify test", "backup list"),
     *("backup runs", "backup show", "conditions", "dns", "import", "version"),
+    *("volumes snapshots", "storage add", "storage install", "storage check", "storage driver"),
 }
 """Commands that give the scheduler no order that could change a service."""
 

@@ -10,14 +10,19 @@ from fastapi import FastAPI
 
 from holdfast.api.answers import as_json
 from holdfast.core import events as ev
+from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.pods import Retired
+from holdfast.core.records.uninstall import Forgotten, Uninstalling
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.storage.state import ImageState
+from holdfast.service.model import Constraint, Operator
 from holdfast_cli.main import main
 from tests.unit.api import replicated_pictures as made
 from tests.unit.api.agents import ListedAgents
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import all_well, answered, framework
 from tests.unit.api.serving import multi_app, serving, single_app
+from tests.unit.cli.test_cli_moves import inventory
 from tests.unit.core.moves.test_rebalance import listed
 
 WELL = made.with_unused(made.healthy())
@@ -249,3 +254,41 @@ def test_an_earlier_scheduler_is_named_as_the_reason(run):
         for words in ("pod failover db-0", "volumes snapshot db-0", "volumes snapshots"):
             result = run(*words.split(), at=url)
             assert (result.exit_code, "older than 0.11.0" in result.output) == (6, True)
+
+
+def test_a_claim_from_before_the_mount_names_no_holder(run, source):
+    source.view = made.with_image(WELL, "vol0", made.image(0, epoch=1, host="host-9"))
+    assert "host-9" not in run("volumes", "list").output
+    source.view = made.lost(source.view)
+    assert "host-9" in run("volumes", "list").output
+
+
+def test_orphans_has_what_a_failover_has_left_and_the_volumes_of_others(run, source):
+    former = replace(WELL.pods["etcd-0"], executor={"executor_id": {"value": "former"}})
+    left = Retired("left", former, Cause(CauseCode.FAILED_OVER, "lost"), made.AT)
+    source.view = replace(WELL, retired={"left": left})
+    with serving(single_app(source, ask_master=inventory(("executor", "former")))) as url:
+        found = rows(run("orphans", "--all", at=url))
+    assert "are not its own: theirs." in found["These"]
+    assert "explained" in found["former"]
+    assert "left by a failover of etcd-0" in found["former"]
+
+
+def test_rebalance_says_that_nothing_is_copied(run, source):
+    spec = replace(
+        WELL.service.pods[0], placement=(Constraint("hostname", Operator.UNLIKE, "host-3"),)
+    )
+    source.view = replace(WELL, service=replace(WELL.service, pods=(spec,)))
+    agents = ListedAgents(*(listed(f"host-{n}") for n in (1, 2, 3, 8)))
+    with serving(single_app(source, agents=agents)) as url:
+        told = run("rebalance", typed="n\n", at=url).output
+    assert "no copy" in told
+    assert "Nothing is copied. Each pauses" in told
+
+
+def test_an_uninstall_that_leaves_images_says_how_to_free_them(run, source):
+    forgotten = (Forgotten("etcd-0", "storage fast", ("vol0",), made.AT),)
+    source.view = replace(WELL, uninstalling=Uninstalling(made.AT, forgotten=forgotten, done=True))
+    result = run("uninstall", "--watch", "--timeout", "30")
+    assert result.exit_code == 6
+    assert ("`rbd rm`" in result.output, "DESTROY_VOLUMES" in result.output) == (True, False)

@@ -86,7 +86,7 @@ def _pod(service: ServiceSpec, pod: PodSpec) -> Json:
         ],
         "external-volumes": [
             {
-                "type": "DOCKER",
+                "type": "DOCKER" if volume.csi is None else "CSI",
                 "container-path": volume.container_path,
                 "driver-name": volume.driver_name,
                 "driver-options": dict(volume.driver_options),

@@ -120,7 +120,11 @@ class ServiceSummaryBody(ConditionsBody):
     without_backups: Annotated[list[str], Example(["cache"])]
 
 
-class StatusBody(ServiceSummaryBody):
+class StoragesBody(TypedDict):
+    storages: NotRequired[list[StorageBody]]
+
+
+class StatusBody(ServiceSummaryBody, StoragesBody):
     """`left_out` is the number of instances beyond the `limit`. `clients` are the names for
     `holdfast connect`. `storages` is present if the service has replicated volumes."""
 
@@ -129,7 +133,6 @@ class StatusBody(ServiceSummaryBody):
     work: list[WorkBody]
     endpoints: list[EndpointStatusBody]
     clients: Annotated[list[str], Example(["psql"])]
-    storages: NotRequired[list[StorageBody]]
 
 
 class FrameworkStatusBody(ConditionsBody):
@@ -156,17 +159,17 @@ def status_body(context: Context, limit: int | None = None) -> StatusBody:
         leaders = (role.leader for role in view.roles.values() if role.leader)
         first = [*(name for _, each in found for name in each.instances), *leaders, *states]
         shown = set([name for name in dict.fromkeys(first) if name in states][:limit])
-    body: StatusBody = {
+    storages = storage_bodies(view) if stays else []
+    more: StoragesBody = {"storages": storages} if storages else {}
+    return {
         **_summary(view, found, states),
         "instances": [_instance(view, name, states[name]) for name in states if name in shown],
         "left_out": len(states) - len(shown),
         "work": work_in_progress(view),
         "endpoints": list(_endpoints(view, context.leaders)) if stays else [],
         "clients": client_names(view) if stays else [],
+        **more,
     }
-    if stays and (storages := storage_bodies(view)):
-        body["storages"] = storages
-    return body
 
 
 def framework_status_body(context: Context) -> FrameworkStatusBody:

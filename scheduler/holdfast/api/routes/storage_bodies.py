@@ -6,6 +6,7 @@ from typing import Annotated
 from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example
+from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.storage import is_full
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.near_copy import nearness_in_words
@@ -99,16 +100,25 @@ def _health(view: View, name: str, pool: PoolState | None) -> StorageHealth:
 def replicated_body(view: View, volume: ReplicatedVolume) -> ReplicatedBody:
     image, claim = view.replicas.image_of(volume), work.claim_of(view, volume)
     trouble = view.replicas.troubles.get(volume.id)
-    is_known = not view.replicas.why_away(volume.storage)
     return {
         "storage": storage_body(view, volume.storage),
-        "holder": claim.host or None if is_known and claim and claim.clients else None,
+        "holder": _holder(view, volume),
         "epoch": claim.epoch if claim else volume.epoch,
         "nearest_copy": nearest_copy(view, volume),
         "growing_to": work.growing_to(view, volume),
         "snapshots": len(image.snapshots) if image else None,
         "change_fails": trouble.text if trouble else None,
     }
+
+
+def _holder(view: View, volume: ReplicatedVolume) -> str | None:
+    claim, pod = work.claim_of(view, volume), view.pods.get(volume.pod)
+    if claim is None or not claim.clients or view.replicas.why_away(volume.storage):
+        return None
+    if pod is not None and running_since(pod) is not None:
+        is_outdated = claim.epoch < work.mounted_epochs(pod).get(volume.id, 0)
+        return None if is_outdated else claim.host or None  # it was read before the mount
+    return claim.host or None
 
 
 def nearest_copy(view: View, volume: ReplicatedVolume) -> str | None:

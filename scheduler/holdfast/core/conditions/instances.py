@@ -245,8 +245,9 @@ class _Instance:
 
     def _may_fail_over(self, decision: RecoveryDecision) -> Condition:
         """Return the condition of a lost instance whose volumes any other agent can attach."""
-        text = f"{self._name}: {decision.reason}{self._fails_over()}"
-        severity = ERROR if decision.choice is Choice.FAILOVER else CRITICAL
+        text, severity = f"{self._name}: {decision.reason}", CRITICAL
+        if decision.choice is Choice.FAILOVER:  # the rest of its reason is the time, too
+            text, severity = text.partition("; ")[0] + self._fails_over(), ERROR
         command = f"holdfast pod failover {self._name}"
         if why_unusable(self._view.replicas, self._pod):
             command = "holdfast volumes list"

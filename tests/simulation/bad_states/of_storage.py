@@ -1,0 +1,194 @@
+"""Bad states of replicated volumes and of their storage."""
+
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from functools import partial
+from math import inf
+
+from holdfast.core.conditions.codes import Code
+from holdfast.core.storage.claim import image_name
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.fence import change_claim
+from holdfast_cli import move, polling, watch
+from tests.simulation.bad_states.stage import NAME, definition
+from tests.simulation.bad_states.state import OWN_COMMAND, Table
+from tests.simulation.replicated import others
+from tests.simulation.replicated.scheduler import Mishap
+from tests.simulation.replicated.storage import Pool, Trouble
+from tests.simulation.replicated.world import StorageWorld
+
+STATES = Table()
+
+VOLUME = {"path": "data", "type": "REPLICATED", "size": 1000, "storage": "fast"}
+
+_TIME = ThreadPoolExecutor(1, "simulated-time")
+"""Attaches and requests are greenlets, which stay in one thread. Both tests and the API let time
+pass."""
+
+
+def begin(stage, pod=None, **of_volume):
+    """Begin to install one instance with a replicated volume. Commands wait in simulated time."""
+    spec = definition(pod={"count": 1, **(pod or {})}, task={"volume": {**VOLUME, **of_volume}})
+    stage.begin(StorageWorld, 0, spec)
+    run_until = stage.world.clock.run_until
+    stage.patch.setattr(
+        stage.world.clock, "run_until", lambda *until: _TIME.submit(run_until, *until).result()
+    )
+    for module in (polling, watch):
+        stage.patch.setattr(module, "sleep", stage.wait)
+    for module in (move, polling, watch):
+        stage.patch.setattr(module, "monotonic", lambda: stage.world.clock.now)
+
+
+def install(stage, pod=None, **of_volume):
+    begin(stage, pod, **of_volume)
+    stage.until(lambda: not stage.codes())
+
+
+def volume_of(stage, name="db-0"):
+    return stage.scheduler.view.pods[name].replicated[0]
+
+
+def _troubled(stage, trouble):
+    stage.world.cluster.troubles[trouble] = inf
+    return stage.world.cluster.troubles.clear
+
+
+def _exchanged(stage, owner, name, other):
+    """Have `owner` use another function for a while. Return what ends that."""
+    former = getattr(owner, name)
+    stage.patch.setattr(owner, name, other)
+    return partial(stage.patch.setattr, owner, name, former)
+
+
+def _refuse(*_arguments):
+    raise StorageError(Fault.REFUSED, "permission denied")
+
+
+@STATES.row(Code.STORAGE_UNREACHABLE)
+def the_monitors_are_away(stage):
+    install(stage)
+    return _troubled(stage, Trouble.AWAY)
+
+
+@STATES.row(Code.STORAGE_REFUSES)
+def the_key_of_the_scheduler_is_deleted(stage):
+    install(stage)
+    return _exchanged(stage, Pool, "state", _refuse)
+
+
+@STATES.row(Code.STORAGE_INACTIVE)
+def placement_groups_hang(stage):
+    install(stage)
+    return _troubled(stage, Trouble.HANGS)
+
+
+@STATES.row(Code.STORAGE_UNCHECKED)
+def the_answer_of_the_storage_is_lost(stage):
+    install(stage)
+    stage.world.requests.mishaps[False].append((Mishap.LOST, 0.0))
+    return partial(stage.wait, 30.0)
+
+
+@STATES.row(Code.STORAGE_UNSAFE)
+def somebody_lowers_min_size(stage):
+    install(stage)
+    return _troubled(stage, Trouble.UNFIT)
+
+
+@STATES.row(Code.STORAGE_DEGRADED)
+def the_storage_loses_a_disk(stage):
+    install(stage)
+    return _troubled(stage, Trouble.DEGRADED)
+
+
+@STATES.row(Code.STORAGE_FILLING)
+def other_services_fill_the_pool(stage):
+    install(stage)
+    state = Pool.state
+    return _exchanged(stage, Pool, "state", lambda pool: replace(state(pool), used=0.85))
+
+
+@STATES.row(Code.STORAGE_FULL)
+def the_pool_is_full(stage):
+    install(stage)
+    return _troubled(stage, Trouble.FULL)
+
+
+def _deleted(stage, folder):
+    name = image_name(NAME, volume_of(stage))
+    return partial(folder.__setitem__, name, folder.pop(name))
+
+
+@STATES.row(Code.VOLUME_MISSING)
+def an_image_is_deleted(stage):
+    install(stage)
+    stage.type(f"holdfast maintenance start {stage.agent().hostname} --force")
+    stage.wait(20.0)
+    put_back = _deleted(stage, stage.world.cluster.images)
+
+    def mend():
+        put_back()
+        stage.type(f"holdfast maintenance end {stage.agent().hostname}")
+
+    return mend
+
+
+@STATES.row(Code.CLAIM_DAMAGED)
+def a_claim_is_deleted(stage):
+    install(stage)
+    return _deleted(stage, stage.world.cluster.claims)
+
+
+@STATES.row(Code.CLAIM_MISMATCH)
+def an_old_claim_is_put_back(stage):
+    install(stage)
+    image, pool = image_name(NAME, volume_of(stage)), Pool(stage.world.cluster)
+    change_claim(pool, image, lambda claim: replace(claim, epoch=claim.epoch - 1, launch=""))
+    return OWN_COMMAND
+
+
+@STATES.row(Code.VOLUME_FOREIGN)
+def another_installation_has_a_volume_for_the_instance(stage):
+    begin(stage)
+    others.make_volume(stage.world.cluster, "theirs", NAME, "db-0")
+    return partial(stage.type, "holdfast volumes restore theirs")
+
+
+@STATES.row(Code.VOLUME_CHANGE_FAILS)
+def the_storage_does_not_grow_an_image(stage):
+    install(stage)
+    _exchanged(stage, Pool, "grow", _refuse)
+    stage.type("holdfast volumes grow db-0 2000")
+    return partial(stage.type, "holdfast volumes grow db-0 1000")
+
+
+@STATES.row(Code.VOLUME_NOT_GROWN)
+def a_file_system_keeps_its_size(stage):
+    install(stage)
+    send = stage.world.master.message
+
+    def small(by_id):
+        return {id_: each._replace(disk=1000.0, free=1000.0) for id_, each in by_id.items()}
+
+    def message(report):
+        send(report._replace(use=small(report.use), volumes=small(report.volumes)))
+
+    mend = _exchanged(stage, stage.world.master, "message", message)
+    stage.type("holdfast volumes grow db-0 2000")
+    return mend
+
+
+@STATES.row(Code.SNAPSHOT_LATE)
+def scheduled_snapshots_are_refused(stage):
+    install(stage, snapshots={"schedule": "*/5 * * * *", "keep": 2})
+    mend = _exchanged(stage, Pool, "take_snapshot", _refuse)
+    stage.wait(550.0)
+    return mend
+
+
+@STATES.row(Code.NEAR_COPY_MISSING)
+def the_zone_of_an_instance_loses_its_copy(stage):
+    install(stage, **{"near-replica": "require"})
+    stage.world.cluster.lost_zones[stage.agent().zone] = inf
+    return stage.world.cluster.lost_zones.clear
