@@ -33,6 +33,7 @@ nav:
   - Ready-made services:
       - High availability: availability.md
       - Cassandra: services/cassandra.md
+      - Ceph: services/ceph.md
       - etcd: services/etcd.md
       - HDFS: services/hdfs.md
       - Kafka: services/kafka.md
@@ -66,7 +67,10 @@ nav:
       - Planned maintenance: maintenance.md
       - Moving instances: moving.md
       - Retiring a machine: retiring.md
+      - Local, replicated or external volumes: choosing-volumes.md
       - Volumes: volumes.md
+      - Replicated volumes: replicated-volumes.md
+      - Storage classes: storage-classes.md
       - Backups: backups.md
       - Restoring: restoring.md
       - Checking and keeping backups: backup-retention.md
