@@ -18,6 +18,7 @@ from holdfast.service.load import Problem, ServiceError, read_definition
 Steps = tuple[str | int, ...]
 POD: Steps = ("pods", "node")
 TASK: Steps = (*POD, "tasks", "server")
+REPLICATED: Steps = ("pods", "copied", "volume")
 
 EXAMPLE: Mapping[str, Any] = yaml.safe_load("""
 name: queue
@@ -58,8 +59,15 @@ pods:
         readiness-check: {cmd: run, interval: 1, timeout: 1}
         discovery: {prefix: server}
         transport-encryption: [{name: node, type: TLS}]
+  copied:
+    count: 1
+    failover: {after-secs: 1}
+    volume: {path: data, type: REPLICATED, size: 512, storage: fast,
+      snapshots: {schedule: 0 * * * *, keep: 1}, clone: {service: other}}
+    external-volumes: {shared: {type: CSI, plugin: p, volume-id: v, container-path: shared}}
+    tasks: {server: {goal: RUNNING, cmd: run, cpus: 1}}
 plans:
-  deploy: {phases: {nodes: {pod: node, steps: [default: [[server]]]}}}
+  deploy: {phases: {nodes: {pod: node, steps: [default: [[server]]]}, copies: {pod: copied}}}
 """)
 
 PLACES: Mapping[str, Steps] = {
@@ -79,6 +87,7 @@ PLACES: Mapping[str, Steps] = {
     "pods.*.hooks.*": (*POD, "hooks", "create"),
     "pods.*.after-replace[]": (*POD, "after-replace", 0),
     "pods.*.disruption-check": (*POD, "disruption-check"),
+    "pods.*.failover": ("pods", "copied", "failover"),
     "pods.*.rlimits.*": (*POD, "rlimits", "RLIMIT_NOFILE"),
     "pods.*.networks.*": (*POD, "networks", "inner"),
     "pods.*.secrets.*": (*POD, "secrets", "password"),
@@ -88,6 +97,8 @@ PLACES: Mapping[str, Steps] = {
     "pods.*.tasks.*": TASK,
     "volume, volumes.*": (*TASK, "volume"),
     "volume.grow, volumes.*.grow": (*TASK, "volume", "grow"),
+    "volume.snapshots": (*REPLICATED, "snapshots"),
+    "volume.clone": (*REPLICATED, "clone"),
     "resource-limits": (*TASK, "resource-limits"),
     "ports.*": (*TASK, "ports", "web"),
     "ports.*.vip": (*TASK, "ports", "web", "vip"),
@@ -102,7 +113,19 @@ PLACES: Mapping[str, Steps] = {
 }
 """Where each mapping is in the example."""
 
-NAMES = {"node": "the type of a pod", "small": "the name of a resource set of the pod"}
+OF_OTHER_TYPES: Mapping[tuple[str, str], Steps] = {
+    **{
+        ("volume, volumes.*", key): REPLICATED
+        for key in ("storage", "near-replica", "snapshots", "clone")
+    },
+    **{
+        ("pods.*.external-volumes.*", key): ("pods", "copied", "external-volumes", "shared")
+        for key in ("plugin", "volume-id", "context", "access-mode", "fs-type", "mount-flags")
+    },
+}
+"""Where those keys of a mapping are that need another `type`."""
+
+NAMES = {"copied or node": "the type of a pod", "small": "the name of a resource set of the pod"}
 """Descriptions of names that only this example uses."""
 
 
@@ -120,7 +143,8 @@ def _table(title: str, keys: Any, at: Steps) -> str:
             re.match(r"is required|has no value", problem.message)
             for problem in _blamed(at, key, _without(at, key))
         )
-        rows.append(f"| `{key}` | {_takes(at, key)} | {'required' if required else ''} |\n")
+        takes = _takes(OF_OTHER_TYPES.get((title, key), at), key)
+        rows.append(f"| `{key}` | {takes} | {'required' if required else ''} |\n")
     return "".join(rows)
 
 

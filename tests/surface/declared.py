@@ -27,9 +27,10 @@ def _modules(package):
     return [module for name, module in list(sys.modules.items()) if name.split(".")[0] == package]
 
 
-def _named(name):
-    """Return the scheduler's only object of that name, in whichever module it is."""
-    found = {id(vars(m)[name]): vars(m)[name] for m in _modules("holdfast") if name in vars(m)}
+def _named(name, kind=object):
+    """Return the scheduler's only object of that name and kind, in whichever module it is."""
+    named = (vars(module)[name] for module in _modules("holdfast") if name in vars(module))
+    found = {id(each): each for each in named if isinstance(each, kind)}
     assert len(found) == 1, f"expected one {name} in the scheduler, found {len(found)}"
     return found.popitem()[1]
 
@@ -122,7 +123,7 @@ def scheduler_variables(_root):
             return default
 
     _named("read_settings")(Environment())
-    return (f"variable holdfast-scheduler {name}" for name in (*asked, *_named("IGNORED")))
+    return (f"variable holdfast-scheduler {name}" for name in (*asked, *_named("IGNORED", dict)))
 
 
 def documented_variables(root):

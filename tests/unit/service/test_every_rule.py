@@ -99,8 +99,8 @@ RULES = (
     ),
     Rule("a mode is RO or RW", "pod", HOST % ("/a", "b", "RO"), HOST % ("/a", "b", "X"), "mode"),
     Rule(
-        "external volumes are Docker's",
-        *("pod", EXTERNAL % ("DOCKER", "RW", ""), EXTERNAL % ("CSI", "RW", ""), "e.type"),
+        "external volumes are Docker's or CSI's",
+        *("pod", EXTERNAL % ("DOCKER", "RW", ""), EXTERNAL % ("NFS", "RW", ""), "e.type"),
     ),
     Rule(
         "options of drivers are pairs",
