@@ -33,7 +33,8 @@ done
 $b mount --bind /host/proc /proc
 $b stty -echo -onlcr -icanon
 echo {end} 0
-cd /host; $b mount --move . /; exec $b chroot . /bin/sh -c 'while read -r line; do eval "$line"; done'
+cd /host; $b mount --move . /
+exec $b chroot . /bin/sh -c 'while read -r line; do eval "$line"; done'
 """
 
 

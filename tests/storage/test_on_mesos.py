@@ -7,6 +7,7 @@ from holdfast_playground import faults, leftovers, network
 from holdfast_playground.ceph import Ceph
 from holdfast_playground.cluster import ClusterSpec, running
 from holdfast_playground.launchers import obstacle_to_linux
+from tests.cluster.image_archive import BUSYBOX, write_image
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 
 OBSTACLE = playground_ceph.obstacle() or obstacle_to_linux() or network.obstacle()
@@ -36,6 +37,21 @@ pods:
             echo "$MESOS_TASK_ID $n" >> {{{OUT}}}/acknowledged
             sleep 0.2
           done
+"""
+WITH_IMAGE = """\
+name: boxed
+pods:
+  db:
+    count: 1
+    image: busybox
+    volume: {path: data, type: REPLICATED, size: 512, storage: ceph}
+    tasks:
+      first: {goal: ONCE, cpus: 0.1, memory: 64, cmd: echo first >> data/log}
+      server: {goal: RUNNING, cpus: 0.1, memory: 64, cmd: echo server >> data/log; sleep 9999}
+plans:
+  deploy:
+    phases:
+      db: {pod: db, steps: [{default: [[first], [server]]}]}
 """
 FAILS_TWICE = """\
 #!/bin/sh
@@ -125,3 +141,31 @@ def test_an_instance_outlives_its_agent_with_all_acknowledged_writes(tmp_path):
     assert not leftovers.marked(leftovers.DRIVER_VARIABLE, tmp_path)
     assert not leftovers.marked(leftovers.DAEMON_VARIABLE, tmp_path)
     assert not list(leftovers.mounts_under(tmp_path))
+
+
+@pytest.mark.skipif(not BUSYBOX.exists(), reason="needs busybox-static")
+def test_a_class_that_comes_later_serves_a_pod_with_an_image_until_its_removal(tmp_path):
+    (tmp_path / "svc.yml").write_text(WITH_IMAGE)
+    add = "service", "add", str(tmp_path / "svc.yml")
+    with running(tmp_path / "cluster", SPEC, keep_logs=True) as cluster:
+        write_image(cluster.layout.images / "busybox.tar")
+        options = [f"--storage={cluster.layout.storage_classes}", "--user=root"]
+        with Scheduler(cluster, None, tmp_path, multi="many", options=options).start() as scheduler:
+            ceph = Ceph.beside(cluster)
+            ceph.up()
+            wait_until("it leads", lambda: "leading" in scheduler.log)
+            assert "there is no storage class ceph" in holdfast(scheduler.url, *add, fails=True)
+            ceph.add_class(cluster)
+            holdfast(scheduler.url, *add)
+
+            def mounts():
+                folders = (cluster.layout.agent_attachments(a.number) for a in cluster.agents)
+                return [each for folder in folders for each in leftovers.mounts_under(folder)]
+
+            def written():
+                return [(each / "log").read_text() for each in mounts() if (each / "log").exists()]
+
+            wait_until("both tasks have written", lambda: written() == ["first\nserver\n"], 120)
+            holdfast(scheduler.url, "service", "remove", "boxed", "--yes-uninstall", "boxed")
+            wait_until("its image is removed", lambda: not ceph.run("rbd", "ls", "holdfast"), 120)
+            wait_until("it is unmounted", lambda: not mounts())

@@ -9,10 +9,11 @@ from typing import Any, Iterator
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.state import ImageState, PoolState, Snapshot
 from holdfast.storage.ceph.connection import explained
-from holdfast.storage.ceph.pool import CephPool
+from holdfast.storage.ceph.pool import FULL_FORCE, CephPool
 from holdfast.storage.ceph.pool_state import pool_state
 
-import rbd  # isort: skip  # `connection` tells what to do if it is missing
+import rados  # isort: skip  # `connection` tells what to do if they are missing
+import rbd  # isort: skip
 
 FEATURES = rbd.RBD_FEATURE_LAYERING | rbd.RBD_FEATURE_DEEP_FLATTEN
 """With `exclusive-lock` the next client would break a dead one's lock, and block it for an hour."""
@@ -101,12 +102,24 @@ class ManagedCephPool(CephPool):
                     opened.remove_snap(each["name"])
         # Also without a header: an interrupted removal leaves the name behind.
         with explained(f"remove the image {image}"), suppress(rbd.ImageNotFound):
+            self._create_trash()
             try:
                 rbd.RBD().remove(self.objects, image)
             except rbd.ImageBusy:
                 clients = ", ".join(self.watchers(image).values()) or "a client"
                 text = f"cannot remove the image {image}: {clients} has it open"
                 raise StorageError(Fault.REFUSED, text) from None
+        if self.has_image(image):  # Ceph reports some failures as "not found"
+            text = (
+                f"Ceph has not removed {image}. `rbd rm {self.connection.pool}/{image}` tells why"
+            )
+            raise StorageError(Fault.REFUSED, text)
+
+    def _create_trash(self) -> None:
+        """A removal passes through this object, which librbd cannot create in a full pool."""
+        with rados.WriteOpCtx() as operation:
+            operation.new(rados.LIBRADOS_CREATE_IDEMPOTENT)
+            self.objects.operate_write_op(operation, "rbd_trash", flags=FULL_FORCE)
 
     @contextmanager
     def _opened(self, image: str, doing: str) -> Iterator[Any]:

@@ -19,7 +19,7 @@ MOST_CLAIM_BYTES = 1 << 16
 IN_FORCE_SECONDS = 10.0
 
 _OVERTAKEN = (errno.EEXIST, errno.ENOENT, errno.ERANGE, errno.EOVERFLOW)
-_FULL_FORCE = 128
+FULL_FORCE = 128
 """LIBRADOS_OPERATION_FULL_FORCE, which the bindings do not name: write also in a full pool."""
 
 
@@ -53,7 +53,7 @@ class CephPool:
                 operation.new(rados.LIBRADOS_CREATE_EXCLUSIVE)
             operation.write_full(claim.encode())
             try:
-                self.objects.operate_write_op(operation, claim_object(image), flags=_FULL_FORCE)
+                self.objects.operate_write_op(operation, claim_object(image), flags=FULL_FORCE)
             except rados.Error as error:
                 if error.errno in _OVERTAKEN:
                     return False
