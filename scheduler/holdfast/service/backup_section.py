@@ -66,7 +66,10 @@ def read_backups(
         of_sets = [each.volumes for each in pod.resource_sets]
         has_volumes = any((pod.shared_volumes, *of_sets, *(each.volumes for each in pod.tasks)))
         reads_volumes = task.backup is not None and task.backup.snapshot is not SnapshotMode.COMMAND
-        if reads_volumes and not (has_volumes or pod.replicated_volumes):
+        if reads_volumes and pod.replicated_volumes:
+            why = f"{type_!r} has replicated volumes, whose files it would not save"
+            backup.error("snapshot", f"{why}; use a `command`")
+        elif reads_volumes and not has_volumes:
             backup.error("snapshot", f"{type_!r} has no volume; use a `command`")
         elif reads_volumes:
             _check_mounts(backup, pod)

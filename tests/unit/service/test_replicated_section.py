@@ -186,9 +186,13 @@ def test_every_name_of_a_service_makes_a_name_of_an_image():
     assert error(volume(DATA), name="a@b").startswith("1 name: expected letters")
 
 
-def test_backups_and_rules_find_the_volume():
-    backup = "backups: {all: {pod: db, to: vault, snapshot: clone}}"
-    assert read(volume(DATA), top=backup).backups
+def test_a_backup_needs_a_command():
+    backup = "backups: {all: {pod: db, to: vault, %s}}"
+    assert read(volume(DATA), top=backup % "command: dump, restore: load").backups
+    assert "it would not save" in error(volume(DATA), top=backup % "snapshot: clone")
+
+
+def test_rules_find_the_volume():
     rule = "validation: [{path: pods.db.tasks.server.volume.data.size, at-least: 2000}]"
     assert "must be at least 2000, found '1000'" in error(task=volume(DATA), top=rule)
 
