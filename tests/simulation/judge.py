@@ -227,10 +227,11 @@ class Judge:
         for other in agent.executors.values():
             if other.pod == executor.pod or _type(other.pod) != type_:
                 continue
-            if self.replaced.get(other.pod, -1.0) < self._decided(
-                other
-            ):  # else it is on its way out
+            if not self._is_leaving(other):
                 self.violate("I7", f"{executor.pod} and {other.pod} share {agent.hostname}")
+
+    def _is_leaving(self, executor: Executor) -> bool:
+        return self.replaced.get(executor.pod, -1.0) >= self._decided(executor)
 
     def _second_incarnation(
         self, new: Executor, agent: Agent, old: Executor, elsewhere: Agent

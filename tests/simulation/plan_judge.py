@@ -67,6 +67,8 @@ class PlanJudge:
         """The tasks with a health check as their agents know them, by id."""
         self.gone: set[str] = set()
         """The ids of agents that an operator has marked gone."""
+        self.lost: Collection[str] = ()
+        """Those that are out of reach, and from which instances fail over with these records."""
         self.released: dict[tuple[str, str], int] = {}
         self._configs = configs
         self._replaced = replaced
@@ -141,7 +143,8 @@ class PlanJudge:
             return  # it was stopped by that order, even if one to restart it is stored with it
         if pod.name in self.overruled:
             return
-        lost = former.reservation is not None and former.reservation.agent_id in self.gone
+        agent_id = former.reservation.agent_id if former.reservation else None
+        lost = agent_id in self.gone or agent_id in self.lost
         left_all = former.reservation is not None and former.reservation.resource_id in left
         if former.tasks and (left_all or not pod.tasks) and not lost:
             self._taken_down(_given_up(former, left), pod, at_once)  # it is replaced

@@ -3,6 +3,7 @@
 python -m tests.simulation.run --seeds 1000 [--start 0] [--jobs 2]
 python -m tests.simulation.run --seeds 1000 --service backups
 python -m tests.simulation.run --seeds 1000 --service moves
+python -m tests.simulation.run --seeds 1000 --service replicated
 python -m tests.simulation.run --start 17 --seeds 1 --trace
 python -m tests.simulation.run --start 17 --seeds 1 --faults 12.50:crash:3,40.00:removed:1
 """
@@ -37,6 +38,7 @@ from tests.simulation.world import World, quiet
 MANY = "many in one framework"
 BACKUPS = "backups"
 MOVES = "moves"
+REPLICATED = "replicated"
 POLICY, CHECK = " with a policy", " with a check"
 
 
@@ -53,9 +55,9 @@ class Outcome:
     seconds: float
     """Virtual seconds."""
     seen: frozenset[str] = frozenset()
-    """The situations that have occurred, in a seed of BACKUPS or MOVES."""
-    moves: Mapping[str, int] = field(default_factory=dict)
-    """How many moves were ordered, and how many have switched, failed or were cancelled."""
+    """The situations that have occurred, in a seed of BACKUPS, MOVES or REPLICATED."""
+    counts: Mapping[str, int] = field(default_factory=dict)
+    """How often moves have ended in each way, or what has happened to replicated volumes."""
 
 
 def run(
@@ -78,6 +80,10 @@ def run(
         from tests.simulation.moves.run import run_moves  # it imports this module
 
         return run_moves(seed, faults, patience, service)
+    if service.startswith(REPLICATED):
+        from tests.simulation.replicated.run import run_replicated
+
+        return run_replicated(seed, faults, patience, service)
     chosen = tuple(plan(seed) if faults is None else faults)
     if faults is None and service == BACKED_UP:
         chosen = tuple(with_restores(seed, chosen))
@@ -274,10 +280,10 @@ def main() -> int:
     print("faults:", ", ".join(f"{kind} {n}" for kind, n in sorted(counts.items())))
     services = Counter(outcome.service for outcome in outcomes)
     print("services:", ", ".join(f"{name} {n}" for name, n in sorted(services.items())))
-    moves = sum((Counter(outcome.moves) for outcome in outcomes), Counter())
-    if moves:
-        each = (f"{what} {n * 1000 / len(outcomes):.0f}" for what, n in moves.most_common())
-        print("moves per 1,000 seeds:", ", ".join(each))
+    events = sum((Counter(outcome.counts) for outcome in outcomes), Counter())
+    if events:
+        each = (f"{what} {n * 1000 / len(outcomes):.0f}" for what, n in events.most_common())
+        print("per 1,000 seeds:", ", ".join(each))
     kinds = Counter(_kind(outcome) for outcome in failed)
     if kinds:
         print("violations:", ", ".join(f"{kind} {n}" for kind, n in sorted(kinds.items())))

@@ -59,6 +59,7 @@ class World:
     scheduler_type: type[Scheduler] = Scheduler
     agent_type: type[Agent] = Agent
     judge_type: type[Judge] = Judge
+    updated = staticmethod(updated)
     _backup: Mapping[str, bytes] = {}
     gives_back = False
     """Whether the operator wants a volume back in the end, if one is retired."""
@@ -357,7 +358,7 @@ class World:
 
     def update(self, pick: int) -> None:
         """The operator orders another definition, in one of the ways there are."""
-        spec = updated(self.target, self._updates + 1, pick)
+        spec = self.updated(self.target, self._updates + 1, pick)
         match pick // 11 % 3:
             case 0 if self.newest.alive:
                 self.order_update(spec)

@@ -51,9 +51,8 @@ def _carried_over(
     elif task.message.code is CauseCode.DRAINED:  # it no longer waits for that agent
         task = replace(task, message=cause)
     id_ = task_id(ledger.service.name, pod.name, task.name, new_id())
-    return replace(
-        task, id=id_, ready=False, failures=0, not_before=0.0, mount=None, fenced=(), ip=None
-    )
+    pause = min(task.not_before, now)  # its failures still count, but it starts at once
+    return replace(task, id=id_, ready=False, not_before=pause, mount=None, fenced=(), ip=None)
 
 
 def attach_error(pod: Pod) -> StorageError | None:
@@ -85,18 +84,18 @@ class FailedAttaches:
         self._judged: dict[str, str | None] = {}
         """By instance, the executor whose failure was last acted on."""
 
-    def step(self, now: float) -> bool:
-        """Return whether an attach has failed."""
+    def step(self, now: float) -> list[str]:
+        """Return the instances whose attach has failed."""
         pods = [self._ledger.pods.get(name) for name in self._changes]
         self._changes.clear()
-        failed = False
+        failed = []
         for pod in filter(None, pods):
             error = attach_error(pod)
             if error is None or self._judged.get(pod.name) == pod.executor_id:
                 continue
             assert pod.reservation is not None
             self._judged[pod.name] = pod.executor_id
-            failed = True
+            failed.append(pod.name)
             if error.fault in _OF_THE_VOLUME or self._ledger.rank(pod.name) is None:
                 continue
             unfit = f"it could not attach a volume: {error.text}"

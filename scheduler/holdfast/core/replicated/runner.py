@@ -69,6 +69,8 @@ class StorageRunner:
         self._inspect_at: dict[str, float] = {}
         self._retry_at: dict[str, float] = {}
         self._all_at = 0.0
+        self._failed_at: dict[str, float] = {}
+        """The instances whose attach has failed since the storage was last asked, and when."""
         self.waiting: set[str] = set()
         """The instances that are looked at again with each answer."""
 
@@ -76,9 +78,11 @@ class StorageRunner:
         """Order the volumes that the instance lacks. Return why it cannot start yet."""
         if not spec.replicated_volumes:
             return None
+        self.waiting.add(name)
+        if name in self._failed_at:
+            return "its volume could not be attached, so its storage is checked first"
         before = self._ledger.pods.get(name)
         why = supply(self._ledger, name, spec, self._new_id, now)
-        self.waiting.add(name)
         if why is None and self._ledger.pods.get(name) is not before:
             return "it continues with a volume that was found in its storage"  # so with other tasks
         return why
@@ -90,9 +94,9 @@ class StorageRunner:
         if self._framework_id != self._ledger.framework_id:  # claims name it
             self._framework_id = self._ledger.framework_id
             self._wake()
-        if failed := self._attaches.step(now):
-            self._inspect_at.clear()  # the storage may explain it
-        return failed
+        failed = self._attaches.step(now)
+        self._failed_at |= dict.fromkeys(failed, now)
+        return bool(failed)
 
     def step(self, now: float) -> None:
         """Send the requests that are due."""
@@ -111,7 +115,7 @@ class StorageRunner:
     def _inspect(self, now: float) -> None:
         busy = {a.storage for a in self._asked.values() if isinstance(a.request, ask.Inspect)}
         for storage in sorted(self._in_use - busy):
-            if now >= self._inspect_at.get(storage, 0.0):
+            if self._failed_at or now >= self._inspect_at.get(storage, 0.0):
                 own = self._records.volumes.values()
                 known = sorted(v.id for v in own if v.storage == storage)
                 self._ask(storage, ask.Inspect(tuple(known)), now)
@@ -163,6 +167,9 @@ class StorageRunner:
     def _inspected(self, asked: _Asked, event: StorageAnswered, now: float) -> None:
         storage, state = asked.storage, event.state
         before = seen = self._records.now.storages.get(storage, StorageSeen())
+        self._failed_at = {name: at for name, at in self._failed_at.items() if at > asked.at}
+        if not isinstance(state, StorageState) or state.images is None or state.pool.full:
+            self._records.unfit.clear()  # no agent could have attached a volume
         if isinstance(state, StorageState):
             seen = replace(seen, pool=state.pool, at=now, began=_began(state.pool, seen, now))
         if not isinstance(state, StorageState) or state.images is None:

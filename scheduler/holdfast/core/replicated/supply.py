@@ -93,6 +93,8 @@ def why_unusable(known: Replicas, pod: Pod | None) -> str | None:
             return _WITHOUT_RECORD.format(id_)
         if why := known.why_away(volume.storage) or why_missing(known, volume):
             return why
+        if (pool := known.storages[volume.storage].pool) is not None and pool.full:
+            return f"storage {volume.storage} is full, so no volume can be attached"
         if not volume.created or volume.foreign:
             trouble, made = known.troubles.get(id_), "taken over" if volume.foreign else "created"
             state = f"cannot be {made}: {trouble.text}" if trouble else f"is being {made}"

@@ -1,0 +1,40 @@
+"""Judges the conditions of a service with replicated volumes."""
+
+from collections.abc import Iterator
+
+from holdfast.core.conditions.codes import INFO, WARNING, Code
+from holdfast.core.replicated.runner import INSPECT_SECONDS, INSPECTION_LOST_SECONDS
+from holdfast.service.model import ServiceSpec
+from tests.simulation.broken_guarantees import NEWS_SECONDS, Broken
+from tests.simulation.condition_judge import ConditionJudge
+from tests.simulation.lasting_causes import CAUSES
+from tests.simulation.replicated.storage import Trouble
+
+NOTICED_SECONDS = INSPECTION_LOST_SECONDS + INSPECT_SECONDS + NEWS_SECONDS
+"""By then the storage has answered, or the scheduler has a warning that it does not."""
+
+
+def _has_left_its_data(world, machines, condition):
+    return condition.instance in world.judge.replaced
+
+
+def _is_full(world, machines, condition):
+    ledger, use = world.newest.ledger, world.reports.use
+    volumes = map(ledger.replicated.volumes.get, ledger.pods[condition.instance].replicated)
+    is_full = any(v.id in use and use[v.id].used >= 0.8 * v.size_mb for v in volumes)
+    return is_full or CAUSES[Code.VOLUME_FILLING](world, machines, condition)
+
+
+class StorageConditionJudge(ConditionJudge):
+    causes = CAUSES | {Code.NOT_RESTORED: _has_left_its_data, Code.VOLUME_FILLING: _is_full}
+
+    def _broken(self, service: ServiceSpec) -> Iterator[Broken]:
+        yield from super()._broken(service)
+        world = self._world
+        troubles = [t for t in Trouble if t is not Trouble.KEEPS_ENTRIES and world.cluster.has(t)]
+        used = {id_ for pod in world.newest.ledger.pods.values() for id_ in pod.replicated}
+        texts = [f"the storage is {each}" for each in troubles]
+        texts += [f"{id_} is damaged" for id_ in sorted(used & world.damaged)]
+        for text in texts:
+            yield Broken(text, INFO, 4 * INSPECT_SECONDS)
+            yield Broken(f"{text} for long", WARNING, NOTICED_SECONDS)

@@ -1,0 +1,52 @@
+"""A fixed set of seeds; `python -m tests.simulation.run --service replicated` runs any others."""
+
+import pytest
+
+from tests.simulation.replicated.driver import Moment
+from tests.simulation.replicated.faults import OWN, plan
+from tests.simulation.run import REPLICATED, report, run, shrink
+
+SITUATIONS = {
+    *(moment.value for moment in Moment),
+    "a failover in calm",
+    "a volume is restored",
+    "a snapshot is restored",
+    "old records",
+    "rebuilt records",
+    "an executor finds that it is fenced",
+}
+"""An invariant says nothing unless the seeds come to these."""
+
+SEEDS = (*range(35), 42)
+
+MENDED = {
+    53: "a new master stays silent about the agent",
+    189: "a full pool fails the attach on one agent after the other",
+    337: "a launch follows a stale one before the storage is inspected",
+}
+
+
+def test_no_invariant_breaks_in_the_situations_that_matter():
+    seen = set()
+    for seed in SEEDS:
+        outcome = run(seed, service=REPLICATED)
+        if outcome.violations:
+            pytest.fail(report(shrink(outcome)))
+        seen |= outcome.seen
+    assert SITUATIONS - seen == set()
+
+
+@pytest.mark.parametrize("seed", MENDED, ids=MENDED.values())
+def test_a_seed_that_has_found_a_fault_passes(seed):
+    outcome = run(seed, service=REPLICATED)
+    assert not outcome.violations, report(outcome)
+
+
+def test_the_seeds_contain_every_fault_of_replicated_volumes():
+    planned = {part for seed in SEEDS for fault in plan(seed) for part in fault.kind.split("/")}
+    assert OWN.keys() - planned == set()
+
+
+def test_the_same_seed_gives_the_same_run():
+    one, other = (run(2, plan(2), service=REPLICATED) for _ in range(2))
+    assert one.trace == other.trace
