@@ -23,6 +23,7 @@ MENDED = {
     53: "a new master stays silent about the agent",
     189: "a full pool fails the attach on one agent after the other",
     337: "a launch follows a stale one before the storage is inspected",
+    633: "the nearest agent has come back, and is asked again what it supports",
 }
 
 

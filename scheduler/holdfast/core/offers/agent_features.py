@@ -188,6 +188,11 @@ class Inspections:
             self._ask(pool, now)
         return lacking
 
+    def asked_at(self, agent_id: str) -> float | None:
+        """Return when the agent was asked, if its answer is still to come."""
+        known = self._known.get(agent_id)
+        return known.at if known and known.features is None and not known.reason else None
+
     def answered(self, event: AgentInspected, now: float) -> None:
         """Take the answer of an agent that was asked."""
         if event.agent_id in self._known:

@@ -21,8 +21,6 @@ class NearFirst:
 
     def __init__(self, ledger: Ledger, inspections: Inspections) -> None:
         self._ledger, self._inspections = ledger, inspections
-        self._unknown: dict[str, float] = {}
-        """By agent id, since when it is not known to support what is needed."""
 
     def place(
         self,
@@ -58,7 +56,6 @@ class NearFirst:
 
     def _is_awaited(self, spec: PodSpec, pool: AgentPool, now: float) -> bool:
         """This also asks all agents at once that nothing is known of."""
-        if self._inspections.refusal(spec, pool, now) is None:
-            self._unknown.pop(pool.agent_id, None)
-            return False
-        return now - self._unknown.setdefault(pool.agent_id, now) < ANSWER_SECONDS
+        self._inspections.refusal(spec, pool, now)
+        asked = self._inspections.asked_at(pool.agent_id)
+        return asked is not None and now - asked < ANSWER_SECONDS

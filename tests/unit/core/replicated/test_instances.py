@@ -1,0 +1,90 @@
+"""What commands, updates and lost records do to instances with replicated volumes."""
+
+from dataclasses import replace
+
+import pytest
+
+from holdfast.core.events import Verb
+from holdfast.core.last_launch import task_info
+from holdfast.core.records.plan import Status
+from holdfast.core.updates.existing import existing
+from holdfast.rebuild.choices import CannotRebuild
+from holdfast.service.load import loads
+from tests.unit.core.replicated.with_storage import REPLICATED, YAML, WithStorage
+from tests.unit.rebuild.watched import Watched, rebuilt
+
+
+class Stored(WithStorage, Watched):
+    pass
+
+
+def read(text=REPLICATED):
+    variables = {"NAME": "db", "MORE": ""}
+    return loads(text, source="svc.yml", read_template=str, environment=variables)
+
+
+@pytest.fixture
+def world():
+    world = Stored(read(), 3)
+    world.until(lambda: world.status() is Status.COMPLETE)
+    world.settle()
+    return world
+
+
+def test_the_last_launch_is_shown_with_its_volume_and_changes_nothing(world):
+    pod, stored = world.pod("node-0"), world.store.load()
+    info = task_info(world.core.view(world.now), pod, pod.reservation, pod.tasks[0])
+    (mount,) = info["executor"]["container"]["volumes"]
+    assert mount["source"]["docker_volume"]["name"].startswith(pod.replicated[0])
+    world.step()
+    assert world.store.load() == stored
+
+
+def test_a_decommission_keeps_the_volume(world):
+    spec, (id_,) = read(), world.pod("node-1").replicated
+    world.start(replace(spec, pods=(replace(spec.pods[0], count=1, allow_decommission=True),)))
+    world.until(lambda: "node-1" not in world.core.ledger.pods)
+    world.settle(rounds=30)
+    assert world.core.ledger.replicas.volumes[id_].left is not None
+    assert len(world.cluster.images) == 2
+
+
+@pytest.mark.parametrize("text", [YAML, REPLICATED.replace("fast", "slow")], ids=["local", "other"])
+def test_no_update_takes_the_volume_of_an_instance_between_two_agents(world, text):
+    view = world.core.view(world.now)
+    pods = {name: replace(pod, reservation=None) for name, pod in view.pods.items()}
+    assert existing(replace(view, pods=pods)).refusals(read(text))
+
+
+def test_a_storage_that_has_never_answered_can_be_corrected():
+    world = Watched(read(REPLICATED.replace("fast", "typo")), 3)
+    world.settle()
+    assert not existing(world.core.ledger).refusals(read())
+
+
+def test_a_rebuild_finds_the_volumes_of_running_and_stopped_instances(world):
+    volumes = {name: pod.replicated for name, pod in world.core.ledger.pods.items()}
+    world.stop("node-1")
+    lines = rebuilt(world, read())
+    assert "node-1 runs nowhere in reach, and starts with the data in its storage" in lines
+    world.settle(rounds=30)
+    assert world.names_launched() == ["node-1-server"]
+    assert {name: pod.replicated for name, pod in world.core.ledger.pods.items()} == volumes
+
+
+def test_after_a_rebuild_no_empty_volume_stands_in_for_a_missing_one(world):
+    world.stop("node-1")
+    (id_,) = world.pod("node-1").replicated
+    for folder in (world.cluster.images, world.cluster.claims):
+        del folder[next(name for name in folder if name.endswith(id_))]
+    rebuilt(world, read())
+    world.settle(rounds=30)
+    assert (world.launched, len(world.cluster.images)) == ([], 1)
+    assert "To start it EMPTY" in world.core.view(world.now).explanations["node-1"].reason
+    assert world.order(Verb.POD_REPLACE, "node-1", empty=("node-1",), force=True) == 200
+    world.until(lambda: world.launched)
+
+
+def test_a_rebuild_with_local_volumes_in_the_file_is_refused(world):
+    with pytest.raises(CannotRebuild, match="runs with the replicated volume `data`"):
+        rebuilt(world, read(YAML))
