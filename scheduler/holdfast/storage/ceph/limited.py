@@ -7,10 +7,13 @@ import os
 import select
 import signal
 import traceback
+from contextlib import suppress
+from pathlib import Path
 from typing import Callable
 
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph.places import log, run_folder
+from holdfast.storage.ceph.processes import wait
 
 _MOST_TEXT = 1000
 
@@ -29,7 +32,8 @@ def within(seconds: float, doing: str, steps: Callable[[], None]) -> None:
             os._exit(0)
     os.close(writer)
     has_answered = select.select([reader], [], [], seconds)[0]
-    os.kill(child, signal.SIGKILL)
+    if not has_answered:
+        _kill_with_its_tools(child)
     answer = os.read(reader, 8 * _MOST_TEXT) if has_answered else b""
     os.close(reader)
     if not has_answered:
@@ -42,6 +46,18 @@ def within(seconds: float, doing: str, steps: Callable[[], None]) -> None:
         raise StorageError(Fault.AGENT, f"cannot {doing}: the driver has crashed")
     if outcome := json.loads(answer):
         raise StorageError(Fault(outcome[0]), outcome[1])
+
+
+def _kill_with_its_tools(child: int) -> None:
+    """They stay in the driver's process group, so that Mesos can end them, too."""
+    os.kill(child, signal.SIGSTOP)
+    wait(lambda: os.waitpid(child, os.WUNTRACED | os.WNOHANG)[0], 1.0)
+    for file in Path("/proc").glob("[0-9]*/stat"):
+        with suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+            if int(file.read_bytes().rpartition(b")")[2].split()[1]) == child:
+                os.kill(int(file.parent.name), signal.SIGKILL)
+    with suppress(ProcessLookupError):
+        os.kill(child, signal.SIGKILL)
 
 
 def _outcome(doing: str, steps: Callable[[], None]) -> list[str]:

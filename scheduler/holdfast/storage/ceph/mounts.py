@@ -9,13 +9,15 @@ import tempfile
 import time
 from pathlib import Path
 
-from holdfast.storage.ceph.processes import POLL_SECONDS, run, start, wait
+from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph.processes import POLL_SECONDS, start, wait
 
 STALLED_SECONDS = 30.0
 """An unmount is given up when its device has completed no request for so long."""
 MOST_SECONDS = 480.0
 """Mesos gives an unmount 10 minutes."""
 FREE_SECONDS = 2.0
+DETACH_SECONDS = 10.0
 
 # Each container that began meanwhile has a copy of the mount. Removing the folder ends the copies.
 _UNMOUNT = 'sync -f "$1"; umount --lazy --no-canonicalize "$1"; rmdir "$1"'
@@ -28,9 +30,13 @@ def is_mounted(path: Path) -> bool:
 
 
 def detach(path: Path) -> None:
-    """Take a mount out of this namespace at once."""
-    if is_mounted(path):
-        run("umount", "--lazy", "--no-canonicalize", path, seconds=STALLED_SECONDS)
+    """Take a mount out of this namespace. Its file system may need much longer to end."""
+    if not is_mounted(path):
+        return
+    with tempfile.TemporaryFile() as output:
+        start(["umount", "--lazy", "--no-canonicalize", path], output)
+    if not wait(lambda: not is_mounted(path), DETACH_SECONDS):
+        raise StorageError(Fault.AGENT, f"cannot unmount {path}")
 
 
 def device_size(device: str) -> int:
