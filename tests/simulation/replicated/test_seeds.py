@@ -24,6 +24,7 @@ MENDED = {
     189: "a full pool fails the attach on one agent after the other",
     337: "a launch follows a stale one before the storage is inspected",
     633: "the nearest agent has come back, and is asked again what it supports",
+    796: "a task restarts while its former executor is still ending",
 }
 
 

@@ -58,7 +58,7 @@ class Launcher:
                 placement.holding,
                 self._settings,
                 cached=not any(task.failures for task in old.tasks),
-                replicated=mounts_for(ledger, old, spec, placement.reservation, id_),
+                replicated=mounts_for(ledger, old, spec, placement, id_),
             )
         tasks = self._tasks(wanted, old, now)
         pod = replace(

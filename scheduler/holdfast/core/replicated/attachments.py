@@ -3,9 +3,10 @@
 from dataclasses import replace
 from typing import Any
 
+from holdfast.core.placement.difference import Placement
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import NEVER_STARTED, Pod, Reservation
+from holdfast.core.records.pods import NEVER_STARTED, Pod
 from holdfast.core.replicated.near_copy import host_of, zone_of
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.claim import image_name
@@ -18,18 +19,19 @@ PATIENCE_SECONDS = 20
 
 
 def mounts_for(
-    ledger: Ledger, pod: Pod, spec: PodSpec, place: Reservation, launch: str
+    ledger: Ledger, pod: Pod, spec: PodSpec, placement: Placement, launch: str
 ) -> list[dict[str, Any]]:
     """Raise the epoch in the records, and return that executor's volumes as mesos.v1.Volume."""
     if not spec.replicated_volumes:
         return []
-    records, mounts = ledger.replicated, []
+    records, place, mounts = ledger.replicated, placement.reservation, []
     epoch, paths = records.next_epoch(pod.name), spec.volume_paths
     for volume in [v for id_ in pod.replicated if (v := records.volumes[id_]).path in paths]:
         records.put(replace(volume, epoch=epoch))
         pool = records.now.storages[volume.storage].pool
         assert pool is not None, "nothing is launched before its storage has answered"
         host = host_of(pool, place)
+        waits = _may_linger(pod, placement) or _is_being_unmounted(ledger, pod, volume.id)
         attachment = Attachment(
             volume_id=volume.id,
             epoch=epoch,
@@ -44,10 +46,24 @@ def mounts_for(
             zone=zone_of(pool, place),
             owner=ledger.service.user,
             may_format=not volume.used,
-            patience=PATIENCE_SECONDS if _is_being_unmounted(ledger, pod, volume.id) else 0,
+            patience=PATIENCE_SECONDS if waits else 0,
         )
         mounts.append(_mount(volume.path, attachment))
     return mounts
+
+
+def _may_linger(pod: Pod, placement: Placement) -> bool:
+    """Return whether its last executor on this place may still be ending.
+
+    Mesos offers what the tasks had before that. The executor's share is then reserved again. Tasks
+    also fail by a reboot, after which nobody leaves the claim.
+    """
+    held = pod.reservation
+    if held is None or held.resource_id != placement.reservation.resource_id or not pod.tasks:
+        return False
+    clean = (TaskState.FINISHED, TaskState.KILLED)
+    ends = (*clean, TaskState.FAILED) if placement.reserve else clean
+    return all(task.state in ends for task in pod.tasks)
 
 
 def _is_being_unmounted(ledger: Ledger, pod: Pod, volume_id: str) -> bool:
