@@ -131,7 +131,7 @@ def prepare(ceph: Cluster) -> str:
         os.truncate(BLOCK, wanted)
         ceph_node.call(
             *("ceph-bluestore-tool", "bluefs-bdev-expand", "--path", str(STORE)),
-            *("--conf", str(ceph_node.CONFIG)),
+            f"--conf={ceph_node.CONFIG}",
         )
         ceph_roster.set_weight(ceph, osd["osd"], weight(wanted))
         ceph_node.write_durably(SIZE, str(wanted))
