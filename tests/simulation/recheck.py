@@ -124,7 +124,8 @@ class Rechecked(TracedFramework):
         followers[:] = [names for names in followers if all(names is not old for old in former)]
         gate.down, gate.failing, gate.reconciled = DownInstances(twin.ledger), {}, False
         twin._coordinator = twin._commands._coordinator = ForgetfulAgenda(
-            twin.ledger, twin._headroom, gate, twin._stopper, twin._unreachable, twin._readiness
+            *(twin.ledger, twin._headroom, gate, twin._stopper),
+            *(twin._unreachable, twin._readiness, twin._storage),
         )
         again = self._twin.step(taken, now)
         _same("effects", effects, again)

@@ -31,7 +31,7 @@ class StorageConditionJudge(ConditionJudge):
     def _broken(self, service: ServiceSpec) -> Iterator[Broken]:
         yield from super()._broken(service)
         world = self._world
-        troubles = [t for t in Trouble if t is not Trouble.KEEPS_ENTRIES and world.cluster.has(t)]
+        troubles = [t for t in Trouble if world.cluster.has(t)]
         used = {id_ for pod in world.newest.ledger.pods.values() for id_ in pod.replicated}
         texts = [f"the storage is {each}" for each in troubles]
         texts += [f"{id_} is damaged" for id_ in sorted(used & world.damaged)]

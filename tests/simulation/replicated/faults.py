@@ -95,9 +95,9 @@ def attach_stalls(world: StorageWorld, pick: int) -> None:
 
 
 def short_block(world: StorageWorld, pick: int) -> None:
-    """Ceph blocks the clients of a machine for an hour, and for a while nobody can prolong that."""
+    """The clients of a machine are blocked for an hour. The operator removes that after a while."""
     seconds = _long(pick) + 60.0
-    world.cluster.troubles[Trouble.KEEPS_ENTRIES] = world.clock.now + seconds
+    world.clock.after(seconds, world.cluster.remove_short_entries)
     _troubled(world, seconds)
     for driver in _agent(world, pick).drivers.values():
         for mount in driver.mounts.values():
@@ -267,7 +267,7 @@ LOSSES = _named(power_lost, frozen, cut_from_master, zone_lost)
 OF_MACHINES = LOSSES | _named(cut_from_storage, no_driver, attach_stalls, short_block)
 OF_STORAGE = (
     _named(former_request, image_deleted, claim_deleted, twin, taken_over, fills)
-    | {f"storage_{each}": _trouble(each) for each in Trouble if each is not Trouble.KEEPS_ENTRIES}
+    | {f"storage_{each}": _trouble(each) for each in Trouble}
     | {each.value: _mishap(each) for each in Mishap}
 )
 ORDERS = _named(

@@ -13,7 +13,7 @@ from holdfast.core.storage import manage
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Claim, Owner, image_name
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.core.storage.fence import BLOCK_SECONDS, LEAST_BLOCK_SECONDS, fence
+from holdfast.core.storage.fence import fence
 from holdfast.core.storage.ports import ManagedPool
 from holdfast.core.storage.state import ImageState, why_unfit
 
@@ -190,12 +190,12 @@ def a_fenced_client_writes_no_more(bench: Bench) -> None:
     assert bench.has(image, b"newer")
 
 
-def a_block_outlasts_an_earlier_short_one(bench: Bench) -> None:
-    client = bench.connect(bench.made("a", b"first"))
+def an_earlier_short_block_is_no_fence(bench: Bench) -> None:
+    image = bench.made("a", b"first")
+    client = bench.connect(image)
     bench.pool.block(client.address, 3600)
+    assert fault_of(lambda: fence(bench.pool, image, [client.address])) is Fault.NOT_FENCED
     assert 0 < bench.pool.blocked_for(client.address) <= 3660
-    bench.pool.block(client.address, BLOCK_SECONDS)
-    assert bench.pool.blocked_for(client.address) > LEAST_BLOCK_SECONDS
     client.close()
 
 
@@ -220,7 +220,7 @@ CHECKS = (
     a_clone_outlives_its_snapshot_and_its_parent,
     a_removal_takes_the_snapshots_and_leaves_the_claim,
     a_fenced_client_writes_no_more,
-    a_block_outlasts_an_earlier_short_one,
+    an_earlier_short_block_is_no_fence,
     no_late_request_revives_a_volume,
 )
 

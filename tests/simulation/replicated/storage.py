@@ -25,8 +25,6 @@ class Trouble(StrEnum):
     FULL = "full"
     DEGRADED = "degraded"
     UNFIT = "unfit"
-    KEEPS_ENTRIES = "keeps entries"
-    """No entry of the blocklist can be removed, and so none can be prolonged."""
 
 
 class Write(Enum):
@@ -105,6 +103,11 @@ class Cluster:
         """As in Ceph, this reports no error and changes nothing if there is an entry."""
         if not self.blocked_for(address):
             self.blocklist[address] = self.now + seconds
+
+    def remove_short_entries(self) -> None:
+        """An operator does so, since a fence cannot prolong them."""
+        for address in [a for a in self.blocklist if self.blocked_for(a) <= CEPHS_OWN_SECONDS]:
+            del self.blocklist[address]
 
     def connect(self, image: str) -> "Client":
         if image not in self.images:
@@ -191,8 +194,6 @@ class Pool:
     def block(self, address: str, seconds: float) -> None:
         cluster = self._monitors()
         cluster.watch.blocking(cluster.clients[address])
-        if not cluster.has(Trouble.KEEPS_ENTRIES):
-            cluster.blocklist.pop(address, None)
         cluster.blocklist_add(address, seconds)
 
     def blocked_for(self, address: str) -> float:

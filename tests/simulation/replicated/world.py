@@ -159,6 +159,7 @@ class StorageWorld(World):
         self.judge.troubled_until = min(self.judge.troubled_until, now)
         self.cluster.troubles.clear()
         self.cluster.lost_zones.clear()
+        self.cluster.remove_short_entries()
         for waiting in self.requests.mishaps.values():
             waiting.clear()
         for agent in self.agents:

@@ -21,7 +21,10 @@ class Pool(Protocol):
     def has_image(self, image: str) -> bool: ...
 
     def block(self, address: str, seconds: float) -> None:
-        """Cut off that client for so long, whatever an earlier entry said."""
+        """Cut off that client for so long. An earlier entry stays as it is, also a shorter one.
+
+        A pool that sees such an entry may raise NOT_FENCED. `fence` asks afterwards in any case.
+        """
 
     def blocked_for(self, address: str) -> float:
         """Ask the cluster for how many more seconds it cuts off that client, by its own clock."""
