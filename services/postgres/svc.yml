@@ -32,7 +32,7 @@ scheduler:
   {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   postgres:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}{{#STORAGE}}1{{/STORAGE}}{{^STORAGE}}3{{/STORAGE}}{{/NODE_COUNT}}
+    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^STORAGE}}{{^NODE_COUNT}}3{{/NODE_COUNT}}{{/STORAGE}}{{^NODE_COUNT}}{{#STORAGE}}1{{/STORAGE}}{{/NODE_COUNT}}
     {{#STORAGE}}
     failover:
       after-secs: {{#FAILOVER_SECS}}{{FAILOVER_SECS}}{{/FAILOVER_SECS}}{{^FAILOVER_SECS}}60{{/FAILOVER_SECS}}
