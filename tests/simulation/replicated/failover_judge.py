@@ -75,7 +75,9 @@ class FailoverJudge:
         self._judge.counts["moved"] += sum(each.reason.code is CauseCode.MOVED for each in found)
         by_timer = [each for each in left if not self._has_other_reason(each)]
         for each in by_timer:
-            if why := self._too_early(each) or self._disaster(by_timer):
+            if why := self._too_early(each, before.get(each.pod, each.former)) or self._disaster(
+                by_timer
+            ):
                 self._judge.violate("EARLY", f"{each.pod} fails over {why}")
         for name, pod in self._judge.plans.pods.items():
             held = before[name].reservation if name in before else None
@@ -90,7 +92,8 @@ class FailoverJudge:
             or left.former.executor_id in judge.failed_attaches
         )
 
-    def _too_early(self, left: Retired) -> str:
+    def _too_early(self, left: Retired, was: Pod) -> str:
+        """`was` has the id that its agent had. The same step may have stored a new one."""
         judge = self._judge
         policy = judge._target.pod(left.former.type).failover
         if policy is None:
@@ -99,7 +102,7 @@ class FailoverJudge:
             unfinished = (task for task in left.tasks if task.state is not TaskState.FINISHED)
             since = min((task.since for task in unfinished), default=0.0)
             return "before its time" if left.at < since + policy.after else ""
-        if not self._is_unheard(left.reservation):  # else a new master does not know its agent
+        if not self._is_unheard(was.reservation or left.reservation):  # else a master is silent
             return "while it runs"
         scheduler = judge.schedulers[-1]
         is_early = judge.now - scheduler.runs_since < policy.after and scheduler.clock_is_right

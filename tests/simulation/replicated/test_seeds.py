@@ -25,6 +25,7 @@ MENDED = {
     337: "a launch follows a stale one before the storage is inspected",
     633: "the nearest agent has come back, and is asked again what it supports",
     796: "a task restarts while its former executor is still ending",
+    988: "a volume that was never prepared is restored beside one with data",
 }
 
 

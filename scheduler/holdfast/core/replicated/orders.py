@@ -1,11 +1,11 @@
 """Operators' commands for replicated volumes. Each returns the answer, or raises CommandRefused."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict, Invalid, NotFound
-from holdfast.core.instances.replace import CREATE, origin_of
+from holdfast.core.instances.replace import CREATE, origin_of, replace_pod
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
@@ -180,7 +180,50 @@ def instance_of(ledger: Ledger, target: str, now: float) -> str:
     return volume.pod
 
 
-def restore(ledger: Ledger, target: str, new_id: Callable[[], str], now: float) -> str:
+def together(ledger: Ledger, target: str) -> dict[str, str]:
+    """Return by instance the volumes that must return with this one; see `Retired.group`.
+
+    Raises CommandRefused if too few of them are left.
+    """
+    volume = ledger.replicated.volumes.get(target)
+    if volume is None or volume.group is None or ledger.rank(volume.pod) is None:
+        return {}
+    spec, left = ledger.service.pod(type_of(volume.pod)), ledger.replicas.left_with(volume)
+    ids = {name: each.id for name, each in left.items() if ledger.rank(name) is not None}
+    if spec.count == 1 or spec.min_serving_copies is None:
+        return {}
+    kept = f"{_UNCHANGED}, and the volume is kept. Restore a backup instead"
+    if len(ids) == 1:
+        raise Conflict(
+            f"no other instance has its data of that time any more. Alone, {volume.pod} would join"
+            f" the others, and they would overwrite the volume. {kept}"
+        )
+    if (first := f"{spec.type}-0") not in ids:
+        raise Conflict(
+            f"the volume that {first} left with {volume.pod} was destroyed, and the instances"
+            f" return to former data only together. {kept}"
+        )
+    return ids
+
+
+def restore_all(
+    ledger: Ledger, ids: Mapping[str, str], new_id: Callable[[], str], now: float
+) -> str:
+    """Have instances of one type return to these volumes. The others have newer data, and begin
+    with empty ones."""
+    pod_type = type_of(min(ids))
+    text = f"returned to their former data: all instances of {pod_type}"
+    cause = Cause(CauseCode.ALL_RETURNED, text)
+    told = [restore(ledger, id_, new_id, now, cause) for id_ in ids.values()]
+    for pod in [pod for pod in ledger.pods.values() if pod.type == pod_type]:
+        if pod.name not in ids and pod.replicated:
+            told.append(replace_pod(ledger, pod.name, new_id, now, cause))
+    return f"all instances of {pod_type} stop first. " + ". ".join(told)
+
+
+def restore(
+    ledger: Ledger, target: str, new_id: Callable[[], str], now: float, why: Cause | None = None
+) -> str:
     """Have an instance start on a volume that it has left, or on a copy of a snapshot."""
     id_, at, name = target.partition("@")
     volume = _named(ledger, id_, now)
@@ -196,13 +239,20 @@ def restore(ledger: Ledger, target: str, new_id: Callable[[], str], now: float) 
         kept = (v for v in others if v and v.left and not (v.destroy or v.foreign))
         returning = [volume, *(each for each in kept if each.id != id_)]
     given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
-    _begin_on(ledger, volume.pod, [each.id for each in returning], given_up, left, new_id, now)
+    ids = [each.id for each in returning]
+    why = why or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} got the data of {ids[0]}", ids[0])
+    _begin_on(ledger, volume.pod, ids, given_up, left, why, new_id, now)
     for each in returning:
         ledger.replicated.put(replace(each, left=None))
         settle_found(ledger, each.pod, each.path)
     text = f"{volume.pod} starts on {f'a copy of {target}' if at else f'volume {id_}'}"
     if not given_up:
         return text
+    if (gone := ledger.replicated.volumes[given_up[0]].left) is not None and gone.partial:
+        return (
+            f"{text}. {', '.join(given_up)} is half restored, and only takes up room. To free that,"
+            f" type `holdfast volumes destroy {given_up[0]}`"
+        )
     return (
         f"{text}. This gives up all that was written to {', '.join(given_up)} since, which is kept."
         f" To return to it, type `holdfast volumes restore {given_up[0]}`"
@@ -215,20 +265,24 @@ def _begin_on(
     ids: list[str],
     given_up: list[str],
     left: Left | None,
+    cause: Cause,
     new_id: Callable[[], str],
     now: float,
 ) -> None:
-    cause = Cause(CauseCode.VOLUME_RESTORED, f"{name} got the data of {ids[0]}", ids[0])
     old = ledger.pods.get(name) or Pod(*ledger.instance(name), hook=CREATE)
     if old.reservation is not None:
         ledger.put_retired(Retired(new_id(), replace(old, replace_at=None), cause, now))
-    kept = (each for each in old.replicated if each in ledger.replicated.volumes)
+    known = ledger.replicated.volumes
+    kept = [each for each in old.replicated if each in known and each not in given_up]
+    if left is not None and any(known[each].used for each in kept):  # nothing prepares those again
+        done = None if left.done is None else {**old.spared, **ledger.finished(old), **left.done}
+        left = replace(left, done=done, hook=left.hook if old.hook else None)
     pod = Pod(
         old.type,
         old.index,
         deployed=old.deployed,
         moved=origin_of(old) if old.reservation and old.deployed else old.moved,
-        replicated=(*(each for each in kept if each not in given_up), *ids),
+        replicated=(*kept, *ids),
     )
     ledger.put_pod(on_data(ledger, pod, left), leaves=cause)
 
