@@ -95,14 +95,17 @@ GROUPS = (
     ),
     Group(
         "ceph-volumes",
-        tuple(f"tests/storage/test_{each}.py" for each in ("driver", "pool", "on_mesos")),
+        tuple(
+            f"tests/storage/test_{each}.py"
+            for each in ("driver", "pool", "on_mesos", "kernel_driver")
+        ),
         (
             *("scheduler/holdfast/storage/", "scheduler/holdfast/core/storage/", "tests/storage/"),
             *(f"playground/holdfast_playground/{each}.py" for each in ("ceph", "storage")),
             "tests/simulation/replicated/pool_contract.py",
         ),
         "test_a_live_client_is_fenced_and_its_data_is_there",
-        6,
+        8,
         0.4,
     ),
     Group(
