@@ -179,14 +179,16 @@ def _without_backup(found: Json, backups: Sequence[Json]) -> list[str]:
 
 def _volumes(pod: Json) -> list[Json]:
     parts = (*pod.get("tasks", ()), *pod.get("resource_sets", ()))
-    return [*pod.get("shared_volumes", ()), *(each for part in parts for each in part["volumes"])]
+    of_all = (*pod.get("shared_volumes", ()), *pod.get("replicated_volumes", ()))
+    return [*of_all, *(each for part in parts for each in part["volumes"])]
 
 
 def _effect(pod: Json, as_of: str) -> str:
     """Return what an instance of the pod starts with, and what becomes of its data."""
     if _volumes(pod):
+        who = "the storage needs" if pod.get("replicated_volumes") else "agents need"
         return (
-            f"with data {as_of}, without later writes. The current volumes are kept, so agents need"
+            f"with data {as_of}, without later writes. The current volumes are kept, so {who}"
             " the same room again for the new ones. Addresses may change: see `holdfast endpoints`."
         )
     return (

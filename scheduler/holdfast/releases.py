@@ -79,6 +79,7 @@ DECLARED: Mapping[str, Feature] = {
             "SnapshotRule.keep",
             "CloneSpec.service",
             "CloneSpec.snapshot",
+            "SnapshotMode.STORAGE",
         ),
     ),
     "csi-volumes": Feature(

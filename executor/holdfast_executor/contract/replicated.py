@@ -9,6 +9,16 @@ DRIVER = "holdfast-rbd"
 FENCED = "the storage no longer takes writes to volume"
 """What the message of a task begins with that its executor has ended for that; the path follows."""
 
+BACKUP_SOCKET = ".holdfast-snapshot"
+"""In a volume: the socket on which a backup waits for the driver, which connects to it.
+
+The driver sends OK when it is ready, and the backup sends TAKE. The driver sends OK when it has
+taken a snapshot, and OK with the open top folder when that is mounted. Any other message says what
+has failed. The driver removes all when the backup closes the connection.
+"""
+
+OK, TAKE = b"ok", b"take"
+
 
 def mount_name(volume_id: str, epoch: int) -> str:
     """Each launch has a name of its own, so that Mesos never gives it the mount of a former one."""

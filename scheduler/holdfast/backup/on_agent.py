@@ -58,10 +58,13 @@ NO_TIME_FOR_LOCKS = (Trouble.UNREACHABLE, Trouble.OUT_OF_MEMORY)
 
 def main(work: Work, environment: dict[str, str], masked: Callable[[str], str]) -> str:
     """Do the work, and return the last line. Raises Failed."""
-    if half_restored.is_restored([v.path for v in work.volumes], environment.get(ENV_RESTORES, "")):
+    volumes, restores = [each.path for each in work.volumes], environment.get(ENV_RESTORES, "")
+    if half_restored.is_restored(volumes, restores):
         return f"{work.instance} was restored from backup {work.backup_id[:8]} already"
     memory.be_killed_first()
     ending.watch(work.timeout)
+    if work.replicated and work.mode is Mode.RESTORE:  # no label says what the volumes are for
+        half_restored.begin(volumes, restores)
     told = json.loads(environment.pop(REPOSITORY))
     work = work._replace(witnesses=(*work.witnesses, *told.get("witnesses", ())))
     path = path_of(told["environment"][URL])

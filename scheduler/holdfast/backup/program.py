@@ -17,6 +17,10 @@ import holdfast_executor.contract
 from holdfast import releases
 
 MAIN = "holdfast.backup.on_agent"
+CONTRACT = (
+    *("__init__", "credentials", "escapes", "masking"),
+    *("replicated", "restore_mark", "task_state"),
+)
 
 LOADER = """\
 import binascii, sys, zlib
@@ -43,7 +47,7 @@ def sources() -> dict[str, str]:
     for package in ("backup.agent", "core.repository"):
         for file in sorted((root / package.replace(".", "/")).glob("*.py")):
             files[f"holdfast.{package}.{file.stem}"] = file
-    for name in ("__init__", "credentials", "escapes", "masking", "restore_mark", "task_state"):
+    for name in CONTRACT:
         files[f"holdfast_executor.contract.{name}"] = contract / f"{name}.py"
     # Only the values: that module is written for a later Python than agents may have.
     known = "".join(f"{name} = {getattr(releases, name)!r}\n" for name in ("FORMAT", "FEATURES"))

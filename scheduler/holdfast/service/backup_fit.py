@@ -19,8 +19,13 @@ class Misfit(NamedTuple):
     certain: bool
 
 
-def misfit(length: int, saved: Mapping[str, float], new: Mapping[str, float]) -> Misfit | None:
-    """Compare a backup of so many bytes with the MB of its volumes and of the new ones, by path."""
+def misfit(
+    length: int, saved: Mapping[str, float], new: Mapping[str, float], exact: bool = False
+) -> Misfit | None:
+    """Compare a backup of so many bytes with the MB of its volumes and of the new ones, by path.
+
+    It is `exact` if the backup is unpacked into volumes whose size is enforced.
+    """
     smaller = ", ".join(
         f"volume {path} had {size:.0f} MB and gets {new[path]:.0f} MB"
         for path, size in saved.items()
@@ -30,4 +35,6 @@ def misfit(length: int, saved: Mapping[str, float], new: Mapping[str, float]) ->
     if not new or length <= MB * total:
         return Misfit(smaller, certain=False) if smaller else None
     room = smaller or f"the new volumes have {total:.0f} MB"
-    return Misfit(f"the backup has {ceil(length / MB)} MB, and {room}", certain=bool(smaller))
+    return Misfit(
+        f"the backup has {ceil(length / MB)} MB, and {room}", certain=exact or bool(smaller)
+    )

@@ -65,14 +65,12 @@ def read_backups(
             backup.error("snapshot", f"{type_!r} has an `image`; use `stop` or a `command`")
         of_sets = [each.volumes for each in pod.resource_sets]
         has_volumes = any((pod.shared_volumes, *of_sets, *(each.volumes for each in pod.tasks)))
-        reads_volumes = task.backup is not None and task.backup.snapshot is not SnapshotMode.COMMAND
-        if reads_volumes and pod.replicated_volumes:
-            why = f"{type_!r} has replicated volumes, whose files it would not save"
-            backup.error("snapshot", f"{why}; use a `command`")
-        elif reads_volumes and not has_volumes:
+        mode = task.backup.snapshot if task.backup is not None else SnapshotMode.COMMAND
+        if mode is not SnapshotMode.COMMAND and not (has_volumes or pod.replicated_volumes):
             backup.error("snapshot", f"{type_!r} has no volume; use a `command`")
-        elif reads_volumes:
-            _check_mounts(backup, pod)
+        elif mode is not SnapshotMode.COMMAND:
+            _check_replicated(backup, pod, mode)
+            _check_mounts(backup, pod, mode)
         trial = trial_plan(entry.name)
         if {task.name, trial} & taken or any(task.name == each.name for each in pod.tasks):
             backup.error("", f"there is a plan or a task {task.name!r} or {trial!r}; rename one")
@@ -98,8 +96,19 @@ def _check_prune(read: Sequence[tuple[Section, str, BackupSpec]]) -> None:
                 )
 
 
-def _check_mounts(backup: Section, pod: PodSpec) -> None:
-    if inner := _mounts_in_volumes(pod):
+def _check_replicated(backup: Section, pod: PodSpec, mode: SnapshotMode) -> None:
+    """Each replicated volume is a file system, and an image, of its own."""
+    count = len(pod.replicated_volumes)
+    if mode is SnapshotMode.STORAGE and not count:
+        why = f"`storage` needs a volume of the type REPLICATED, and {pod.type!r} has none"
+        backup.error("snapshot", f"{why}; use `clone`, `stop` or a `command`")
+    elif mode is not SnapshotMode.STOP and count > 1:
+        why = f"`{mode}` cannot save the {count} replicated volumes of {pod.type!r} at one moment"
+        backup.error("snapshot", f"{why}; use `stop` or a `command`")
+
+
+def _check_mounts(backup: Section, pod: PodSpec, mode: SnapshotMode) -> None:
+    if inner := _mounts_in_volumes(pod) if mode is not SnapshotMode.STORAGE else []:
         why = "a restore may OVERWRITE files there. Mount it outside the volumes"
         backup.warn("snapshot", f"saves {', '.join(inner)} with the volume it is in, so {why}")
     if others := writable_mounts(pod, but=inner):

@@ -186,10 +186,16 @@ def test_every_name_of_a_service_makes_a_name_of_an_image():
     assert error(volume(DATA), name="a@b").startswith("1 name: expected letters")
 
 
-def test_a_backup_needs_a_command():
+def test_files_are_saved_only_as_they_are_at_one_moment():
     backup = "backups: {all: {pod: db, to: vault, %s}}"
     assert read(volume(DATA), top=backup % "command: dump, restore: load").backups
-    assert "it would not save" in error(volume(DATA), top=backup % "snapshot: clone")
+    two = f"volumes: {{a: {{{DATA}}}, b: {{{LOGS}}}}}"
+    assert read(two, top=backup % "snapshot: stop").backups
+    for mode in ("clone", "storage"):
+        service = read(volume(DATA), top=backup % f"snapshot: {mode}")
+        assert from_json(to_json(service)) == service
+        assert "the 2 replicated volumes of 'db'" in error(two, top=backup % f"snapshot: {mode}")
+    assert "type REPLICATED" in error(volume(LOCAL), top=backup % "snapshot: storage")
 
 
 def test_rules_find_the_volume():

@@ -493,6 +493,8 @@ def _replicated(view: View, volume: ReplicatedVolume, now: float) -> VolumeBody:
         _add_use(view, volume.pod, body)
     if (left and left.partial) or (pod and is_half_restored(pod)):
         body["half_restored"] = True
+    if volume.group is not None and len(together := view.replicas.left_with(volume)) > 1:
+        body["together"] = list(together)
     if volume.foreign and (claim := claim_of(view, volume)) is not None:
         body["owner"] = claim.owner.framework_id
     return body

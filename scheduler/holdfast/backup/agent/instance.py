@@ -33,6 +33,7 @@ from holdfast.backup.agent.failed_lines import FailedLines
 from holdfast.backup.agent.isolation import isolated, stand_in
 from holdfast.backup.agent.output import Output
 from holdfast.backup.agent.progress import ProgressFile
+from holdfast.backup.agent.replicated import must_hold, offered_snapshot
 from holdfast.backup.agent.restic_call import BLOCK, LOOK_SECONDS, widen
 from holdfast.backup.agent.target import Volumes
 from holdfast.core.repository.caveats import Caveat, Noticed
@@ -109,6 +110,9 @@ class OnAgent:
             remove(self._notes)
             open(self._notes, "x").close()
             later.enter_context(disk.guarded([FOLDER], Trouble.OTHER, disk.LENT_BYTES))
+            if self._work.snapshot == "storage":
+                yield later.enter_context(self._of_storage(environment, lock))
+                return
             watched = self._lines.watching("before", commands.before)
             hooks, states = (commands.before, commands.after), self._states()
             with watched as trap, around(*hooks, environment, lock, trap, self._told):
@@ -120,6 +124,21 @@ class OnAgent:
                 self._compare(states)
             self.say(f"The service paused for {copies.pause:.2f} s")
             with self._output(environment, copies.folder) as blocks:  # while the service goes on
+                yield blocks
+
+    @contextmanager
+    def _of_storage(self, environment: Mapping[str, str], lock: int) -> Iterator[Iterator[bytes]]:
+        """Yield the files of a snapshot that the storage takes between `before` and `after`."""
+        commands, (volume,) = self._work.commands, self._volumes
+        with offered_snapshot(volume) as snapshot:
+            watched = self._lines.watching("before", commands.before)
+            hooks, states = (commands.before, commands.after), self._states()
+            with watched as trap, around(*hooks, environment, lock, trap, self._told):
+                snapshot.take()
+                self._compare(states)
+            self.say("The storage has taken a snapshot")
+            folder, opened = snapshot.mounted()
+            with self._output(environment, folder, (opened,)) as blocks:
                 yield blocks
 
     def _states(self) -> dict[str, bytes]:
@@ -136,8 +155,11 @@ class OnAgent:
         return self._restarted
 
     @contextmanager
-    def _output(self, environment: Mapping[str, str], folder: str) -> Iterator[Iterator[bytes]]:
-        """Yield what `command` writes, or the files of the volumes in that folder."""
+    def _output(
+        self, environment: Mapping[str, str], folder: str, opened: Sequence[int] = ()
+    ) -> Iterator[Iterator[bytes]]:
+        """Yield what `command` writes, or the files of the volumes in that folder. Links there may
+        lead to the `opened` folders."""
         command, name = self._work.commands.command, "`command`"
         if not command:
             command, name, environment = files.pack(self._volumes), "tar", NO_IMAGE
@@ -145,9 +167,15 @@ class OnAgent:
         with ExitStack() as later:
             trap = later.enter_context(self._lines.watching("command", command))
             process = later.enter_context(
-                running(command, environment, preamble=trap, cwd=folder, **pipes)
+                running(command, environment, preamble=trap, cwd=folder, pass_fds=opened, **pipes)
             )
-            yield _written_by(process, name, self._told)
+            yield self._if_held(_written_by(process, name, self._told))
+
+    def _if_held(self, blocks: Iterator[bytes]) -> Iterator[bytes]:
+        """Fail before the end of the data, so that nothing is stored, if a failover has come."""
+        yield from blocks
+        for volume in self._volumes if self._work.replicated else ():
+            must_hold(volume)
 
     def has_files(self) -> bool:
         return files.has_files(self._volumes)

@@ -128,9 +128,10 @@ def first_sources(
     chosen = _of_all(pod, spec, first, found)
     choice = _checked(pod, spec, first, chosen, found, time, None, notes, now)
     sizes = {volume.path: float(volume.size_mb) for volume in pod.volumes}
+    sizes |= {volume.path: float(volume.size_mb) for volume in pod.replicated_volumes}
     known_sizes = all(volume.kind is not VolumeKind.MOUNT for volume in pod.volumes)
-    remedy = "Raise `size` in svc.yml"
-    small = [too_small(each, sizes, remedy) for each in chosen.values() if known_sizes]
+    remedy, enforced = "Raise `size` in svc.yml", bool(pod.replicated_volumes)
+    small = [too_small(each, sizes, remedy, enforced) for each in chosen.values() if known_sizes]
     unchecked = "`restore-check` is NOT run for a new service, since it may need a server"
     more = [*filter(None, small), *([unchecked] if spec.restore_check else ())]
     return Beginning(choice.sources(made_by), (*choice.notes, *more))
@@ -307,7 +308,7 @@ def _failed_test(backup: Backup, force: bool | None) -> list[str]:
 
 def _missing_volumes(pod: PodSpec, backup: Backup, force: bool | None) -> list[str]:
     made = backup.manifest
-    has = {volume.path for volume in pod.volumes}
+    has = pod.volume_paths
     missing = [each.path for each in made.volumes if each.path not in has] if made else []
     if made is None or not missing:
         return []
@@ -324,7 +325,7 @@ def _left_out(pod: PodSpec, backup: Backup) -> list[str]:
     if (made := backup.manifest) is None:
         return []
     told, saved = [], {each.path for each in made.volumes}
-    if added := [each.path for each in pod.volumes if each.path not in saved]:
+    if added := [path for path in pod.volume_paths if path not in saved]:
         result = "It starts EMPTY" if made.unpacks else "It has only what `restore` writes there"
         told.append(f"Backup {backup.id} was made without the volume {', '.join(added)}. {result}")
     if made.links_out:

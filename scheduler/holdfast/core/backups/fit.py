@@ -7,14 +7,15 @@ from holdfast.core.records.catalog import Backup
 from holdfast.service.backup_fit import misfit
 
 
-def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str) -> str:
+def too_small(backup: Backup, sizes: Mapping[str, float], remedy: str, enforced: bool) -> str:
     """Return a sentence if the data may not fit into new volumes of these MB, or else "".
 
-    Raises CannotRestore if it certainly does not.
+    Raises CannotRestore if it certainly does not. The size of replicated volumes is `enforced`.
     """
     if (made := backup.manifest) is None:
         return ""
-    found = misfit(made.length, {each.path: each.size_mb for each in made.volumes}, sizes)
+    saved = {each.path: each.size_mb for each in made.volumes}
+    found = misfit(made.length, saved, sizes, exact=enforced and made.unpacks)
     if found is None:
         return ""
     if found.certain:

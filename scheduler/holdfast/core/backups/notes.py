@@ -1,13 +1,15 @@
 """Says what has gone wrong in the last tries of backups, and what else an operator should know."""
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from holdfast.core.backups import limits
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.plans.backup_runs import result_words, warning_words
 from holdfast.core.records.backups import BackupOf, Finding, FindingKind
-from holdfast.core.records.causes import OF_MOVES, STARTS_EMPTY
+from holdfast.core.records.causes import OF_MOVES, STARTS_EMPTY, CauseCode
+from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.runs import InstanceResults, Result
 from holdfast.core.tasks.backup_end import backup_end
 
@@ -108,16 +110,34 @@ def _not_restored(book: RunBook, now: float) -> Iterator[Finding]:
     """
     ledger = book.ledger
     record = ledger.backups.get(book.task)
-    with_other_data = (e for e in ledger.retired.values() if e.reason.code not in OF_MOVES)
-    last = {left.pod: left for left in sorted(with_other_data, key=lambda left: left.at)}
+    last = {left.pod: left for left in sorted(_left(ledger), key=lambda left: left.at)}
     for name, left in last.items():
-        had_data = left.reservation.volumes and left.former.source is None
         wanted = record is not None and name in record.made and ledger.rank(name) is not None
-        if left.reason.code in STARTS_EMPTY and had_data and wanted:
+        if left.code in STARTS_EMPTY and left.volume and wanted:
             text = (
                 f"{name} was replaced with empty volumes {duration(max(0.0, now - left.at))} ago,"
                 " and was not restored: only its backups from before have its former data."
                 " `holdfast backup list` shows them. If that data is not needed, destroy or forget"
-                f" volume {left.reservation.volumes[0].id}"
+                f" volume {left.volume}"
             )
             yield Finding(FindingKind.NOT_RESTORED, BackupOf(book.plan, name), left.at, text)
+
+
+class _Left(NamedTuple):
+    """An instance has left its data. `volume` is one that keeps it; "" if it had none."""
+
+    pod: str
+    at: float
+    code: CauseCode
+    volume: str
+
+
+def _left(ledger: Ledger) -> Iterator[_Left]:
+    for each in ledger.retired.values():
+        if each.reason.code not in OF_MOVES and not each.former.replicated:
+            volumes = each.reservation.volumes if each.former.source is None else ()
+            yield _Left(each.pod, each.at, each.reason.code, volumes[0].id if volumes else "")
+    for id_, volume in sorted(ledger.replicas.volumes.items()):
+        if (left := volume.left) is not None and not volume.foreign:
+            has_data = volume.used and not (left.partial or volume.destroy)
+            yield _Left(volume.pod, left.at, left.reason.code, id_ if has_data else "")

@@ -9,11 +9,11 @@ from holdfast.core.backups.deletion import being_deleted, not_listed
 from holdfast.core.backups.fit import too_small
 from holdfast.core.backups.give_way import give_way_to_restores
 from holdfast.core.backups.restore import keeps_volumes
-from holdfast.core.backups.room import must_fit_disk, new_places
+from holdfast.core.backups.room import must_fit_disk, must_fit_storage, new_places
 from holdfast.core.errors import CannotRestore, Conflict, NotFound
 from holdfast.core.events import RestorePod
 from holdfast.core.instances.availability import is_down
-from holdfast.core.instances.replace import known_pod
+from holdfast.core.instances.replace import known_pod, replicated_sizes
 from holdfast.core.placement.owner import ExecutorShare
 from holdfast.core.records.backups_in_use import maker_of, may_remove, removes
 from holdfast.core.records.catalog import Backup
@@ -77,7 +77,8 @@ class RestoreOrders:
             raise Conflict(_all_or_one(spec, first))
         sources = choice.sources()
         for pod in (known_pod(ledger, name) for name in sources):
-            if not command.all and pod.source is None and not (pod.reservation and pod.deployed):
+            has_served = pod.deployed and (pod.reservation or pod.replicated)
+            if not command.all and pod.source is None and not has_served:
                 raise CannotRestore(
                     f"{pod.name} has never been deployed completely. Repeat the command when it has"
                 )
@@ -162,6 +163,8 @@ class RestoreOrders:
     def _fit(self, command: RestorePod, restore: Restore) -> list[str]:
         """Refuse it unless there is room for new volumes, and the data fits into them."""
         ledger, spec = self._ledger, restore.choice.pod
+        if spec.replicated_volumes:
+            return self._fit_replicated(restore)
         if not spec.volumes:
             return []  # each has the place that it leaves
         places = {
@@ -182,9 +185,21 @@ class RestoreOrders:
         notes = []
         for name, backup in restore.choice.backups.items():
             sizes = {volume.path: volume.size_mb for volume in places[name].volumes}
-            notes.append(too_small(backup, sizes, _more_room(name, places[name])))
+            notes.append(too_small(backup, sizes, _more_room(name, places[name]), enforced=False))
             if name in moving:
                 must_fit_disk(ledger, name, backup, places[name])
+        return list(filter(None, notes))
+
+    def _fit_replicated(self, restore: Restore) -> list[str]:
+        """Each has the place that it leaves, and the storage needs room for the data."""
+        ledger, backups = self._ledger, restore.choice.backups
+        notes = [
+            too_small(backup, replicated_sizes(ledger, name), _grow(name), enforced=True)
+            for name, backup in backups.items()
+        ]
+        lengths = [each.manifest.length for each in backups.values() if each.manifest]
+        copies = len(restore.names) if restore.choice.for_all else 1
+        must_fit_storage(ledger.replicas, restore.choice.pod, copies * sum(lengths))
         return list(filter(None, notes))
 
     def _await_backups(self, restore: Restore) -> None:
@@ -218,6 +233,10 @@ def _more_room(name: str, place: Reservation) -> str:
     """Return how the instance gets larger volumes. A whole disk cannot grow."""
     if all(volume.kind is VolumeKind.MOUNT for volume in place.volumes):
         return "Raise `size` in svc.yml, so that it gets a larger disk, or add --force"
+    return _grow(name)
+
+
+def _grow(name: str) -> str:
     return f"Make room with `holdfast volumes grow {name} SIZE`, or add --force"
 
 
@@ -225,7 +244,7 @@ def _unproven(spec: PodSpec) -> list[str]:
     """Return a note if servers count as ready as soon as they run."""
     vital = (task for task in spec.tasks if task.name in vital_tasks(spec))
     names = [task.name for task in vital if task.readiness_check is None]
-    if not names or not spec.volumes:
+    if not names or not spec.volume_paths:
         return []
     return [f"Check yourself that {', '.join(names)} works on the data: it has no readiness check"]
 

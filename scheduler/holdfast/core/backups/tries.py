@@ -28,7 +28,10 @@ WORDS_SECONDS = 15.0
 
 _NEVER_RAN = (TaskState.DROPPED, TaskState.GONE)
 
-_AFTER_FAULT = (CauseCode.ESSENTIAL_FAILED, CauseCode.POLICY_REPLACE, CauseCode.MARKED_GONE)
+_AFTER_FAULT = (
+    *(CauseCode.ESSENTIAL_FAILED, CauseCode.POLICY_REPLACE),
+    *(CauseCode.MARKED_GONE, CauseCode.FAILED_OVER),
+)
 """Nobody has asked for a stop or a replacement with one of these causes."""
 
 

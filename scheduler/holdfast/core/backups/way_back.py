@@ -1,12 +1,14 @@
 """Tells that a restore fails or takes long, and the commands that lead out of it."""
 
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from holdfast.core.instances.data_loss import duration
-from holdfast.core.instances.homes import former_data
+from holdfast.core.instances.homes import former_data, former_replicated
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.pods import Pod, Task
+from holdfast.core.replicated.supply import why_missing
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.backup_end import trouble_of
 from holdfast.core.view import STALLED_SECONDS, View
@@ -114,6 +116,8 @@ def _ways(view: View, pod: Pod, spec: PodSpec) -> dict[str, str]:
 
 def _former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
     """Return a volume with which the instance, and all that left with it, can return; or ""."""
+    if spec.replicated_volumes:
+        return _former_replicated(view, pod, spec)
     left = former_data(view.retired.values(), view.intents, pod.name)
     if left is None:
         return ""
@@ -121,6 +125,23 @@ def _former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
     names = {each.pod for each in group}
     whole = not any(v.id in view.intents for each in group for v in each.reservation.volumes)
     whole = whole and not any(is_half_restored(each.former) for each in group)
+    return left.reservation.volumes[0].id if whole and _are_enough(names, spec) else ""
+
+
+def _former_replicated(view: View, pod: Pod, spec: PodSpec) -> str:
+    known = view.replicas
+    volume = former_replicated(known.volumes.values(), pod.name)
+    if volume is None:
+        return ""
+    group = known.left_with(volume)
+    whole = not any(
+        each.destroy or why_missing(known, each) or (each.left and each.left.partial)
+        for each in group.values()
+    )
+    return volume.id if whole and _are_enough(group, spec) else ""
+
+
+def _are_enough(names: Collection[str], spec: PodSpec) -> bool:
+    """Return whether these instances can return to their former data without the others."""
     alone = spec.min_serving_copies is None or spec.count == 1
-    enough = alone or (len(names) > 1 and f"{spec.type}-0" in names)
-    return left.reservation.volumes[0].id if whole and enough else ""
+    return alone or (len(names) > 1 and f"{spec.type}-0" in names)

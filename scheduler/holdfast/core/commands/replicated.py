@@ -1,6 +1,6 @@
 """The commands that take an instance with replicated volumes off its agent."""
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Mapping
 
 from holdfast.core import events as ev
 from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule
@@ -59,8 +59,18 @@ class ReplicatedCommands:
     def restore(self, command: ev.RestoreVolume, now: float) -> str:
         """Have an instance start on a volume that it has left, or on a copy of a snapshot."""
         name = orders.instance_of(self._ledger, command.target, now)
+        if not command.force and (ids := orders.together(self._ledger, command.target)):
+            return self._restore_all(ids, now)
         pod = self._ledger.pods.get(name)
         runs = pod is not None and not all(task.dead for task in pod.tasks)
         self._pass_gate(Action.RESTORE, name, now, FORCE_SKIPS if command.force or not runs else ())
         text = orders.restore(self._ledger, command.target, self._new_id, now)
         return text + self._has_left(name, now)
+
+    def _restore_all(self, ids: Mapping[str, str], now: float) -> str:
+        """All stop, so neither budget nor checks apply, as when a backup was restored."""
+        for name, id_ in ids.items():
+            orders.instance_of(self._ledger, id_, now)
+            self._pass_gate(Action.RESTORE_ALL, name, now, FORCE_SKIPS)
+        text = orders.restore_all(self._ledger, ids, self._new_id, now)
+        return text + "".join(self._has_left(name, now) for name in ids)

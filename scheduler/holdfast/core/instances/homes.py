@@ -1,9 +1,11 @@
 """What an instance had before a restore: its addresses, and its volumes."""
 
 from collections.abc import Container, Iterable
+from math import inf
 
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Home, Pod, Retired
+from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.mesos.messages import TaskState
 
 
@@ -45,3 +47,15 @@ def former_data(retired: Iterable[Retired], destroyed: Container[str], name: str
     last = max(had, key=lambda left: left.at, default=None)
     volumes = last.reservation.volumes if last is not None else ()
     return last if volumes and not any(volume.id in destroyed for volume in volumes) else None
+
+
+def former_replicated(volumes: Iterable[ReplicatedVolume], name: str) -> ReplicatedVolume | None:
+    """Return the same for an instance with replicated volumes: one of those that it had."""
+    had = [
+        (each.left.at or inf, each.id, each)  # the time is added at the end of this step
+        for each in volumes
+        if each.pod == name and each.left is not None and not each.left.interim
+        if each.left.reason.code is CauseCode.FROM_BACKUP
+    ]
+    last = [each for at, _, each in sorted(had) if at == max(had)[0]]
+    return last[0] if last and not any(each.destroy for each in last) else None

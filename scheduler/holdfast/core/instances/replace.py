@@ -1,10 +1,10 @@
 """Restarts and replaces pod instances, for operators and for policies."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict, NotFound
-from holdfast.core.instances.homes import former_data, home_of
+from holdfast.core.instances.homes import former_data, former_replicated, home_of
 from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.half_restored import MARKED, is_half_restored
@@ -17,6 +17,8 @@ from holdfast.core.records.pods import (
     Retired,
     Task,
 )
+from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.service.instance_names import type_of
 
 CREATE = "create"
 """The hook a first instance owes."""
@@ -161,6 +163,7 @@ def begin_with(
         place = (pod.reservation.ip, pod.reservation.hostname)
         ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), reason, now))
         ledger.keep_sizes(pod)
+    _keep_replicated_sizes(ledger, pod)
     ledger.put_pod(
         Pod(
             pod.type,
@@ -171,14 +174,39 @@ def begin_with(
         ),
         leaves=reason,
     )
-    text = being_restored(ledger, pod.name, source)
-    return f"{text}. {replicated_are_kept(pod)}" if pod.replicated else text
+    return being_restored(ledger, pod.name, source)
+
+
+def replicated_sizes(ledger: Ledger, name: str) -> dict[str, int]:
+    """Return by path the MB of the replicated volumes that a restore gives the instance. None is
+    smaller than the one that it has."""
+    has = {v.path: v.size_mb for v in ledger.replicated.of_pod(name) if v.left is None}
+    return {
+        each.path: max(each.size_mb, ledger.ordered_size(name, each.path), has.get(each.path, 0))
+        for spec in ledger.service.pods
+        if spec.type == type_of(name)
+        for each in spec.replicated_volumes
+    }
+
+
+def _keep_replicated_sizes(ledger: Ledger, pod: Pod) -> None:
+    specs = (spec for spec in ledger.service.pods if spec.type == pod.type)
+    asked = {each.path: each.size_mb for spec in specs for each in spec.replicated_volumes}
+    if larger := {
+        size_key(pod.name, path): OrderedSize(size, 0.0)
+        for path, size in replicated_sizes(ledger, pod.name).items()
+        if size > max(asked[path], ledger.ordered_size(pod.name, path))
+    }:
+        ledger.put_sizes(larger)
 
 
 def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
     """Say that an instance is being restored, and where its former data is."""
     to = f" to {source.time}" if source.time else ""
     text = f"{name} is being restored{to} from backup {source.snapshot}"
+    volume = former_replicated(ledger.replicated.of_pod(name), name)
+    if volume is not None and volume.left is not None:
+        return f"{text}. {_kept_in_storage(name, volume.left.together)}"
     left = former_data(ledger.retired.values(), ledger.intents, name)
     return f"{text}. {what_is_kept(left)}" if left is not None else text
 
@@ -209,10 +237,13 @@ def what_is_kept(left: Retired) -> str:
 
 def replicated_are_kept(former: Pod) -> str:
     """Return how an instance gets the replicated volumes back that it has left."""
+    return _kept_in_storage(former.name, former.replicated)
+
+
+def _kept_in_storage(name: str, ids: Sequence[str]) -> str:
     return (
-        f"The former data of {former.name} is kept in its storage as"
-        f" {', '.join(former.replicated)}. To return to it, type `holdfast volumes restore"
-        f" {former.replicated[0]}`"
+        f"The former data of {name} is kept in its storage as {', '.join(ids)}. To return to it,"
+        f" type `holdfast volumes restore {ids[0]}`"
     )
 
 

@@ -39,7 +39,7 @@ _PYTHON = ("exec", "python3", "-IS", "-c")
 class BackupFacts:
     """What the launch needs of other records than the instance's own; see `Work`.
 
-    `source` is what a check is about.
+    `source` is what a check is about. `replicated` are the instance's replicated volumes.
     """
 
     count: int = 0
@@ -53,6 +53,7 @@ class BackupFacts:
     servers: Sequence[str] = ()
     last_run: int = 0
     sections: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+    replicated: Sequence[SavedVolume] = ()
 
 
 NO_FACTS = BackupFacts()
@@ -84,7 +85,8 @@ def as_backup(
     mode = Mode.RESTORE if pod.source else Mode.BACK_UP
     if launched is not None:
         mode = mode_of(pod, launched, backup)
-    volumes = pod.reservation.volumes if pod.reservation else ()
+    held = pod.reservation.volumes if pod.reservation else ()
+    local = (SavedVolume(each.id, each.path, each.size_mb) for each in held)
     work = Work(
         mode=mode,
         service=service,
@@ -108,7 +110,8 @@ def as_backup(
         for_all=bool(backup.member),
         others=tuple(backup_folder(service, name, backup.name) for name in others),
         witnesses=tuple(facts.witnesses),
-        volumes=tuple(SavedVolume(each.id, each.path, each.size_mb) for each in volumes),
+        volumes=(*local, *facts.replicated),
+        replicated=bool(facts.replicated),
         external=facts.external,
         data=tuple(facts.data),
         requires=tuple(requires),

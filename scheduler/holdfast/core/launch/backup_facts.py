@@ -8,16 +8,18 @@ from holdfast.core.launch.backup import NO_FACTS, BackupFacts
 from holdfast.core.records.backups import BackupOf
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod
+from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.runs import InstanceResults, whole_runs
 from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.turns import Turn
+from holdfast.core.repository.manifest import SavedVolume
 from holdfast.mesos.messages import TaskState
 from holdfast.mesos.status_signs import Sign, signs_in
 from holdfast.service.backup_section import writable_mounts
 from holdfast.service.external_volumes import writable_volumes
 from holdfast.service.hosted import backup_folder, index_folder
 from holdfast.service.model import PodSpec, SnapshotMode
+from holdfast_executor.contract.replicated import replicated_ids
 
 MOST_VOLUMES = 50
 """A longer list of volumes is replaced by its digest."""
@@ -56,7 +58,20 @@ def backup_facts(
             for of, other in ledger.service.backups.values()
             if of.type == pod.type and other.name != task.backup.name
         },
+        replicated=_replicated(ledger, spec, pod),
     )
+
+
+def _replicated(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVolume]:
+    """Return the replicated volumes that the executor of the instance has.
+
+    After `--rebuild` one has no record until its storage has answered.
+    """
+    known, asked = ledger.replicas.volumes, {v.path: v.size_mb for v in spec.replicated_volumes}
+    return [
+        SavedVolume(id_, path, float(known[id_].size_mb if id_ in known else asked.get(path, 0)))
+        for path, id_ in sorted(replicated_ids(pod.executor or {}).items())
+    ]
 
 
 def _last_run(ledger: Ledger, of: BackupOf) -> int:
@@ -69,17 +84,23 @@ def _last_run(ledger: Ledger, of: BackupOf) -> int:
 
 def _killed(spec: PodSpec, pod: Pod) -> list[str]:
     """Return the tasks that were stopped for this backup before they had ended: jobs, and servers
-    that outlasted their grace period. A server without one is meant to be killed."""
+    that outlasted their grace period, or that a failover has cut off. A server without one is meant
+    to be killed."""
     patient = {each.name for each in spec.tasks if each.kill_grace_period}
     # A job that is not launched again keeps the reason of an earlier stop.
     since = max((each.launched for each in pod.tasks if not spec.ends(each.name)), default=0.0)
     return [
         each.name
         for each in pod.tasks
-        if has_code(each.stopping, CauseCode.FOR_BACKUP) and each.state is TaskState.KILLED
+        if has_code(each.stopping, CauseCode.FOR_BACKUP) and _has_not_ended(each)
         if (spec.ends(each.name) and each.since >= since)
         or (each.name in patient and Sign.CUT_SHORT in signs_in(each.message.text))
+        or (not spec.ends(each.name) and each.message.code is CauseCode.FAILED_OVER)
     ]
+
+
+def _has_not_ended(task: Task) -> bool:
+    return task.state is TaskState.KILLED or task.message.code is CauseCode.FAILED_OVER
 
 
 def _whole_runs(ledger: Ledger, spec: PodSpec, pod: Pod, plan: str) -> list[int]:
@@ -119,6 +140,9 @@ def _data(ledger: Ledger, spec: PodSpec, pod: Pod, of_all: bool) -> list[str]:
 
 def _volumes(ledger: Ledger, spec: PodSpec, pod: Pod) -> Iterator[str]:
     yield from (volume.id for volume in (pod.reservation.volumes if pod.reservation else ()))
+    known = ledger.replicas.volumes
+    paths = spec.volume_paths  # after a rollback it may own one that it does not use
+    yield from (id_ for id_ in pod.replicated if id_ not in known or known[id_].path in paths)
     yield from writable_volumes(ledger.service.name, spec, pod.index)
 
 

@@ -14,6 +14,7 @@ from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import ImageState, PoolState
 from holdfast.releases import REQUIRES
+from holdfast.service.instance_names import type_of
 
 REPLICATED = "replicated/"
 FEATURE = "replicated-volumes"
@@ -27,7 +28,7 @@ class Left:
 
     `done` are the tasks whose work is on it, with their configurations; None if that is not known.
     `hook` was still owed. `together` are all volumes that the instance had. A `partial` one was
-    being filled from a backup.
+    being filled from a backup. An `interim` one was made for a restore that never came to its end.
     """
 
     reason: Cause
@@ -36,6 +37,7 @@ class Left:
     hook: str | None = None
     together: tuple[str, ...] = ()
     partial: bool = False
+    interim: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +75,14 @@ class ReplicatedVolume:
     def is_found(self) -> bool:
         """Whether it was used later than the records knew, and has not been judged yet."""
         return self.left is not None and self.left.reason.code is FOUND.code
+
+    @property
+    def group(self) -> tuple[str, CauseCode, str, float] | None:
+        """As `Retired.group`."""
+        left = self.left
+        if left is None or left.reason.code not in (CauseCode.FROM_BACKUP, CauseCode.ALL_RETURNED):
+            return None
+        return type_of(self.pod), left.reason.code, left.reason.subject, left.at
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +126,13 @@ class Replicas:
         """Return None if that is not known."""
         images = self.storages.get(volume.storage, StorageSeen()).images
         return images.get(volume.id) if images is not None else None
+
+    def left_with(self, volume: ReplicatedVolume) -> dict[str, ReplicatedVolume]:
+        """Return by instance one volume of each that left its data together with this one."""
+        group = volume.group
+        others = (v for v in self.volumes.values() if group is not None and v.group == group)
+        ordered = sorted(others, key=lambda each: (len(each.pod), each.pod, each.path))
+        return {each.pod: each for each in (*ordered, volume)}
 
     def why_away(self, storage: str) -> str:
         """Return why nothing can be attached in that class now; "" if it can."""
@@ -173,7 +190,9 @@ class ReplicatedRecords:
     def retire(self, pod: Pod, kept: Collection[str], why: Cause, done: Mapping[str, str]) -> None:
         """Note that the instance leaves its volumes, except those `kept`. The runner adds when."""
         left = Left(
-            why, 0.0, {**pod.spared, **done}, pod.hook, pod.replicated, is_half_restored(pod)
+            *(why, 0.0, {**pod.spared, **done}, pod.hook, pod.replicated),
+            partial=is_half_restored(pod),
+            interim=pod.source is not None or pod.home is not None,
         )
         for id_ in pod.replicated:
             if id_ not in kept and id_ in self.volumes:

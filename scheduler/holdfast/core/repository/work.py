@@ -56,7 +56,7 @@ class Work(NamedTuple):
     `folder` is where the backup is written or read. `others` are the folders of the instances with
     the same data, if one backs up `for_all`. `witnesses` are folders whose password a new one must
     have. `data` is as in the manifest. With `external`, the instance has external or host volumes
-    besides its `volumes`.
+    besides its `volumes`. If those are `replicated`, another agent can take them over.
 
     `backup_id` is what is restored, checked or verified; a test restore without one takes the last.
     `source_service` made it, and `time` is the point in time, in ISO 8601. `timeout` is the seconds
@@ -101,6 +101,7 @@ class Work(NamedTuple):
     servers: tuple[str, ...] = ()
     last_run: int = 0
     sections: Mapping[str, Mapping[str, int]] = {}
+    replicated: bool = False
 
     @property
     def instance(self) -> str:

@@ -8,12 +8,14 @@ from enum import StrEnum
 
 class SnapshotMode(StrEnum):
     """The source of a consistent state: a command, copies of the volumes made while the instance
-    pauses for a moment, or the volumes while it is stopped.
+    pauses for a moment, the volumes while it is stopped, or a snapshot that the storage takes of a
+    replicated volume.
     """
 
     COMMAND = "command"
     CLONE = "clone"
     STOP = "stop"
+    STORAGE = "storage"
 
 
 @dataclass(frozen=True, slots=True)

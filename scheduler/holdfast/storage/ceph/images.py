@@ -9,6 +9,7 @@ from typing import Any, Iterator
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.state import ImageState, PoolState, Snapshot
 from holdfast.storage.ceph.connection import explained
+from holdfast.storage.ceph.names import FOR_BACKUP
 from holdfast.storage.ceph.pool import FULL_FORCE, CephPool
 from holdfast.storage.ceph.pool_state import pool_state
 
@@ -90,6 +91,8 @@ class ManagedCephPool(CephPool):
                     opened.remove_snap(name)
 
     def remove(self, image: str) -> None:
+        for copy in self.names(f"{image}.{FOR_BACKUP}"):  # of a backup whose agent was lost
+            self.remove(copy)
         if self.has_image(image):
             with self._opened(image, f"remove the snapshots of {image}") as opened:
                 if clones := _clones(opened):

@@ -1,4 +1,7 @@
-"""Lets a mounted file system follow the growth of its image. No data passes through it."""
+"""Lets a mounted file system follow the growth of its image, and answers its backups.
+
+No data passes through it.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,7 @@ from typing import TYPE_CHECKING, Sequence
 
 from holdfast.core.storage.faults import StorageError
 from holdfast.storage.ceph import mounts
+from holdfast.storage.ceph.backup_calls import BackupCalls
 from holdfast.storage.ceph.host import Folder, grow
 from holdfast.storage.ceph.places import log
 
@@ -29,7 +33,7 @@ def run(arguments: Sequence[str]) -> int:
         pool = pool or folder.connect()
         return pool.size_of(image)
 
-    trouble = ""
+    trouble, backups = "", BackupCalls(folder)
     time.sleep(LOOK_SECONDS)  # the mount has just done the same
     while mounts.is_mounted(folder.mount_point) and folder.watcher.pid() == os.getpid():
         try:
@@ -40,5 +44,6 @@ def run(arguments: Sequence[str]) -> int:
             if str(error) != trouble:
                 log(f"{folder.name}: cannot follow the size of its image: {error}")
             trouble = str(error)
+        backups.look()
         time.sleep(LOOK_SECONDS)
     return 0
