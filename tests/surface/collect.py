@@ -40,6 +40,8 @@ def _collect(source, schedulers_source=None, programs=PROGRAMS):
     # Read as text: this Python may be that of another release than the schedulers'.
     vocabulary = (schedulers_source or source) / "scheduler/holdfast/service/vocabulary.py"
     has_min_ready = "min-ready-secs" in vocabulary.read_text()  # by default instances wait 15 s
+    # Before the schedulers start: after 30 s an instance without an agent counts as stalled.
+    parts = {part.__name__: set(part(source)) for part in declared.PARTS}
     with (
         tempfile.TemporaryDirectory() as folder,
         scheduler(
@@ -50,7 +52,6 @@ def _collect(source, schedulers_source=None, programs=PROGRAMS):
         ) as single,
         scheduler(Path(folder, "multi"), "--multi", "many", programs=programs) as multi,
     ):
-        parts = {part.__name__: set(part(source)) for part in declared.PARTS}
         parts["one_service"] = observed.one_service(single)
         parts["many_services"] = observed.many_services(multi)
     facts = set().union(*parts.values())
