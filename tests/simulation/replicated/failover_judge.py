@@ -25,6 +25,9 @@ if TYPE_CHECKING:
 ORDER_SECONDS = 60.0
 """By then a command is stored."""
 
+OFFER_SECONDS = 2.0
+"""An agent that has registered later than this may have made no offer yet."""
+
 
 def distance(agent: Agent) -> int:
     return 0 if agent.hostname in COPIES else 1 if agent.zone in COPIES.values() else 2
@@ -136,7 +139,8 @@ class FailoverJudge:
         doubted = judge.schedulers[-1].ledger.replicated.unfit
         for other in judge.agents:
             is_open = other.reachable and other.hostname not in taken and other.id not in doubted
-            if is_open and distance(other) < distance(agent):
+            has_offered = judge.now - other.last_registered > OFFER_SECONDS
+            if is_open and has_offered and distance(other) < distance(agent):
                 judge.violate("NEAR", f"{pod.name} goes to {agent.hostname}, not {other.hostname}")
 
     def _agent(self, place: Reservation) -> Agent:
