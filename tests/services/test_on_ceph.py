@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 import sys
+import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -79,9 +80,13 @@ class Playground:
 
 
 @pytest.fixture(scope="module")
-def playground(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Playground]:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("on-ceph")))
+def playground() -> Iterator[Playground]:
+    with (
+        tempfile.TemporaryDirectory(prefix="holdfast-") as folder,
+        pytest.MonkeyPatch.context() as patch,
+    ):
+        Path(folder).chmod(0o711)  # PostgreSQL has another user, to which pytest's are closed
+        patch.setenv("XDG_STATE_HOME", folder)
         directory = commands.default_directory()
         try:
             playground = Playground(directory)
@@ -128,3 +133,11 @@ def test_a_single_postgres_keeps_its_commits_through_a_failover(playground: Play
         playground.type("postgres", "pod", "restart", "postgres-0", "--watch")
         writes.note("restart")
     writes.judge("postgres on ceph", set(map(int, re.findall(r"\d+", ask("TABLE numbers")))))
+
+    # The restart begins a timeline that the snapshot does not have.
+    taken = playground.type("postgres", "volumes", "snapshot", "postgres-0", "--name=before")
+    ask("DROP TABLE numbers")
+    playground.type("postgres", "pod", "restart", "postgres-0", "--watch")
+    snapshot = re.findall(r"\w+@before", taken)[0]
+    playground.type("postgres", "volumes", "restore", snapshot, "--yes", "--watch")
+    assert writes.acknowledged <= set(map(int, ask("TABLE numbers").split()))
