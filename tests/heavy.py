@@ -1,7 +1,7 @@
 """Chooses the tests of services, storage and packages for `./test --all`, and prints them.
 
 Each group is tested if its files changed, else one in turn. If the changed ones take too long
-together, some run only their main test.
+together, some run only their main test. If even the main tests do, the groups take turns.
 """
 
 import os
@@ -97,7 +97,7 @@ GROUPS = (
         "ceph-volumes",
         tuple(
             f"tests/storage/test_{each}.py"
-            for each in ("driver", "pool", "on_mesos", "kernel_driver")
+            for each in ("driver", "pool", "on_mesos", "kernel_driver", "failovers", "backups")
         ),
         (
             *("scheduler/holdfast/storage/", "scheduler/holdfast/core/storage/", "tests/storage/"),
@@ -137,9 +137,12 @@ def choose(groups, changed, turn, budget=BUDGET_MINUTES):
     if not touched:
         return [groups[turn % len(groups)]], []
     first = turn % len(touched)
-    whole, short = [], []
-    left = budget - sum(group.main_minutes for group in touched)
+    chosen, whole, short, left = [], [], [], budget
     for group in touched[first:] + touched[:first]:
+        if group.main_minutes <= left:
+            chosen.append(group)
+            left -= group.main_minutes
+    for group in chosen:
         more = group.minutes - group.main_minutes
         if more <= left:
             whole.append(group)

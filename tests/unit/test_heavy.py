@@ -23,12 +23,18 @@ def test_without_a_change_each_group_has_its_turn():
     assert turns == [([group], []) for group in GROUPS]
 
 
-@pytest.mark.parametrize("turn", range(3))
-def test_if_all_changed_each_runs_its_main_test_at_least_and_more_only_within_the_budget(turn):
+def test_each_that_changed_runs_its_main_test_before_any_runs_whole():
+    changed = [group for group in GROUPS if group.name in ("cassandra", "kafka", "rabbitmq")]
+    whole, short = choose(GROUPS, {group.files[0] for group in changed}, 1)
+    assert (names(whole), names(short)) == (["kafka"], ["cassandra", "rabbitmq"])
+
+
+@pytest.mark.parametrize("turn", range(len(GROUPS)))
+def test_if_all_changed_they_take_turns_within_the_budget(turn):
     whole, short = choose(GROUPS, {group.files[0] for group in GROUPS}, turn)
-    assert names(whole + short) == names(GROUPS)
+    assert GROUPS[turn] in whole + short
     minutes = sum(each.minutes for each in whole) + sum(each.main_minutes for each in short)
-    assert minutes <= heavy.BUDGET_MINUTES or not whole, "only main tests may exceed it"
+    assert round(minutes, 6) <= heavy.BUDGET_MINUTES
 
 
 def test_pytest_gets_files_and_main_tests():
