@@ -88,22 +88,32 @@ def test_a_clone_has_one_moment_of_a_volume_under_a_writer(pool, agents):
     assert before <= len(b) <= after + 1
 
 
-def test_growth_and_snapshots_do_not_hang_on_a_frozen_client(pool, agents):
-    here, _ = agents
+def test_with_a_frozen_client_a_volume_grows_and_a_snapshot_waits_for_the_fence(pool, agents):
+    here, there = agents
     volume = pool.create()
     write(here.mount(volume) / "log", "old\n")
     here.signal(signal.SIGSTOP)
     assert pool.ask(ask.Grow(volume.volume_id, 2 * SIZE_MB)).size_mb == 2 * SIZE_MB
 
-    def is_taken():
-        try:
-            return pool.ask(ask.TakeSnapshot(volume.volume_id, "s")).snapshots
-        except StorageError as error:
-            if "does not answer. Ceph waits" not in error.text:
-                raise
-        return False
+    def is_dropped():
+        with pytest.raises(StorageError, match="does not answer") as raised:
+            pool.ask(ask.TakeSnapshot(volume.volume_id, "s"))
+        return "could change the snapshot" in raised.value.text
 
-    wait_until("the snapshot is taken", is_taken, 90)
+    wait_until("Ceph has dropped the client", is_dropped, 90)
+    assert not pool.ask(ask.Inspect()).images[volume.volume_id].snapshots
+    there.mount(next_launch(volume))
+    assert pool.ask(ask.TakeSnapshot(volume.volume_id, "s")).snapshots
+
+
+def test_a_fence_reaches_each_placement_group(ceph, pool, agents):
+    groups = [each["pgid"] for each in ceph.ceph("pg", "ls-by-pool", NAME)["pg_stats"]]
+    volume = pool.create()
+    agents[0].mount(volume)
+    agents[1].mount(next_launch(volume))
+    for id_ in groups:
+        assert "fence." in ceph.run("rados", "--pgid", id_, "ls")
+    assert len(groups) == GROUPS
 
 
 def test_the_state_tells_copies_and_shares_also_without_osds_or_manager(ceph, pool):

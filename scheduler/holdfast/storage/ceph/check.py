@@ -91,7 +91,7 @@ def _driver(file: Path) -> Finding:
 
 
 def _machine() -> Iterator[Finding]:
-    kind, why = client_kind()
+    kind, why = client_kind(sorted(keys_folder().glob("*.keyring")))
     tools = {**_TOOLS, **kernel_client.TOOLS, **(user_client.TOOLS if why else {})}
     missing = {package for tool, package in tools.items() if not processes.find(tool)}
     if why and not any(any(Path("/").glob(each)) for each in _QEMU_MODULES):

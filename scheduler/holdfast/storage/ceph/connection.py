@@ -79,7 +79,7 @@ class Connection:
                     **_SETTINGS,
                     **({"keyring": keyring} if keyring else {}),
                 }.items():
-                    self.cluster.conf_set(key, str(value))
+                    self._set(key, str(value))
                 self.cluster.connect()
         except StorageError as error:
             if error.fault is not Fault.MISSING:
@@ -97,6 +97,16 @@ class Connection:
         # In a full pool a write fails instead of waiting, and one that frees space succeeds.
         newer = getattr(self.objects, "set_pool_full_try", None)
         (newer or self.objects.set_osdmap_full_try)()
+
+    def _set(self, key: str, value: str) -> None:
+        try:
+            self.cluster.conf_set(key, value)
+        except rados.ObjectNotFound:
+            raise StorageError(
+                Fault.AGENT,
+                f"Ceph on {os.uname().nodename} has no setting {key}. Install the package"
+                " ceph-common of Ceph 16 or later there",
+            ) from None
 
     def ask(self, prefix: str, **arguments: object) -> Any:
         """Send a command to the monitors, and return the answer."""

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import os
 import re
 from pathlib import Path
 
 _KEY = re.compile(r"\s*key\s*=\s*\"?([A-Za-z0-9+/]{20,200}={0,2})\"?\s*")
+_AES256K = 2
+"""The first byte of such a key. New clusters make them since Ceph 19.2.6 and 20.2.4."""
 
 
 def keyring_with(user: str, key: str) -> str:
@@ -28,6 +31,11 @@ def only_key_of(user: str, keyring: str) -> str:
     raise ValueError(
         f"has no key of client.{user}{named}. `ceph auth get client.{user}` prints its keyring"
     )
+
+
+def has_long_key(keyring: str) -> bool:
+    keys = filter(None, map(_KEY.fullmatch, keyring.splitlines()))
+    return any(base64.b64decode(key[1][:4])[0] == _AES256K for key in keys)
 
 
 def replace_file(path: Path, content: bytes, mode: int) -> None:

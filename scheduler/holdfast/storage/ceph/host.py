@@ -13,14 +13,14 @@ import signal
 import tempfile
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Iterator
+from typing import TYPE_CHECKING, Iterator, Sequence
 
 from holdfast.core.storage.attachment import Attachment, attachment_of
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph import kernel_client, mounts, places, xfs
 from holdfast.storage.ceph.kernel_client import KernelClient
 from holdfast.storage.ceph.processes import Daemon, as_daemon, run, start, wait
-from holdfast.storage.ceph.settings import conf_text
+from holdfast.storage.ceph.settings import conf_text, keyring_of
 from holdfast.storage.ceph.user_client import UserClient
 
 if TYPE_CHECKING:
@@ -30,11 +30,14 @@ if TYPE_CHECKING:
 MOUNT_OPTIONS = "nouuid,nosuid,nodev"
 
 
-def client_kind() -> tuple[str, str]:
-    """Return how this machine attaches images, and why not with the kernel's driver."""
-    if os.environ.get("HOLDFAST_STORAGE_CLIENT") == UserClient.KIND:
+def client_kind(keyrings: Sequence[Path]) -> tuple[str, str]:
+    """Return how this machine attaches images with these keys, and why not with the kernel."""
+    asked = os.environ.get("HOLDFAST_STORAGE_CLIENT")
+    if asked == UserClient.KIND:
         return UserClient.KIND, "HOLDFAST_STORAGE_CLIENT asks for it"
     why = kernel_client.why_unusable()
+    for keyring in keyrings if asked != KernelClient.KIND else ():
+        why = why or kernel_client.why_not_with(keyring, kernel_client.kernel())
     return UserClient.KIND if why else KernelClient.KIND, why
 
 
@@ -155,7 +158,7 @@ class AgentHost:
         return mounts.is_mounted(self._folder.mount_point)
 
     def map(self, attachment: Attachment) -> str:
-        self._folder.write("kind", client_kind()[0])
+        self._folder.write("kind", client_kind([keyring_of(attachment.storage)])[0])
         client = self._folder.client()
         address = client.start(attachment, lambda: self._pool.watchers(attachment.image))
         self._folder.write("address", address)
@@ -167,8 +170,11 @@ class AgentHost:
     def mount(self, attachment: Attachment) -> None:
         point, device = self._folder.mount_point, self._device()
         point.mkdir(exist_ok=True)
+        options = MOUNT_OPTIONS
+        if isinstance(self._folder.client(), KernelClient):
+            options += ",_netdev"  # at a shutdown, systemd unmounts it before it stops the network
         try:
-            run("mount", "-t", "xfs", "-o", MOUNT_OPTIONS, device, point, fault=Fault.DAMAGED)
+            run("mount", "-t", "xfs", "-o", options, device, point, fault=Fault.DAMAGED)
         except StorageError as error:
             raise self._why_not_mounted(attachment, error) from error
         self._folder.client().mounted()

@@ -7,6 +7,7 @@ from datetime import timezone
 from typing import Any, Iterator
 
 from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.fence import LEAST_BLOCK_SECONDS
 from holdfast.core.storage.state import ImageState, PoolState, Snapshot
 from holdfast.storage.ceph.connection import explained
 from holdfast.storage.ceph.names import FOR_BACKUP
@@ -72,17 +73,39 @@ class ManagedCephPool(CephPool):
                 opened.resize(size_mb << 20, allow_shrink=False)
 
     def take_snapshot(self, image: str, name: str) -> None:
-        """Ceph has each client pause its writes meanwhile, and fails if one does not answer."""
+        """A client that has not heard of a snapshot writes into it. Ceph tells those that watch
+        the image, and fails if one does not answer. But it drops a silent one after 30 s."""
         with self._opened(image, f"take a snapshot of {image}") as opened:
+            if any(each["name"] == name for each in _snapshots(opened)):
+                return
+            if error := self._silent_client(image):
+                raise error
             try:
-                if all(each["name"] != name for each in _snapshots(opened)):
-                    opened.create_snap(name)
+                opened.create_snap(name)
             except rbd.Timeout:
                 raise StorageError(
                     Fault.UNREACHABLE,
                     f"cannot take a snapshot of {image}: Ceph, or the agent that has it mounted,"
-                    " does not answer. Ceph waits for an agent for 30 s",
+                    " does not answer",
                 ) from None
+            if error := self._silent_client(image):
+                opened.remove_snap(name)
+                raise error
+
+    def _silent_client(self, image: str) -> StorageError | None:
+        """Return the error if the claim names a client that may write, and does not watch."""
+        claim, _ = self.read_claim(image)
+        if claim is None:
+            return None
+        silent = set(claim.clients).difference(self.watchers(image).values())
+        if all(self.blocked_for(address) >= LEAST_BLOCK_SECONDS for address in silent):
+            return None
+        return StorageError(
+            Fault.UNREACHABLE,
+            f"cannot take a snapshot of {image}: its client on {claim.host} does not answer, and"
+            " could change the snapshot if it returned. It is taken when that agent is back, or"
+            f" {claim.owner.pod} has started on the volume again",
+        )
 
     def remove_snapshot(self, image: str, name: str) -> None:
         if self.has_image(image):

@@ -9,6 +9,7 @@ from typing import Callable, Mapping
 
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph.files import has_long_key
 from holdfast.storage.ceph.places import log
 from holdfast.storage.ceph.processes import run
 from holdfast.storage.ceph.settings import location
@@ -19,7 +20,10 @@ BUS = Path("/sys/bus/rbd")
 LEAST_KERNEL = (5, 1)
 """It brought `deep-flatten`."""
 NEAR_READS_SINCE = (5, 8)
+LONG_KEYS_SINCE = (7, 0)
 END_SECONDS = 10.0
+
+_MODE = re.compile(r"^[^#;\n]*\bms_mode=", re.MULTILINE)
 
 
 def kernel() -> tuple[int, ...]:
@@ -38,10 +42,21 @@ def why_unusable() -> str:
     return ""
 
 
-def map_options(wanted: Attachment, release: tuple[int, ...]) -> str:
-    """With `noshare` the image has a client of its own, so a fence hits no other volume."""
+def why_not_with(keyring: Path, release: tuple[int, ...]) -> str:
+    """Return why the kernel's driver cannot log in with that key; "" if it can."""
+    if release >= LONG_KEYS_SINCE or not has_long_key(keyring.read_text(errors="replace")):
+        return ""
+    since = ".".join(map(str, LONG_KEYS_SINCE))
+    return f"the key of storage {keyring.stem} has the type aes256k, which needs Linux {since}"
+
+
+def map_options(wanted: Attachment, release: tuple[int, ...], conf: str = "") -> str:
+    """With `noshare` the image has a client of its own, so a fence hits no other volume.
+
+    A protocol that `conf` chooses in `rbd_default_map_options` stays: it may be the encrypted one.
+    """
     options = ["noshare"]
-    if "v1:" not in wanted.monitors and "v2:" in wanted.monitors:
+    if "v1:" not in wanted.monitors and "v2:" in wanted.monitors and not _MODE.search(conf):
         options.append("ms_mode=prefer-crc")
     if (places := location(wanted)) and release >= NEAR_READS_SINCE:
         where = "|".join(f"{kind}:{name}" for kind, name in places)
@@ -59,9 +74,11 @@ class KernelClient:
 
     def start(self, wanted: Attachment, watchers: Callable[[], Mapping[int, str]]) -> str:
         """Return the client's address, which must be one of the image's `watchers`."""
+        conf = self._folder / "ceph.conf"
+        options = map_options(wanted, kernel(), conf.read_text())
         output = run(
-            *("rbd", "device", "map", "--conf", self._folder / "ceph.conf", "--id", wanted.user),
-            *("--options", map_options(wanted, kernel()), f"{wanted.pool}/{wanted.image}"),
+            *("rbd", "device", "map", "--conf", conf, "--id", wanted.user),
+            *("--options", options, f"{wanted.pool}/{wanted.image}"),
         )
         found = re.search(r"^/dev/rbd\d+$", output, re.MULTILINE)
         if found is None:

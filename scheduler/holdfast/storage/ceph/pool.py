@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 from typing import Sequence
 
@@ -10,6 +11,7 @@ from holdfast.core.storage.claim import Claim, decode
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import LEAST_BLOCK_SECONDS
 from holdfast.storage.ceph.connection import Connection, explained
+from holdfast.storage.ceph.groups import one_in_each_group
 from holdfast.storage.ceph.processes import wait
 
 import rados  # isort: skip  # `connection` tells what to do if they are missing
@@ -17,6 +19,8 @@ import rbd  # isort: skip
 
 MOST_CLAIM_BYTES = 1 << 16
 IN_FORCE_SECONDS = 10.0
+FENCE_OBJECTS = "fence."
+WRITES_AT_ONCE = 64
 
 _OVERTAKEN = (errno.EEXIST, errno.ENOENT, errno.ERANGE, errno.EOVERFLOW)
 FULL_FORCE = 128
@@ -99,10 +103,11 @@ class CephPool:
         return max(_time(until) - _time(osd_map["modified"]), 0.0) if until else 0.0
 
     def after_fence(self, image: str, addresses: Sequence[str]) -> None:
-        """An OSD serves a client only with a map as new as the client's, and gives it a newer one.
+        """Only the primary OSD of a placement group refuses a write, and only if it has the map
+        with the block. The next client reads from replicas, so it would not bring that map there.
 
-        So the OSD with the image's header has the block once it has answered here. A new client
-        gets the block from it when it opens the image, and brings it to every OSD that it uses.
+        So each group gets a write from here. The primary takes it only with a map as new as this
+        client's, and answers when all replicas have it, after all that it has taken before.
         """
         with explained("get the map with the blocklist"):
             status = self.connection.cluster.wait_for_latest_osdmap()
@@ -111,6 +116,20 @@ class CephPool:
         ):
             text = f"the OSDs do not confirm that they block the former client of {image}"
             raise StorageError(Fault.NOT_FENCED, f"{text}. Look at `ceph status`")
+        self._write_to_each_group()
+
+    def _write_to_each_group(self) -> None:
+        """A group that is split off or merged later begins with a newer map."""
+
+        def write(name: str) -> None:
+            with rados.WriteOpCtx() as operation:
+                operation.write_full(b"fence")
+                self.objects.operate_write_op(operation, name, flags=FULL_FORCE)
+
+        pools = {each["pool_name"]: each for each in self.connection.ask("osd dump")["pools"]}
+        names = one_in_each_group(FENCE_OBJECTS, pools[self.connection.pool]["pg_num"])
+        with explained("tell all OSDs of the block"), ThreadPoolExecutor(WRITES_AT_ONCE) as threads:
+            list(threads.map(write, names))
 
 
 def _time(text: str) -> float:

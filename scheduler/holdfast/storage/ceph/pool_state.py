@@ -54,7 +54,7 @@ def pool_state(ask: Ask, reports: Sequence[Json], name: str, user: str) -> PoolS
         full=is_full,
         hosts=hosts,
         zones=zones,
-        flaws=_flaws(pool),
+        flaws=flaws_of(pool, osd_map),
     )
 
 
@@ -114,8 +114,14 @@ def _monitor(monitor: Json) -> str:
     return f"[{','.join(addresses)}]"
 
 
-def _flaws(pool: Json) -> tuple[str, ...]:
+def flaws_of(pool: Json, osd_map: Json) -> tuple[str, ...]:
+    """The names of Ceph's releases are in the order of the alphabet."""
     flaws = []
+    if "blocklist" not in osd_map or osd_map["require_osd_release"] < "octopus":
+        flaws.append(
+            "its cluster is older than Ceph 16, so it cannot fence, or may read old data from a"
+            " replica: complete its upgrade, up to `ceph osd require-osd-release`"
+        )
     if pool["type"] != _REPLICATED:
         flaws.append("it is erasure-coded, so no host has a whole copy: use a replicated pool")
     if pool["tiers"]:

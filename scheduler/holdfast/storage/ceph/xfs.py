@@ -15,6 +15,8 @@ from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph.processes import find, run
 
 _WITHOUT_MOUNTS = 'mount -t tmpfs none /proc && : > /proc/mounts && exec "$@"'
+_NEWER = {"nrext64": "-i", "exchange": "-i", "parent": "-n", "metadir": "-m"}
+"""The features that Linux 5.10 cannot mount, with their options."""
 
 # Linux: fs/xfs/libxfs/xfs_fs.h. The numbers are those of 64-bit x86 and ARM.
 _FSGEOMETRY_V1, _GEOMETRY_BYTES = 0x80705864, 112
@@ -35,10 +37,20 @@ def create(device: str, owner: str, scratch: Path) -> None:
     if mkfs is None:
         raise StorageError(Fault.AGENT, "the agent has no mkfs.xfs. Install the package xfsprogs")
     scratch.write_text(f"/dev/null\n0 0\nd--755 {user.pw_uid} {user.pw_gid}\n$\n")
+    features = common_features(run("sh", "-c", '"$0" || true', mkfs))
     run(
         *("unshare", "--mount", "--propagation", "private", "sh", "-c", _WITHOUT_MOUNTS, "sh"),
-        *(mkfs, "-q", "-f", "-K", "-m", "reflink=1", "-p", scratch, device),
+        *(mkfs, "-q", "-f", "-K", *features, "-p", scratch, device),
     )
+
+
+def common_features(usage: str) -> list[str]:
+    """Return the options for a file system that also agents with older kernels can mount.
+
+    mkfs.xfs refuses a feature that it does not know. Its `usage` names those that it knows.
+    """
+    off = ((flag, f"{name}=0") for name, flag in _NEWER.items() if f"{name}=0|1" in usage)
+    return ["-m", "reflink=1", *(word for option in off for word in option)]
 
 
 def grow(mount_point: Path, size: int) -> None:

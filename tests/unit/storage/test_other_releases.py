@@ -1,0 +1,71 @@
+"""What the driver does about releases of Ceph, Linux and xfsprogs that differ between machines."""
+
+import base64
+import struct
+from dataclasses import replace
+
+import pytest
+
+from holdfast.storage.ceph import host, kernel_client, xfs
+from holdfast.storage.ceph.files import keyring_with, only_key_of
+from holdfast.storage.ceph.pool_state import flaws_of
+from tests.unit.storage.test_program import WANTED
+
+
+@pytest.mark.parametrize(
+    ("usage", "more"),
+    [
+        ("[-i projid32bit=0|1,sparse=0|1]", ""),
+        ("[-i sparse=0|1,nrext64=0|1]", " -i nrext64=0"),
+        (
+            "[-m bigtime=0|1,metadir=0|1] [-i nrext64=0|1,\n exchange=0|1] [-n parent=0|1]]",
+            " -i nrext64=0 -i exchange=0 -n parent=0 -m metadir=0",
+        ),
+    ],
+)
+def test_mkfs_leaves_out_the_newer_features_that_it_knows(usage, more):
+    assert " ".join(xfs.common_features(usage)) == f"-m reflink=1{more}"
+
+
+@pytest.mark.parametrize(
+    ("type_", "length", "release", "asked", "kind"),
+    [
+        (1, 16, (6, 1), "", "kernel"),
+        (2, 32, (6, 12), "", "user-space"),
+        (2, 32, (5, 14), "kernel", "kernel"),
+        (2, 32, (7, 0), "", "kernel"),
+    ],
+)
+def test_the_kernel_gets_only_a_key_that_it_knows(
+    tmp_path, monkeypatch, type_, length, release, asked, kind
+):
+    key = base64.b64encode(struct.pack("<HIIH", type_, 1 << 30, 7, length) + bytes(length))
+    keyring = tmp_path / "fast.keyring"
+    keyring.write_text(only_key_of("holdfast", keyring_with("holdfast", key.decode())))
+    monkeypatch.setenv("HOLDFAST_STORAGE_CLIENT", asked)
+    monkeypatch.setattr(kernel_client, "BUS", tmp_path)
+    monkeypatch.setattr(kernel_client, "kernel", lambda: release)
+    found, why = host.client_kind([keyring])
+    assert found == kind
+    assert ("storage fast has the type aes256k" in why) == (kind == "user-space")
+
+
+def test_the_kernel_keeps_the_protocol_that_the_operator_has_chosen():
+    only_v2 = replace(WANTED, monitors="[v2:10.0.0.1:3300]")
+    secure = "rbd_default_map_options = ms_mode=secure\n"
+    assert "ms_mode" not in kernel_client.map_options(only_v2, (6, 1), f"[global]\n{secure}")
+    assert "ms_mode" in kernel_client.map_options(only_v2, (6, 1), f"[global]\n# {secure}")
+
+
+@pytest.mark.parametrize(
+    ("listed", "release", "is_old"),
+    [
+        ("blacklist", "octopus", True),
+        ("blocklist", "nautilus", True),
+        ("blocklist", "pacific", False),
+        ("blocklist", "tentacle", False),
+    ],
+)
+def test_a_cluster_before_ceph_16_is_not_safe(listed, release, is_old):
+    flaws = flaws_of({"type": 1, "tiers": []}, {listed: {}, "require_osd_release": release})
+    assert ["older than Ceph 16" in each for each in flaws] == [True] * is_old
