@@ -23,9 +23,9 @@ CONTRACT = (
 )
 
 LOADER = """\
-import binascii, sys, zlib
+import base64, sys, zlib
 from importlib.machinery import ModuleSpec
-parts = zlib.decompress(binascii.a2b_base64("{sources}")).decode().split(chr(0))
+parts = zlib.decompress(base64.b85decode("{sources}")).decode().split(chr(0))
 sources = dict(zip(parts[::2], parts[1::2]))
 class Sent:
     def find_spec(self, name, path, target=None):
@@ -105,5 +105,5 @@ def _unneeded(node: ast.AST) -> ast.expr | None:
 def program_text() -> str:
     """Return the program, for `python3 -c`."""
     parts = (part for module in sources().items() for part in module)
-    packed = base64.b64encode(zlib.compress("\0".join(parts).encode(), 9))
+    packed = base64.b85encode(zlib.compress("\0".join(parts).encode(), 9))
     return LOADER.format(sources=packed.decode(), main=MAIN)
