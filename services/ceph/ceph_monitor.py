@@ -13,6 +13,7 @@ It needs Python 3.8 or later and nothing else.
 
 import os
 import shutil
+import subprocess
 import tempfile
 import uuid
 from pathlib import Path
@@ -79,6 +80,16 @@ def answers(known: Known) -> bool:
         return False
 
 
+def key_types(folder: str) -> Sequence[str]:
+    """Return the option that allows our keys, if this release has it. It is tried in the folder.
+
+    Releases with the type aes256k allow no other by default, and most kernels know only aes.
+    """
+    option = "--auth-allowed-ciphers=aes,aes256k"
+    trial = ("monmaptool", "--create", option, f"{folder}/trial")
+    return () if subprocess.run(trial, capture_output=True).returncode else (option,)
+
+
 def make_store(fsid: str, monitors: Mapping[str, str]) -> None:
     """Make NEW_STORE. A monitor that is not among `monitors` copies their data before it votes."""
     if NEW_STORE.exists():
@@ -89,7 +100,7 @@ def make_store(fsid: str, monitors: Mapping[str, str]) -> None:
         ceph_keys.write_private(keys, keyring(MONITOR, key_of(MONITOR), mon=ALL) + of_admin)
         members = (("--addv", name, ceph_node.addresses(host)) for name, host in monitors.items())
         words = (word for member in members for word in member)
-        ceph_node.call("monmaptool", "--create", "--fsid", fsid, *words, monmap)
+        ceph_node.call("monmaptool", "--create", *key_types(folder), "--fsid", fsid, *words, monmap)
         ceph_node.call(
             *("ceph-mon", "--mkfs", "--conf", str(ceph_node.CONFIG), "--id", NAME),
             *(f"--mon_data={NEW_STORE}", "--monmap", monmap, "--keyring", str(keys)),
