@@ -11,6 +11,7 @@ import os
 import shutil
 import signal
 import tempfile
+import time
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Iterator, Sequence
@@ -153,11 +154,14 @@ class AgentHost:
     def __init__(self, folder: Folder, pool: CephPool) -> None:
         self.name = places.host_name()
         self._folder, self._pool = folder, pool
+        self._since = time.monotonic()
+        self._took: list[str] = []
 
     def is_mounted(self, attachment: Attachment) -> bool:
         return mounts.is_mounted(self._folder.mount_point)
 
     def map(self, attachment: Attachment) -> str:
+        self._done("claim and fence")
         self._folder.write("kind", client_kind([keyring_of(attachment.storage)])[0])
         client = self._folder.client()
         address = client.start(attachment, lambda: self._pool.watchers(attachment.image))
@@ -170,6 +174,7 @@ class AgentHost:
     def mount(self, attachment: Attachment) -> None:
         point, device = self._folder.mount_point, self._device()
         point.mkdir(exist_ok=True)
+        self._done("attach")
         options = MOUNT_OPTIONS
         if isinstance(self._folder.client(), KernelClient):
             options += ",_netdev"  # at a shutdown, systemd unmounts it before it stops the network
@@ -182,9 +187,16 @@ class AgentHost:
             grow(self._folder)
         except StorageError as error:  # the watcher tries again, and the data is usable meanwhile
             places.log(f"{self._folder.name}: {error.text}")
+        self._done("mount")
+        places.log(f"{self._folder.name}: {', '.join(self._took)}")
 
     def release(self, attachment: Attachment) -> str | None:
         return self._folder.release()
+
+    def _done(self, step: str) -> None:
+        """Note the seconds of a step, so that the log tells where a slow failover has waited."""
+        began, self._since = self._since, time.monotonic()
+        self._took.append(f"{step} {self._since - began:.2f} s")
 
     def _device(self) -> str:
         device = self._folder.client().device()
