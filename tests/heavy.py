@@ -105,7 +105,7 @@ GROUPS = (
             "tests/simulation/replicated/pool_contract.py",
         ),
         "test_a_live_client_is_fenced_and_its_data_is_there",
-        8,
+        13,
         0.4,
     ),
     Group(

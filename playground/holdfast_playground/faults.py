@@ -80,6 +80,18 @@ def containers(cluster: Cluster, agent: int) -> tuple[Container, ...]:
     )
 
 
+def in_containers(cluster: Cluster, agent: int) -> tuple[ProcessRecord, ...]:
+    """Return the processes of all its containers with their descendants.
+
+    `containers` misses a server that has overwritten its environment with a title, as Redis does.
+    """
+    found = {each.pid: each for one in containers(cluster, agent) for each in one.processes}
+    boot, others = processes.boot_id(), processes.all_processes()
+    while children := [p for p in others if p.parent in found and p.pid not in found]:
+        found |= {each.pid: ProcessRecord(each.pid, each.started, boot) for each in children}
+    return tuple(found.values())
+
+
 def executor_kill(container: Container) -> None:
     """Kill an executor and all other processes in its container except tasks. Mesos then ends the
     tasks.
@@ -120,7 +132,7 @@ def machine_freeze(cluster: Cluster, agent: int) -> tuple[ProcessRecord, ...]:
     cluster.agent_stop(agent)
     pid = cluster.agents[agent - 1].pid
     record = processes.record_of(pid) if pid is not None else None
-    records = tuple(each for one in containers(cluster, agent) for each in one.processes)
+    records = in_containers(cluster, agent)
     freeze(records)
     # Last, because a task stops only when its write has been answered.
     marked = leftovers.marked(leftovers.DRIVER_VARIABLE, cluster.layout.agent(agent))
