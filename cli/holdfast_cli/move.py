@@ -25,6 +25,11 @@ ESTIMATE_SECONDS = 10.0
 @click.argument("pod", shell_complete=completes_instance)
 @click.option("--to", metavar="HOST", help="The target. Default: any other agent that fits.")
 @click.option("--force", is_flag=True, help="If POD is on HOST already, move it to another disk.")
+@click.option(
+    "--storage",
+    metavar="NAME",
+    help="Convert its volumes to this storage class, or to `local` ones, as svc.yml asks.",
+)
 @limit_option
 @max_pause_option
 @click.option("--cancel", is_flag=True, help="Cancel the move, or end the warning of a failed one.")
@@ -37,6 +42,7 @@ def move(
     pod: str,
     to: str | None,
     force: bool,
+    storage: str | None,
     limit: int | None,
     max_pause: float | None,
     cancel: bool,
@@ -49,9 +55,12 @@ def move(
     Says first how much is copied, where to, and how long the pause will be. With --watch it exits
     with 0 only when POD serves on the target. Repeat the command to change --limit or --max-pause
     of a running move. Replicated volumes are not copied: POD stops, and the target attaches them.
+    Without --storage POD keeps its kind of volumes.
     """
     watched.check(watch, timeout)
     query = settings(limit, max_pause) | ({} if to is None else {"to": to})
+    if storage is not None:
+        query["storage"] = storage
     if cancel and (query or watch or force):
         raise click.UsageError("--cancel takes no other option than --json; nothing was changed")
     if force and to is None:

@@ -94,8 +94,11 @@ def result(move: Move, holdfast: str) -> Iterator[str]:
         yield f"It does not serve at the moment: {move['not_serving']}."
     address = "Address" if move["source"] == move["target"] else "New address"
     yield f"{address}: {', '.join(move['addresses']) or move['target']}"
+    if storage := move.get("storage"):
+        yield f"Its volumes are {'local' if storage == 'local' else f'in storage {storage}'} now."
+    where = "" if storage else f" on {move['source']}"
     for volume in move["retired"]:
         yield (
-            f"Volume {volume} on {move['source']} is retired, with the data up to the move. To free"
+            f"Volume {volume}{where} is retired, with the data up to the move. To free"
             f" it, type `{holdfast} volumes destroy {volume}`."
         )

@@ -215,10 +215,13 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
 
 
 def _lost_writes(volume: dict[str, Any]) -> str:
+    first, where = "", f"--to {volume['agent']}"
+    if "replicated" in volume:
+        first, where = "change svc.yml and ", f"--storage {volume['replicated']['storage']['name']}"
     return (
-        f"{volume['gives_up']}. To go back without losing any, type `holdfast pod move"
-        f" {volume['pod']} --to {volume['agent']}` instead. A voter, as of etcd or ZooKeeper, must"
-        " not forget what it has confirmed."
+        f"{volume['gives_up']}. To go back without losing any, {first}type `holdfast pod move"
+        f" {volume['pod']} {where}` instead. A voter, as of etcd or ZooKeeper, must not forget what"
+        " it has confirmed."
     )
 
 

@@ -296,6 +296,9 @@ validation:
   - path: pods.postgres.count
     one-of: ['1']
     message: with STORAGE there is a single server, because the storage has the copies. Leave out NODE_COUNT, or STORAGE
+  - path: pods.postgres.count
+    unchanged: true
+    message: three members cannot become a single server with STORAGE, or the reverse. Begin a new service from a backup
   {{/STORAGE}}
   {{^STORAGE}}
   - path: pods.postgres.count

@@ -76,7 +76,9 @@ class Machines:
             name = f"{spec.type}-{index}"
             places = running.pop(name, [])
             if name not in unheard:
-                yield from self._of_instance(name, self._servers(service, spec, index), places)
+                yield from self._of_instance(
+                    name, spec, self._servers(service, spec, index), places
+                )
         for name, places in running.items():
             if any(agent.reachable for agent, _ in places):
                 yield Broken(f"{name} runs, though nobody asks for it", INFO, NEWS_SECONDS)
@@ -114,7 +116,11 @@ class Machines:
         return self._planned[key]
 
     def _of_instance(
-        self, name: str, servers: list[TaskSpec], places: list[tuple[Agent, Executor]]
+        self,
+        name: str,
+        asked: PodSpec,
+        servers: list[TaskSpec],
+        places: list[tuple[Agent, Executor]],
     ) -> Iterator[Broken]:
         pod = self._world.newest.ledger.pods.get(name)
         held = pod.reservation if pod else None
@@ -141,7 +147,7 @@ class Machines:
                 yield Broken(f"{full_name} is not ready")
             elif "health_check" in task.info and not task.healthy:
                 yield Broken(f"{full_name} has not passed its health check")
-            elif _work(self._launched_as(task, spec.name)) != _work(spec):
+            elif _work(self._launched_as(task), spec.name) != _work(asked, spec.name):
                 yield Broken(f"{full_name} runs with another definition")
             elif (full_name, READINESS) in places[0][0].reports.failing:
                 yield Broken(f"{full_name} is no longer ready", WARNING, REPORT_SECONDS)
@@ -174,8 +180,8 @@ class Machines:
             return False
         return any(t.id == task.id and not (t.stopping or t.paused) for t in pod.tasks)
 
-    def _launched_as(self, task: Task, name: str) -> TaskSpec:
-        return self._world.judge._configs[task.config_id].pod(_type(task.pod)).task(name)
+    def _launched_as(self, task: Task) -> PodSpec:
+        return self._world.judge._configs[task.config_id].pod(_type(task.pod))
 
     def _is_planned(self, name: str, home: Agent | None) -> bool:
         """Return whether an operator has had it stopped, or its machine serviced."""
@@ -207,7 +213,7 @@ class Machines:
         if stored is None or all(task.id != tasks[-1].id for task in stored.tasks):
             return False
         same = {(task.config_id, *_volumes(task)) for task in (*ended, tasks[-1])}
-        spec = self._launched_as(tasks[-1], name.removeprefix(f"{tasks[-1].pod}-"))
+        spec = self._launched_as(tasks[-1]).task(name.removeprefix(f"{tasks[-1].pod}-"))
         worn = getattr(self._world, "worn", {}).get((tasks[-1].pod, name))
         return len(same) == 1 and (CRASHES_AFTER in spec.env or worn == spec.env.get(VERSION, ""))
 
@@ -238,8 +244,9 @@ def _alive(executor: Executor) -> list[Task]:
     return [task for task in executor.tasks.values() if task.alive]
 
 
-def _work(task: TaskSpec) -> tuple[object, ...]:
-    return task.cmd, task.env, task.cpus, task.memory_mb, [each.path for each in task.volumes]
+def _work(pod: PodSpec, name: str) -> tuple[object, ...]:
+    task = pod.task(name)
+    return task.cmd, task.env, task.cpus, task.memory_mb, sorted(pod.volume_paths)
 
 
 def _volumes(task: Task) -> list[tuple[str, float]]:

@@ -4,6 +4,7 @@ python -m tests.simulation.run --seeds 1000 [--start 0] [--jobs 2]
 python -m tests.simulation.run --seeds 1000 --service backups
 python -m tests.simulation.run --seeds 1000 --service moves
 python -m tests.simulation.run --seeds 1000 --service replicated
+python -m tests.simulation.run --seeds 1000 --service conversions
 python -m tests.simulation.run --start 17 --seeds 1 --trace
 python -m tests.simulation.run --start 17 --seeds 1 --faults 12.50:crash:3,40.00:removed:1
 """
@@ -39,6 +40,7 @@ MANY = "many in one framework"
 BACKUPS = "backups"
 MOVES = "moves"
 REPLICATED = "replicated"
+CONVERSIONS = "conversions"
 POLICY, CHECK = " with a policy", " with a check"
 
 
@@ -84,6 +86,10 @@ def run(
         from tests.simulation.replicated.run import run_replicated
 
         return run_replicated(seed, faults, patience, service)
+    if service.startswith(CONVERSIONS):
+        from tests.simulation.conversions.run import run_conversions
+
+        return run_conversions(seed, faults, patience, service)
     chosen = tuple(plan(seed) if faults is None else faults)
     if faults is None and service == BACKED_UP:
         chosen = tuple(with_restores(seed, chosen))

@@ -317,7 +317,7 @@ class MovePod(Command):
 
     `limit` is in bytes per second, 0 for none; `max_pause` in seconds. With None, a move that is
     under way keeps what it has. With `force` an instance that is on that host already moves to
-    another disk there; it skips no other check.
+    another disk there; it skips no other check. `storage` converts its volumes.
     """
 
     verb = Verb.POD_MOVE
@@ -325,6 +325,7 @@ class MovePod(Command):
     limit: int | None = None
     max_pause: float | None = None
     force: bool = False
+    storage: str = ""
 
 
 class CancelMove(Command):

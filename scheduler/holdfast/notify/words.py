@@ -11,6 +11,7 @@ from holdfast.core.framework.view import FrameworkView
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.pods import Retired
+from holdfast.core.replicated.copies import is_half_copy
 from holdfast.core.view import View
 from holdfast.notify.alerts import Alerts
 from holdfast.notify.incidents import Change, Incident
@@ -148,7 +149,8 @@ def _left_replicated(incident: Incident, view: View) -> Iterator[str]:
             yield f"{_name(subject)} has failed over from {host}, with its data."
     for id_, volume in sorted(view.replicas.volumes.items()):
         subject, left = Subject(view.service.name, volume.pod), volume.left
-        if left and left.at >= incident.since and subject in incident.subjects:
+        is_meant = subject in incident.subjects and not is_half_copy(volume)
+        if left and is_meant and left.at >= incident.since:
             yield (
                 f"{_name(subject)} has left its volume {id_}: {left.reason}. `holdfast volumes"
                 " list` shows it."

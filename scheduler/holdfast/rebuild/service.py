@@ -3,7 +3,7 @@
 All or nothing: a pod instance without a record would be started a second time, on empty volumes.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from holdfast.core.instances.pod_plans import spared_tasks
@@ -134,8 +134,9 @@ class FoundService:
         service, spec = self._service, self._service.pod(type_of(name))
         instance, holdings = self.instances[name], self._candidates(name)
         runs = instance.executors or any(task.is_active for task in instance.tasks)
-        _refuse_other_kind(spec, instance, holdings)
-        if spec.replicated_volumes and not runs:  # its reservations have no data
+        _refuse_other_kind(spec, instance)
+        is_named = any(each.names & set(self._choices.used) for each in holdings if each.volumes)
+        if spec.replicated_volumes and not runs and not is_named:  # the claims tell, or an operator
             self._in_storage += [] if name in self._choices.lost else [name]
             return
         held = Evidence(instance, spec, holdings, self._cluster, self._choices).present()
@@ -324,13 +325,8 @@ class FoundService:
         return list(dict.fromkeys(notes))
 
 
-def _refuse_other_kind(spec: PodSpec, instance: Instance, holdings: Iterable[Holding]) -> None:
+def _refuse_other_kind(spec: PodSpec, instance: Instance) -> None:
     """With another kind of volume in svc.yml, the instance would start on an empty one."""
-    if spec.replicated_volumes and any(each.volumes and each.is_whole for each in holdings):
-        raise CannotRebuild(
-            f"{instance.name} has local volumes, but this svc.yml gives it replicated ones."
-            f" {RIGHT_FILE}"
-        )
     mounted = {path for each in instance.executors for path in replicated_ids(each.info)}
     if lacking := sorted(mounted - {volume.path for volume in spec.replicated_volumes}):
         raise CannotRebuild(

@@ -21,6 +21,7 @@ from holdfast.service.model import (
     VolumeKind,
     VolumeSpec,
 )
+from holdfast.service.volume_kinds import as_replicated, changes_kind
 
 KEEP = "the service keeps running unchanged"
 
@@ -41,11 +42,8 @@ def refusals(
     `formers` are earlier definitions. The service can always go back to one of them.
     """
     by_rules = forbidden_changes(old, new, formers) if old.pods else ()
-    converted = dict(_conversions(old, new))
     old = replace(old, pods=tuple(_as_it_was(pod, new, formers) for pod in old.pods))
-    by_pod = (
-        [converted[pod.type]] if pod.type in converted else _pod(pod, new) for pod in old.pods
-    )
+    by_pod = (_pod(pod, new) for pod in old.pods)
     for_good = list(chain(_identity(old, new), _another(old, new), *by_pod, by_rules))
     known = {path for path, _ in for_good}
     for_now = [(path, why) for path, why in _resource_sets(old, new) if path not in known]
@@ -57,24 +55,6 @@ def resources_path(pod: PodSpec, task: TaskSpec) -> str:
     if task.resource_set is not None:
         return f"pods.{pod.type}.resource-sets.{task.resource_set}"
     return f"pods.{pod.type}.tasks.{task.name}"
-
-
-def _conversions(old: ServiceSpec, new: ServiceSpec) -> Iterator[tuple[str, Refusal]]:
-    """Refuse a change between local and replicated volumes. Yield the pod type with each."""
-    wanted = {pod.type: pod for pod in new.pods}
-    for pod in old.pods:
-        now = wanted.get(pod.type, pod)
-        if pod.volumes and now.replicated_volumes:
-            change = f"{pod.volumes[0]} to {now.replicated_volumes[0]}"
-        elif pod.replicated_volumes and now.volumes:
-            change = f"{pod.replicated_volumes[0]} to {now.volumes[0]}"
-        else:
-            continue
-        why = (
-            f"cannot change from {change}: the instances would start EMPTY. To take the data along,"
-            " restore a backup into a new service"
-        )
-        yield pod.type, (f"pods.{pod.type}.volumes", why)
 
 
 def _resource_sets(old: ServiceSpec, new: ServiceSpec) -> Iterator[Refusal]:
@@ -121,8 +101,9 @@ def pod_changed(old: PodSpec, new: PodSpec) -> bool:
     Not for `count`, placement and the like, which matter for new instances or for how updates
     proceed; not for hooks, which run in new instances only; not for resource sets that no task
     uses; not for the FREE and BY_MOVE fields of volumes; not for `fenced`. Of replicated volumes
-    they notice only the paths.
+    they notice only the paths, and so it is when volumes get another kind.
     """
+    old, new = _of_one_kind(old, new)
     return running_part(old) != running_part(_as_kept(old, new))
 
 
@@ -132,7 +113,20 @@ def executor_changed(old: PodSpec, new: PodSpec) -> bool:
     The pod's container gets its volumes, files and resources once, when it starts. An image can
     change: each task has its own container with it.
     """
+    old, new = _of_one_kind(old, new)
     return _container_part(old) != _container_part(_as_kept(old, new))
+
+
+def _of_one_kind(old: PodSpec, new: PodSpec) -> tuple[PodSpec, PodSpec]:
+    """Return both with replicated volumes if they differ in kind, or in where the same ones stand.
+
+    A pod that was fitted to an instance with local volumes has them all as its own.
+    """
+    shared = [{volume.path for volume in pod.shared_volumes} for pod in (old, new)]
+    elsewhere = shared[0] != shared[1] and set(old.volume_paths) == set(new.volume_paths)
+    if elsewhere or changes_kind(old, new):
+        return as_replicated(old), as_replicated(new)
+    return old, new
 
 
 def _as_kept(old: PodSpec, new: PodSpec) -> PodSpec:
@@ -273,8 +267,10 @@ def _pod(old: PodSpec, service: ServiceSpec) -> Iterator[Refusal]:
             f"cannot change from {was} ports to {now}: running instances keep the ports that "
             "they have",
         )
+    if old.replicated_volumes or changes_kind(old, new):
+        yield from _removed(f"{path}.volumes", old, new)
+        return
     yield from _volumes(f"{path}.volumes", old.shared_volumes, new.shared_volumes)
-    yield from _replicated_volumes(f"{path}.volumes", old, new)
     kept = {task.name: task for task in new.tasks}
     seen = set[str]()
     for task in old.tasks:
@@ -298,20 +294,13 @@ def _lacking_to_leave(old: PodSpec, new: PodSpec, service: ServiceSpec) -> list[
     return sorted(wanted - has)
 
 
-def _replicated_volumes(path: str, old: PodSpec, new: PodSpec) -> Iterator[Refusal]:
-    now = {volume.path: volume for volume in new.replicated_volumes}
-    for volume in old.replicated_volumes:
-        kept = now.get(volume.path)
-        if kept is None:
+def _removed(path: str, old: PodSpec, new: PodSpec) -> Iterator[Refusal]:
+    """Volumes may get another kind or storage: instances keep theirs until they are moved."""
+    for volumes in (old.volumes, old.replicated_volumes):
+        for volume in (each for each in volumes if each.path not in new.volume_paths):
             yield (
                 path,
                 f"cannot change from {volume} to none: the data on this volume would be lost",
-            )
-        elif kept.storage != volume.storage:
-            yield (
-                path,
-                f"cannot change from {volume} to {kept}: the data is in storage {volume.storage}."
-                " To take it along, restore a backup into a new service",
             )
 
 

@@ -8,6 +8,7 @@ from holdfast.service.differences import field_name, task_differences
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec, VolumeKind, VolumeSpec
 from holdfast.service.one_off import task_changed
+from holdfast.service.volume_kinds import as_replicated, changes_kind, storages_of
 
 NOTHING = "nothing"
 RESTART = "restart"
@@ -17,6 +18,7 @@ DECOMMISSION = "decommission"
 REFUSED = "refused"
 
 OTHER_DISK = "stays on its disk; `holdfast pod move` takes an instance to the new one with its data"
+OTHER_STORAGE = "keeps its volumes; `holdfast pod move POD --storage {}` converts an instance"
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,8 +70,12 @@ def _change(old: PodSpec, new: PodSpec) -> tuple[str, str]:
         pod_changed(old, new) if task.backup else task_changed(old, new, task.name)
         for task in new.tasks
     ):
+        if new.volume_paths and storages_of(old) != storages_of(new):
+            return NOTHING, OTHER_STORAGE.format(storages_of(new)[0])
         return NOTHING, OTHER_DISK if _needs_other_disk(old, new) else _growth(old, new)
     changed = ", ".join(_changes(old, new))
+    if changes_kind(old, new):
+        old, new = as_replicated(old), as_replicated(new)
     if _size(old) != _size(new):
         return RESIZE, f"stopped, resized on its agent, started with its data: {changed}"
     if executor_changed(old, new):

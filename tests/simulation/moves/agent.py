@@ -7,6 +7,7 @@ from holdfast_executor.contract.progress import Progress
 from tests.simulation import resources
 from tests.simulation.agent import Agent
 from tests.simulation.machine import TERMINAL, Executor, Task, is_transfer
+from tests.simulation.moves.data import volumes_of
 from tests.simulation.moves.transfer import End
 
 if TYPE_CHECKING:
@@ -42,6 +43,10 @@ class MoveAgent(Agent):
         known = self.executors.get(executor.id) is executor
         return known or any(orphan is executor for orphan in self.orphans)
 
+    def can_write(self, executor: Executor) -> bool:
+        """Return whether its volumes take a write with fsync now."""
+        return True
+
     def write(self, executor: Executor) -> None:
         """The instance writes, if a task of it runs."""
         if any(task.alive and task.id in self._writers for task in executor.tasks.values()):
@@ -53,7 +58,7 @@ class MoveAgent(Agent):
 
     def _begin(self, executor: Executor, task: Task) -> None:
         transfer = TaskLaunch.decode(task.info["data"]).transfer if is_transfer(task.info) else None
-        marked = any(self.host.data.on(id_).marked for id_ in executor.volumes)
+        marked = any(self.host.data.on(id_).marked for id_ in volumes_of(executor))
         if executor.id in self.sealed:
             self.end_task(task, "TASK_KILLED", "the executor starts no task after a last pass")
         elif marked and (transfer is None or transfer.sends):

@@ -5,7 +5,9 @@ import itertools
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from holdfast_executor.contract.replicated import replicated_ids
 from holdfast_executor.contract.transfer import Proof
+from tests.simulation.machine import Executor
 
 GARBAGE = -1
 """In the place of a write that a copy has corrupted."""
@@ -44,6 +46,11 @@ class Data:
 
     def write(self, content: Content) -> None:
         content.writes.add(next(self._numbers))
+
+
+def volumes_of(executor: Executor) -> list[str]:
+    """Return the ids of its local and its replicated volumes."""
+    return [*executor.volumes, *replicated_ids(executor.info).values()]
 
 
 def proof_of(contents: Iterable[Content]) -> Proof:

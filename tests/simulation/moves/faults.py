@@ -5,7 +5,7 @@ its source. `MOMENT/KIND/target` hits its target.
 """
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from holdfast.core import events as ev
 from holdfast.core.records.causes import CauseCode
@@ -17,6 +17,8 @@ from tests.simulation.moves.services import BACKED_UP, name_of
 from tests.simulation.moves.transfer import Defect, Moment
 from tests.simulation.moves.world import MoveWorld
 from tests.simulation.victims import chosen, seconds_of
+
+Kinds = Mapping[str, Callable[[MoveWorld, int], None]]
 
 FIRST_ORDER = 25.0
 """Most services are deployed by then."""
@@ -173,19 +175,19 @@ SELDOM = (
 )
 
 
-def do(world: MoveWorld, fault: Fault) -> None:
+def do(world: MoveWorld, fault: Fault, own: Kinds = OF_MOVES, of_hosts=OF_HOSTS) -> None:
     world.log(f"fault {fault}")
     moment, _, rest = fault.kind.partition("/")
     if rest:
-        world.when(Moment(moment), lambda name: _soon(world, name, rest, fault.pick))
+        world.when(Moment(moment), lambda name: _soon(world, name, rest, fault.pick, own, of_hosts))
     else:
-        _happen(world, fault.kind, fault.pick)
+        _happen(world, fault.kind, fault.pick, own)
 
 
-def _soon(world: MoveWorld, name: str, what: str, pick: int) -> None:
+def _soon(world: MoveWorld, name: str, what: str, pick: int, own: Kinds, of_hosts) -> None:
     kind, _, side = what.partition("/")
     move, names = world.judge.moves.get(name), world.pod_names()
-    if move is not None and kind in OF_HOSTS:
+    if move is not None and kind in of_hosts:
         hosts = [agent.hostname for agent in world.agents]
         host = move.target_host if side and move.target_host else move.source_host
         pick += hosts.index(host) - pick % len(hosts)
@@ -195,18 +197,18 @@ def _soon(world: MoveWorld, name: str, what: str, pick: int) -> None:
     def happen() -> None:
         if not world.is_healed:
             world.log(f"fault {kind}:{pick}")
-            _happen(world, kind, pick)
+            _happen(world, kind, pick, own)
 
     world.clock.after(seconds_of(pick * 31, 0.0, 1.5) ** 2, happen)
 
 
-def _happen(world: MoveWorld, kind: str, pick: int) -> None:
+def _happen(world: MoveWorld, kind: str, pick: int, own: Kinds) -> None:
     if kind == "neighbour" and world.uninstalling:
         return  # the scheduler may have made its last report
     if kind not in HARMLESS:
         world.pauses.disturbed = world.clock.now
         world.judge.hears_all = False
-    (OF_MOVES.get(kind) or KINDS[kind])(world, pick)
+    (own.get(kind) or OF_MOVES.get(kind) or KINDS[kind])(world, pick)
 
 
 def plan(seed: int) -> list[Fault]:

@@ -10,7 +10,7 @@ from holdfast.state.store import Writes
 from tests.simulation.agent import Agent
 from tests.simulation.judge import Judge
 from tests.simulation.machine import Executor, pod_of
-from tests.simulation.moves.data import GARBAGE, Content, Data
+from tests.simulation.moves.data import GARBAGE, Content, Data, volumes_of
 from tests.simulation.resources import Json
 
 
@@ -41,7 +41,7 @@ class MoveJudge(Judge):
         excuses nothing on a whole disk, the only kind that can really have some."""
         self._stopped: dict[str, float] = {}
         self._newest: dict[str, Newest] = {}
-        self._given_up: set[Content] = set()
+        self._abandoned: set[Content] = set()
 
     def violate(self, invariant: str, text: str) -> None:
         if self.only is None or invariant in self.only:
@@ -89,7 +89,7 @@ class MoveJudge(Judge):
     def starts(self, agent: Agent, executor: Executor) -> None:
         """A task of the instance begins, and acknowledges writes from now on."""
         decided = self._decided(executor)
-        for content in map(self.data.on, executor.volumes):
+        for content in map(self.data.on, volumes_of(executor)):
             content.served = True
             if GARBAGE in content.writes:
                 self.violate("WRITES", f"{executor.pod} starts on the corrupt {content.volume}")
@@ -105,10 +105,10 @@ class MoveJudge(Judge):
                     self._beside(executor, other)
 
     def _change_over(self, executor: Executor, former: Content, content: Content) -> None:
-        self._given_up.discard(content)
+        self._abandoned.discard(content)
         if content.named:
             content.named = False
-            self._given_up.add(former)
+            self._abandoned.add(former)
         elif lost := former.writes - content.writes:
             self.violate(
                 "WRITES",
@@ -120,18 +120,18 @@ class MoveJudge(Judge):
         runs = any(task.alive and task.pod == other.pod for task in other.tasks.values())
         first = min(map(self._decided, (executor, other)))
         if runs and self.replaced.get(executor.pod, -1.0) < first:
-            both = self._origins(frozenset(executor.volumes)) & self._origins(
-                frozenset(other.volumes)
+            both = self._origins(frozenset(volumes_of(executor))) & self._origins(
+                frozenset(volumes_of(other))
             )
             if both:
                 self.violate("TWO", f"{executor.id} and {other.id} both run on the same data")
 
     def written(self, executor: Executor) -> None:
         """The instance acknowledges a write to each of its volumes."""
-        for content in map(self.data.on, executor.volumes):
+        for content in map(self.data.on, volumes_of(executor)):
             self.data.write(content)
             newest = self._newest[content.origin].content
-            if newest is not content and content not in self._given_up:
+            if newest is not content and content not in self._abandoned:
                 self.violate(
                     "WRITES",
                     f"{executor.pod} writes to {content.volume}, but has gone on with"

@@ -4,6 +4,7 @@
 """
 
 import traceback
+from collections import Counter
 from collections.abc import Sequence
 
 from holdfast.service.model import ServiceSpec
@@ -39,23 +40,24 @@ def run_moves(
     with quiet():
         world = MoveWorld(seed, spec_of(seed, service))
         world.gives_back = seed % 9 == 2
-        judge_steps = world.clock.after_step
-        play(
-            world,
-            chosen,
-            PATIENCE[seed // 7 % 4] if patience is None else patience,
-            do,
-            MoveConditionJudge,
-        )
-        counts = +world.judge.counts
-        if world.old_records and not world.judge.violations and not world.uninstalling:
-            world.clock.after_step = judge_steps
-            try:
-                world.run_on_old_records()
-            except Exception as error:  # noqa: BLE001 - a crash of the core is a finding
-                world.judge.violate("EXCEPTION", f"{error!r}")
-                world.trace.extend(traceback.format_exc().splitlines())
+        wait = PATIENCE[seed // 7 % 4] if patience is None else patience
+        counts = played(world, chosen, wait, do, MoveConditionJudge)
     violations = tuple(world.judge.violations)
     trace = tuple(world.trace) if violations or faults is not None else ()
     clock, seen = world.clock, frozenset(world.seen)
     return Outcome(seed, service, chosen, clock.steps, violations, trace, clock.now, seen, counts)
+
+
+def played(world: MoveWorld, *how) -> Counter[str]:
+    """Do as `play`, and go on with the old records, if any. Return what was counted before."""
+    judge_steps = world.clock.after_step
+    play(world, *how)
+    counts = +world.judge.counts
+    if world.old_records and not world.judge.violations and not world.uninstalling:
+        world.clock.after_step = judge_steps
+        try:
+            world.run_on_old_records()
+        except Exception as error:  # noqa: BLE001 - a crash of the core is a finding
+            world.judge.violate("EXCEPTION", f"{error!r}")
+            world.trace.extend(traceback.format_exc().splitlines())
+    return counts

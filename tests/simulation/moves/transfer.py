@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from holdfast_executor.contract import transfer
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.progress import Progress
+from holdfast_executor.contract.replicated import replicated_ids
 from tests.simulation.clock import Clock
 from tests.simulation.machine import Executor, Task
 from tests.simulation.moves.data import GARBAGE, Content, Data, proof_of
@@ -61,6 +62,7 @@ class End:
         _, self.own, self.trusted = keys.split(CERTIFICATE)
         disks = (each.get("disk", {}) for each in executor.info["resources"])
         ids = {d["volume"]["container_path"]: d["persistence"]["id"] for d in disks if d}
+        ids |= replicated_ids(executor.info)
         self.missing = [path for path in self.transfer.volumes if path not in ids]
         self.contents = [data.on(ids[path]) for path in self.transfer.volumes if path in ids]
         self.connected = False
@@ -213,6 +215,9 @@ class Network:
 
     def _verify(self, copy: Copy) -> None:
         if self._is_broken(copy):
+            return
+        if not all(end.agent.can_write(end.executor) for end in (copy.sender, copy.receiver)):
+            self._clock.after(PASS_SECONDS, lambda: self._verify(copy))
             return
         del self._copies[copy.sender.task.id]
         self._transfer(copy)

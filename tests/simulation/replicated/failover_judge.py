@@ -129,8 +129,8 @@ class FailoverJudge:
     def _placed(self, pod: Pod, place: Reservation) -> None:
         judge, agent = self._judge, self._agent(place)
         spec = judge._target.pod(pod.type)
-        wish = spec.replicated_volumes[0].near_replica
-        if wish is NearReplica.REQUIRE and distance(agent) == 2:
+        wishes = [each.near_replica for each in spec.replicated_volumes]
+        if NearReplica.REQUIRE in wishes and distance(agent) == 2:
             judge.violate("NEAR", f"{pod.name} is placed on {agent.hostname}, far from all copies")
         if not self.calm:
             return

@@ -19,6 +19,7 @@ from holdfast.mesos.messages import TaskState
 from holdfast.mesos.room import Room
 from holdfast.service.instance_names import executor_id
 from holdfast.service.model import VolumeKind, VolumeSpec
+from holdfast.service.volume_kinds import as_replicated
 from holdfast_cli import move_watch, move_words
 from holdfast_executor.contract.progress import Progress
 from tests.unit.api.agents import ListedAgents
@@ -206,6 +207,22 @@ def test_the_repeat_that_status_proposes_keeps_the_limits_of_the_move(run, sourc
     (found,) = of_moves(view, ())
     run(*found.command.split()[1:])
     assert source.commands == [ev.MovePod("etcd-0", limit=500 * 1024, max_pause=10.0)]
+
+
+def test_the_repeat_of_a_failed_conversion_is_a_conversion(run, source):
+    failed = replace(COPYING, phase=MovePhase.FAILED, target=None, session=None, storage="fast")
+    source.view = view = replace(all_well(), moves={"etcd-0": failed})
+    (found,) = of_moves(view, ())
+    run(*found.command.split()[1:])
+    assert source.commands == [ev.MovePod("etcd-0", storage="fast")]
+
+
+def test_explain_proposes_the_conversion_that_svc_yml_asks_for(run, source):
+    service = replace(SERVICE, pods=(as_replicated(SERVICE.pods[0], "fast"),))
+    source.view = replace(all_well(), service=service)
+    told = " ".join(run("explain", "etcd-0").output.split())
+    assert "Its volumes are local and do not fail over" in told
+    assert "`holdfast pod move etcd-0 --storage fast`" in told
 
 
 def test_explain_proposes_a_move_for_another_type_of_disk_without_an_alarm(run, source):

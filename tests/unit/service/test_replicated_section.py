@@ -244,12 +244,29 @@ def test_an_added_volume_needs_a_new_executor_and_can_be_rolled_back():
     ("old", "new", "said"),
     [
         (DATA, LOGS, "to none: the data on this volume would be lost"),
-        (DATA, DATA.replace("fast", "slow"), "the data is in storage fast"),
-        (DATA, LOCAL, "REPLICATED (fast) to data 1000 MB: the instances would start EMPTY"),
-        (LOCAL, DATA, "to data 1000 MB REPLICATED (fast): the instances would start EMPTY"),
+        (DATA, LOCAL.replace("data", "logs"), "data 1000 MB REPLICATED (fast) to none"),
+        (LOCAL, LOGS, "from data 1000 MB to none: the data on this volume would be lost"),
     ],
 )
 def test_changes_that_are_refused(old, new, said):
     (problem,) = refusals(read(task=volume(old)), read(task=volume(new)))
     assert problem.path == "pods.db.volumes"
     assert said in problem.message
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "storage"),
+    [
+        (LOCAL, DATA.replace("1000", "2000"), "fast"),
+        (DATA, LOCAL, "local"),
+        (DATA, DATA.replace("fast", "slow"), "slow"),
+    ],
+)
+def test_another_kind_of_volume_restarts_nothing(old, new, storage):
+    old, new = read(task=volume(old)), read(task=volume(new))
+    assert not refusals(old, new)
+    assert not pod_changed(old.pods[0], new.pods[0])
+    assert not executor_changed(old.pods[0], new.pods[0])
+    (preview,) = preview_update({"db-0": old.pods[0]}, new)
+    assert preview.action == "nothing"
+    assert f"`holdfast pod move POD --storage {storage}`" in preview.reason

@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from holdfast import ready_made
+from holdfast.service.changes import pod_changed, refusals
 from holdfast.service.load import load
 from holdfast.service.model import PodSpec
 from holdfast.service.problems import ServiceError
@@ -44,6 +45,15 @@ def test_without_storage_nothing_of_it_is_in_the_definition(kind: str) -> None:
 def test_postgres_is_single_with_storage_and_only_then(settings: dict[str, str]) -> None:
     with pytest.raises(ServiceError, match=r"pods\.postgres\.count"):
         pod_of("postgres", **settings)
+
+
+@pytest.mark.parametrize(("kind", "allowed"), [("redis", True), ("postgres", False)])
+def test_only_redis_can_get_or_lose_storage_in_an_update(kind: str, allowed: bool) -> None:
+    file = ready_made.SERVICES / kind / "svc.yml"
+    local, replicated = load(file, {}), load(file, {"STORAGE": "fast"})
+    assert (not refusals(local, replicated), not refusals(replicated, local)) == (allowed, allowed)
+    assert pod_changed(local.pods[0], replicated.pods[0]) is not allowed
+    assert not refusals(replicated, load(file, {"STORAGE": "slow"}))
 
 
 def test_only_the_lock_of_another_sandbox_is_removed(single: ModuleType, tmp_path: Path) -> None:

@@ -14,12 +14,11 @@ from holdfast.core.work.moves import (
     copied,
     fails_on_target,
     is_queued,
+    retired_by,
     source_closed,
-    source_left,
     state_of,
     title,
 )
-from holdfast.core.work.replicated import is_replicated
 
 
 class MoveBody(TypedDict):
@@ -38,7 +37,8 @@ class MoveBody(TypedDict):
     serve, and `fails_on_target` that it has crashed or been unreachable for 2 minutes. `addresses`
     are those of the instance now. `retired` are the volumes that it has left. It cannot return
     to them while `source_in_maintenance`. What is not known is null. `replicated` is present if
-    its volumes are: then nothing is copied, and no volume is retired.
+    its volumes are: then nothing is copied, and no volume is retired. `storage` is present
+    if the move converts the volumes to that class, or to `local` ones.
     """
 
     id: Annotated[str, Example("7c1f0b6e")]
@@ -73,6 +73,7 @@ class MoveBody(TypedDict):
     source_in_maintenance: Annotated[bool, Example(False)]
     text: Annotated[str, Example("move of hello-0 from 10.0.0.7 to 10.0.0.9: 1.2 GB of 4.0 GB")]
     replicated: NotRequired[bool]
+    storage: NotRequired[str]
 
 
 def move_bodies(views: Mapping[str, View]) -> list[MoveBody]:
@@ -84,7 +85,7 @@ def move_bodies(views: Mapping[str, View]) -> list[MoveBody]:
 def move_body(view: View, move: Move) -> MoveBody:
     """Return one move."""
     name, numbers = move.pod, copied(view, move)
-    wait, left = view.move_waits.get(name), source_left(view, move)
+    wait = view.move_waits.get(name)
     home = home_of(view.pods[name]) if name in view.pods else None
     serves = name in view.pods and view.upkeep.down.get(name, True)
     is_down = (move.phase is MovePhase.SWITCHED and not serves) or (
@@ -119,10 +120,12 @@ def move_body(view: View, move: Move) -> MoveBody:
         "not_serving": why_not_serving(view, name) if is_down else None,
         "fails_on_target": fails_on_target(view, move),
         "addresses": addresses(home) if home else [],
-        "retired": [volume.id for volume in left.reservation.volumes] if left else [],
+        "retired": retired_by(view, move),
         "source_in_maintenance": source_closed(view, move),
         "text": f"{title(move)}: {state_of(view, move)}",
     }
-    if is_replicated(view, name):
+    if move.reattaches(view.pods.get(name)):
         body["replicated"] = True
+    if move.storage:
+        body["storage"] = move.storage
     return body

@@ -45,6 +45,16 @@ Force = Annotated[
     bool,
     Query(description="Move to another disk if the instance is on `to` already. Skips no check."),
 ]
+Storage = Annotated[
+    str | None,
+    Query(
+        description="Convert the volumes to this storage class, or to `local` ones. svc.yml must"
+        " ask for that already.",
+        min_length=1,
+        max_length=63,
+        examples=["ceph"],
+    ),
+]
 
 
 @shared.get("/moves", responses=documented(ok(MovesBody), 400))
@@ -57,22 +67,32 @@ async def list_moves(context: Current, own: OwnAnswer) -> Response:
     "/pod/{name}/move",
     responses={
         **documented(ok(OrderedMoveBody, "Stored; it will be done"), 400, 404, 409, 503),
-        208: ok(OrderedMoveBody, "It is on that host already; nothing was changed"),
+        208: ok(OrderedMoveBody, "It is there already; nothing was changed"),
     },
 )
 async def move_pod(
-    context: Current, name: Known, settings: Settings, to: To = None, force: Force = False
+    context: Current,
+    name: Known,
+    settings: Settings,
+    to: To = None,
+    force: Force = False,
+    storage: Storage = None,
 ) -> Response:
     """Move a pod instance to another agent with its data.
 
     It serves while it is copied, and pauses for the last pass. For an instance that is moving
     already, this changes `limit` and `max_pause`. Replicated volumes are not copied: the instance
-    stops, and the target attaches them.
+    stops, and the target attaches them. With `storage` they are copied into new volumes.
     """
     if to is not None:
         await need_target(context, to)
     command = ev.MovePod(
-        name, to=to or "", limit=settings.limit, max_pause=settings.max_pause, force=force
+        name,
+        to=to or "",
+        limit=settings.limit,
+        max_pause=settings.max_pause,
+        force=force,
+        storage=storage or "",
     )
     answer = await context.ask(command)
     if answer.status not in (200, 208):

@@ -31,10 +31,11 @@ from holdfast.core.commands.restore import gives_up
 from holdfast.core.evidence.volumes import Short
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
-from holdfast.core.records.moves import MovePhase
+from holdfast.core.records.moves import BEFORE_SWITCH, MovePhase
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.adoption import found_volume
+from holdfast.core.replicated.copies import is_half_copy
 from holdfast.core.replicated.supply import why_missing
 from holdfast.core.view import View
 from holdfast.core.work.moves import source_left
@@ -491,8 +492,12 @@ def _replicated(view: View, volume: ReplicatedVolume, now: float) -> VolumeBody:
     }
     if state is not VolumeState.MISSING:
         _add_use(view, volume.pod, body)
-    if (left and left.partial) or (pod and is_half_restored(pod)):
+    if is_half_copy(volume):
+        body["half_copy"] = True
+    elif (left and left.partial) or (pod and is_half_restored(pod)):
         body["half_restored"] = True
+    if left and left.reason.code is CauseCode.MOVED:
+        body["gives_up"] = f"This gives up all that {volume.pod} has written since its conversion"
     if volume.group is not None and len(together := view.replicas.left_with(volume)) > 1:
         body["together"] = list(together)
     if volume.foreign and (claim := claim_of(view, volume)) is not None:
@@ -514,8 +519,12 @@ def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState
         return VolumeState.FOREIGN, "it was forgotten, and stays in its storage"
     if missing := why_missing(known, volume):
         return VolumeState.MISSING, missing
+    move = view.moves.get(volume.pod)
+    if left and move and move.phase in BEFORE_SWITCH and volume.id in move.images:
+        return VolumeState.MOVE_TARGET, waits or f"{volume.pod} is being copied to it"
     if left is not None:
-        return VolumeState.RETIRED, f"{HALF}; {left.reason}" if left.partial else left.reason.text
+        half = left.partial and not is_half_copy(volume)
+        return VolumeState.RETIRED, f"{HALF}; {left.reason}" if half else left.reason.text
     if not volume.created:
         return VolumeState.CREATING, waits
     size = growing_to(view, volume)

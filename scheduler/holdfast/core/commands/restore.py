@@ -17,6 +17,7 @@ from holdfast.core.instances.replace import (
     origin_of,
     predecessor,
     replace_pod,
+    replicated_are_kept,
     what_is_kept,
 )
 from holdfast.core.placement.constraints import Refusal, first_refusal
@@ -28,6 +29,7 @@ from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Retired, Task
 from holdfast.core.records.writers import may_write
+from holdfast.core.replicated.supply import settle_found
 from holdfast.mesos.messages import Offer, TaskState
 
 RESTORING = Cause(CauseCode.VOLUME_RESTORED, "its instance was replaced, and is restored")
@@ -295,7 +297,13 @@ class VolumeRestores:
         if moved and pod is not None and held is not None:
             back = replace(back, moved=origin_of(pod))
             kept = ". ".join(filter(None, (gives_up(left, held), kept)))
-        ledger.put_pod(back)
+        if pod is not None and pod.replicated and (moved or held is None):
+            kept = ". ".join(filter(None, (kept, replicated_are_kept(pod))))
+        ledger.put_pod(
+            back, reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
+        )
+        for volume in left.reservation.volumes:
+            settle_found(ledger, name, volume.path)
         ledger.drop_retired(left.id)
         serves = pod is not None and held is not None and pod.replaced is None
         if serves and back.replaced is None and reason is None and not moved:

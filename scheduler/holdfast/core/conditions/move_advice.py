@@ -3,10 +3,12 @@
 from collections.abc import Iterator
 
 from holdfast.core.evidence.volumes import Short
+from holdfast.core.records.kept_kind import has_other_kind, has_storages
 from holdfast.core.records.moves import ENDED
-from holdfast.core.records.pods import Volume
+from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.view import View
-from holdfast.service.model import VolumeKind, VolumeSpec
+from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
+from holdfast.service.volume_kinds import LOCAL, storages_of
 
 _OF_THE_DISK = (Short.DISK, Short.DISK_SOON, Short.FULL)
 _OF_THE_SIZE = (Short.SIZE, Short.SIZE_SOON)
@@ -19,7 +21,9 @@ def move_advice(view: View, name: str) -> list[str]:
         return []
     if move is not None and move.phase not in ENDED:
         return []
-    specs = (spec for spec in view.service.pods if spec.type == pod.type and pod.index < spec.count)
+    specs = [spec for spec in view.service.pods if spec.type == pod.type and pod.index < spec.count]
+    if specs and has_other_kind(specs[0], pod, view.replicas):
+        return [_conversion(view, pod, specs[0])]
     asked = {volume.path: volume for spec in specs for volume in spec.volumes}
     host, command = pod.reservation.hostname, f"`holdfast pod move {name}`"
     found = []
@@ -38,6 +42,16 @@ def move_advice(view: View, name: str) -> list[str]:
                 f" its data to another disk, {larger}type {command}."
             )
     return found
+
+
+def _conversion(view: View, pod: Pod, spec: PodSpec) -> str:
+    has, asked = sorted(set(has_storages(pod, view.replicas).values())), storages_of(spec)
+    state = f"in storage {', '.join(has)}" if pod.replicated else "local and do not fail over"
+    wanted = "local ones" if asked == [LOCAL] else f"storage {', '.join(asked)}"
+    return (
+        f"Its volumes are {state}, but svc.yml asks for {wanted}. To get that with its data, type"
+        f" `holdfast pod move {pod.name} --storage {asked[0]}`."
+    )
 
 
 def _differences(volume: Volume, asked: VolumeSpec) -> Iterator[str]:

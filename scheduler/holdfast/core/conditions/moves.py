@@ -9,7 +9,7 @@ from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.moves import DEFAULT_MAX_PAUSE, ENDED, Move, MovePhase
 from holdfast.core.view import View
 from holdfast.core.work.evacuations import emptying
-from holdfast.core.work.moves import copied, source_closed, source_left, title
+from holdfast.core.work.moves import copied, retired_by, source_closed, title
 
 BLOCKED_SECONDS = 600.0
 """A new machine, or the instance that moved before, may take so long."""
@@ -48,6 +48,8 @@ def _failed(view: View, move: Move) -> Iterator[Condition]:
     if host in view.evacuations:
         again = f"holdfast maintenance start {host} --move"
         text += f". Do not switch {host} off"
+    if move.storage and host not in view.evacuations:
+        again += f" --storage {move.storage}"
     if move.limit:
         again += f" --limit {math.ceil(move.limit / 1024)}K"
     if move.max_pause != DEFAULT_MAX_PAUSE:
@@ -58,14 +60,11 @@ def _failed(view: View, move: Move) -> Iterator[Condition]:
 
 def _not_started(view: View, move: Move) -> Condition:
     text = f"{move.pod} has moved to {move.target_host}, and does not serve there"
-    left = source_left(view, move)
-    if left is not None and left.reservation.volumes:
+    if left := retired_by(view, move):
         host = move.source_host
         first = f"`holdfast maintenance end {host}`, then " if source_closed(view, move) else ""
-        text += (
-            f". To return to {host}, type {first}`holdfast volumes restore"
-            f" {left.reservation.volumes[0].id}`"
-        )
+        back = "the former volume" if move.storage else host
+        text += f". To return to {back}, type {first}`holdfast volumes restore {left[0]}`"
     command = f"holdfast logs {move.pod}"
     return condition(Code.MOVE_NOT_STARTED, instance(move.pod), move.since, text, command)
 

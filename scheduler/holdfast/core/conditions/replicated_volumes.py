@@ -8,6 +8,7 @@ from holdfast.core.conditions.condition import About, Condition, Subject, condit
 from holdfast.core.conditions.evidence_age import running_since
 from holdfast.core.conditions.storage import LIST, PASSING_SECONDS
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.changes import SCHEDULED, spec_of
@@ -189,7 +190,8 @@ def _held_back(view: View) -> Iterator[Condition]:
         specs = (spec for spec, index in view.service.instances() if f"{spec.type}-{index}" == name)
         if all(volume.path != path for spec in specs for volume in spec.replicated_volumes):
             continue
-        if any(each.path == path for each in work.replicated_of(view, view.pods.get(name))):
+        pod = view.pods.get(name)
+        if is_local(pod) or any(each.path == path for each in work.replicated_of(view, pod)):
             continue
         other = f"another installation with this name (framework {image.claim.owner.framework_id})"
         text = (

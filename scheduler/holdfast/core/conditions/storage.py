@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.replicated import StorageSeen, Trouble
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.state import PoolState, why_unfit
@@ -101,6 +102,8 @@ def _without_volume(view: View, storage: str) -> str:
     """Return the first instance that is yet to get a volume there; "" if there is none."""
     for spec, index in view.service.instances():
         name = f"{spec.type}-{index}"
+        if is_local(view.pods.get(name)):
+            continue
         has = {each.path for each in replicated_of(view, view.pods.get(name)) if each.created}
         if any(v.storage == storage and v.path not in has for v in spec.replicated_volumes):
             return name

@@ -7,7 +7,9 @@ that it borrows from the agent's free resources, without a reservation.
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
+from holdfast.core.launch.containers import MESOS
 from holdfast.core.launch.task_info import NANOSECONDS, LaunchSettings, bare_executor_info
+from holdfast.core.moves import conversion
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.difference import Json, Placement
 from holdfast.core.placement.owner import ExecutorShare
@@ -22,6 +24,9 @@ from holdfast.core.records.moves import (
     TransferTask,
 )
 from holdfast.core.records.pods import Pod, Reservation
+from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.replicated.attachments import mounts_of
+from holdfast.core.storage.claim import RECEIVES
 from holdfast.mesos import operations
 from holdfast.mesos.scalars import scalar_text
 from holdfast.service.instance_names import executor_id, task_id
@@ -70,6 +75,7 @@ class TransferLaunches:
         assert move.session is not None
         holding = found.holding
         own = self._alone(pod, [holding.cpus, holding.mem], holding.volumes, move.failures)
+        self._mount(own[0], conversion.images_of(self._ledger, move), found.reservation, RECEIVES)
         return self._task(move, pod, move.session.receiver, *own, extra)
 
     def sender(self, move: Move, pod: Pod, pool: AgentPool, extra: Extra) -> Json:
@@ -84,7 +90,17 @@ class TransferLaunches:
         scalars = [r.raw for r in offered if r.name in WANTED]
         volumes = [r.raw for r in offered if r.persistence_id is not None]
         own = self._alone(pod, scalars, volumes, move.failures)
+        self._mount(own[0], [self._ledger.replicas.volumes[id_] for id_ in pod.replicated], held)
         return self._task(move, pod, move.session.sender, *own, extra)
+
+    def _mount(
+        self, executor: Json, volumes: list[ReplicatedVolume], place: Reservation, prefix: str = ""
+    ) -> None:
+        """Give an executor of its own the replicated volumes, if there are any."""
+        if volumes:
+            launch, ids = prefix + executor["executor_id"]["value"], [each.id for each in volumes]
+            mounts = mounts_of(self._ledger, volumes[0].pod, volumes, place, launch, busy=ids)
+            executor["container"] = {"type": MESOS, "volumes": mounts}
 
     def _alone(
         self, pod: Pod, scalars: Iterable[Json], volumes: Iterable[Json], failures: int
@@ -124,7 +140,7 @@ class TransferLaunches:
         assert move.session is not None
         assert move.target is not None
         sends = task is move.session.sender
-        paths = tuple(volume.path for volume in move.target.volumes)
+        paths = conversion.paths_of(self._ledger, move)
         resources = [*reserved, *extra.resources]
         transfer = Transfer(
             session=move.session.id,

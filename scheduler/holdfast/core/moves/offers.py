@@ -6,9 +6,8 @@ from dataclasses import dataclass, field, replace
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.instances.availability import is_down
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.moves import launch
+from holdfast.core.moves import conversion, launch
 from holdfast.core.moves.obstacles import obstacle, source_full
-from holdfast.core.moves.target import target_spec
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.near import NearFirst
 from holdfast.core.offers.offered_agents import OfferedAgents
@@ -105,6 +104,11 @@ class MoveOffers:
                 why = f"{found} runs, but no record knows it"  # it may run on the target
                 want.refusals[move.target_host or move.source_host] = why
                 continue
+            if why := conversion.why_lost(ledger, move) or conversion.waits_for(ledger, move, pod):
+                want.refusals |= dict.fromkeys(
+                    filter(None, (move.source_host, move.target_host)), why
+                )
+                continue
             if move.phase is MovePhase.RESERVED:
                 self._confirm(move, agents)
                 continue
@@ -138,7 +142,7 @@ class MoveOffers:
         ledger, held = self._ledger, pod.reservation
         assert held is not None
         same_host = move.to == held.hostname
-        spec = target_spec(ledger, pod, same_host)
+        spec = conversion.spec_for(ledger, move, pod, same_host)
         peers = ledger.index.peers_of(pod.name, pod.type)
         extras: list[launch.Extra] = []
 
@@ -151,7 +155,7 @@ class MoveOffers:
                 or self._inspections.refusal(spec, pool, now)
                 or place(owner, spec, pod.name, pool, peers, region, self._new_id, held.ports)
             )
-            if isinstance(found, Refusal) or pod.replicated:
+            if isinstance(found, Refusal) or move.reattaches(pod):
                 return found
             extra = self._launches.extra(pool, found.reservation, port=True)
             if isinstance(extra, Refusal):
@@ -165,7 +169,7 @@ class MoveOffers:
 
         without = {pool.agent_id for pool in agents.by_key.values() if is_out(pool)}
         role = role_for(ledger.service, spec.pre_reserved_role)
-        if pod.replicated:
+        if spec.replicated_volumes:
             found = self._near.place(spec, role, peers, ask, without, agents=agents, now=now)
         else:
             found = agents.place(spec, role, peers, ask, without)
@@ -173,7 +177,7 @@ class MoveOffers:
             want.refusals.update(found or {})
             return None
         host = found.reservation.hostname
-        if pod.replicated:
+        if move.reattaches(pod):
             self._out.log(f"reserving room for {pod.name} on {host}")
             reserved = replace(move.entering(MovePhase.RESERVED, now), target_host=host)
             ledger.put_move(replace(reserved, target=found.reservation, disposable=True))
@@ -203,7 +207,7 @@ class MoveOffers:
         if pool is None:
             return None
         before = pool.free(target.pre_reserved_role)
-        spec = target_spec(self._ledger, pod, move.to == move.source_host)
+        spec = conversion.spec_for(self._ledger, move, pod, move.to == move.source_host)
         found = resume(owner, spec, pod.name, target, pool, self._new_id)
         if isinstance(found, Refusal):
             want.refusals[move.target_host] = str(found)

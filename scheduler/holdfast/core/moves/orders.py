@@ -7,8 +7,10 @@ from holdfast.core import events as ev
 from holdfast.core.disruption.cordon import closed, refuse_bad_hostname
 from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
 from holdfast.core.instances.replace import known_pod
+from holdfast.core.moves import conversion
 from holdfast.core.moves.obstacles import obstacle, source_full, source_lost
 from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.kept_kind import has_other_kind, with_kept_kind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import (
     BEFORE_SWITCH,
@@ -18,6 +20,7 @@ from holdfast.core.records.moves import (
     MovePhase,
 )
 from holdfast.core.records.pods import Pod
+from holdfast.service.volume_kinds import storages_of
 
 Order = ev.MovePod | ev.EmptyHost
 
@@ -40,14 +43,25 @@ def move_pod(
                 f"{name} is moving to {known.target_host or known.to or 'another agent'} already."
                 f" Nothing was changed. To stop that, type `holdfast pod move {name} --cancel`"
             )
+        if order.storage and order.storage != known.storage:
+            raise Conflict(
+                f"{name} is moving already, but not to {conversion.place_words(order.storage)}."
+                f" Nothing was changed. To stop that, type `holdfast pod move {name} --cancel`"
+            )
         return _change(ledger, known, order)
     if pod.reservation is None:
         raise Conflict(f"{name} has no reservation yet; there is nothing to move")
     if ledger.rank(name) is None:
         raise Conflict(f"{name} is being decommissioned; nothing was changed")
-    if order.to == pod.reservation.hostname and pod.replicated:
+    if order.storage and not conversion.is_needed(ledger, pod, order.storage):
+        if not order.to:
+            there = conversion.place_words(order.storage)
+            return Outcome.UNCHANGED, f"{name} is already there, on {there}. Nothing was changed"
+        order = replace(order, storage="")
+    stays = order.to == pod.reservation.hostname and not order.storage
+    if stays and pod.replicated:
         return Outcome.UNCHANGED, f"{name} is already there, on {order.to}. Nothing was changed"
-    if order.to == pod.reservation.hostname and not order.force and _has_its_volumes(ledger, pod):
+    if stays and not order.force and _has_its_volumes(ledger, pod):
         return Outcome.UNCHANGED, (
             f"{name} is already there, on {order.to}. Nothing was changed. To move it to another"
             " disk of that host, add --force"
@@ -59,7 +73,11 @@ def move_pod(
     move = _begin(ledger, pod, order, new_id, now)
     to = "another disk there" if move.to == move.source_host else move.to or "another agent"
     data = ". Its data stays in its storage, and is attached there" if pod.replicated else WITH_DATA
-    return f"{name} moves from {move.source_host} to {to}{data}{_left_behind(ledger, pod)}"
+    if move.storage:
+        to = move.to or to
+        data = f". Its data is copied to {conversion.place_words(move.storage)}"
+    remarks = _kept_kind(ledger, pod) + _left_behind(ledger, pod)
+    return f"{name} moves from {move.source_host} to {to}{data}{remarks}"
 
 
 def empty_host(ledger: Ledger, order: ev.EmptyHost, new_id: Callable[[], str], now: float) -> str:
@@ -78,7 +96,7 @@ def empty_host(ledger: Ledger, order: ev.EmptyHost, new_id: Callable[[], str], n
             _change(ledger, replace(known, evacuates=True), order)
         else:
             _begin(ledger, ledger.pods[name], order, new_id, now)
-        remarks += _left_behind(ledger, ledger.pods[name])
+        remarks += _kept_kind(ledger, ledger.pods[name]) + _left_behind(ledger, ledger.pods[name])
     if not names:
         return f"{host} is in maintenance: nothing starts there. No pod of this service is there"
     return (
@@ -120,7 +138,7 @@ def cancel_move(ledger: Ledger, name: str, now: float) -> str:
     if move.phase is MovePhase.FAILED:
         return f"the failed move of {name} is no longer reported"
     how = "starts again" if move.phase is MovePhase.STOPPED else "stays"
-    if name in ledger.pods and ledger.pods[name].replicated:
+    if move.reattaches(ledger.pods.get(name)):
         return f"the move is cancelled: {name} {how} on {move.source_host}"
     copy = f". The half copy on {move.target_host} is removed" if move.copies else ""
     return f"the move is cancelled: {name} {how} on {move.source_host} with all its data{copy}"
@@ -130,7 +148,8 @@ def _has_its_volumes(ledger: Ledger, pod: Pod) -> bool:
     """Return whether each volume has the type, the profile and the size that are asked for."""
     assert pod.reservation is not None
     has = {volume.path: volume for volume in pod.reservation.volumes}
-    asked = ledger.sized(ledger.service.pod(pod.type), pod.name).volumes
+    spec = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
+    asked = ledger.sized(spec, pod.name).volumes
     return all(
         volume.kind is each.kind
         and volume.profile in (each.profiles or (None,))
@@ -172,6 +191,7 @@ def _begin(ledger: Ledger, pod: Pod, order: Order, new_id: Callable[[], str], no
         disposable=last.disposable if last else False,
         sent=last.sent if last else False,
         session=last.session if last else None,
+        storage=order.storage if isinstance(order, ev.MovePod) else "",
     ).without_session()
     ledger.put_move(move)
     return move
@@ -198,6 +218,17 @@ def _refuse_bad_numbers(order: Order) -> None:
         raise Invalid("the limit must not be negative; nothing was changed")
     if order.max_pause is not None and not 0 < order.max_pause < float("inf"):
         raise Invalid("the longest pause must be more than 0 seconds; nothing was changed")
+
+
+def _kept_kind(ledger: Ledger, pod: Pod) -> str:
+    """Return a remark if the move does not give it the kind of volumes that svc.yml asks for."""
+    spec = ledger.service.pod(pod.type)
+    if ledger.moves[pod.name].storage or not has_other_kind(spec, pod, ledger.replicas):
+        return ""
+    return (
+        f". {pod.name} keeps its kind of volumes. Only `holdfast pod move {pod.name} --storage"
+        f" {storages_of(spec)[0]}` gives it what svc.yml asks for"
+    )
 
 
 def _left_behind(ledger: Ledger, pod: Pod) -> str:

@@ -99,6 +99,7 @@ class _Sizes:
 
     def __init__(self, view: View) -> None:
         self._view, self.service, self.used = view, view.service, view.used
+        self.replicas = view.replicas
 
     def spec_of(self, pod: Pod) -> PodSpec:
         return self._view.configs[pod.launched_with].pod(pod.type)

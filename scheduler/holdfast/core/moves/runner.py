@@ -6,6 +6,7 @@ from dataclasses import replace
 from holdfast.core.disruption.gate import Action, Gate, StopRequest
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.instances.replace import what_is_kept
+from holdfast.core.moves import conversion
 from holdfast.core.moves import switch as switching
 from holdfast.core.moves.obstacles import (
     busy,
@@ -16,7 +17,7 @@ from holdfast.core.moves.obstacles import (
 )
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.reattach import Reattach
-from holdfast.core.moves.sessions import Failure, failure_of
+from holdfast.core.moves.sessions import Failure, failure_of, not_from_the_future
 from holdfast.core.moves.target import outgrown, unusable
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
@@ -28,7 +29,7 @@ from holdfast.core.records.move_doubt import why_held
 from holdfast.core.records.moves import BEFORE_SWITCH, ENDED, Move, MovePhase, MoveWait
 from holdfast.core.records.pods import Pod
 from holdfast.core.tasks.progress import Reports
-from holdfast.core.tasks.tracker import STAGING_SECONDS, TOLERANCE_SECONDS, TaskTracker
+from holdfast.core.tasks.tracker import STAGING_SECONDS, TaskTracker
 from holdfast.core.volumes.in_the_way import how_to_make_room
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer
@@ -100,7 +101,7 @@ class MoveRunner:
             return
         turns = {ledger.instance(m.pod)[0] for m in ledger.moves.values() if m.copies}
         for name in sorted(ledger.moves, key=lambda each: (ledger.moves[each].ordered, each)):
-            move = _not_from_the_future(ledger.moves[name], now)
+            move = not_from_the_future(ledger.moves[name], now)
             if move is not ledger.moves[name]:
                 ledger.put_move(move)
             if move.phase in BEFORE_SWITCH and (why := self._overtaken(move)):
@@ -124,18 +125,18 @@ class MoveRunner:
         pod = self._ledger.pods[move.pod]
         if move.copies and switching.is_proven(move, pod):
             return self._switch(move, pod, subscribed, now)
-        if why := self._source_fault(pod):
+        if why := self._source_fault(pod) or conversion.why_lost(self._ledger, move):
             self._end(move, MovePhase.FAILED, why, now)
             return None
         if move.phase is MovePhase.WAITING:
             return self._wait_for_target(move, pod, turns, now)
-        if pod.replicated:
+        if move.reattaches(pod):
             return self._advance_without_copy(move, pod, subscribed, now)
         assert move.target is not None
         assert pod.reservation is not None
         if why := unusable(self._ledger, pod, move.target, self._away()):
             self._fail(move, Failure(why, of_target=True, final=True), now)
-        elif outgrown(pod.reservation, move.target):
+        elif outgrown(pod.reservation, move.target, bool(move.storage)):
             self._look_anew(move, "its volumes have grown, so the copy begins anew", now)
         elif move.session is None or move.session.over:
             return self._wait_for_session(move, now)
@@ -168,7 +169,7 @@ class MoveRunner:
             return "it is being decommissioned"
         if pod.reservation is None or pod.reservation.resource_id != move.source:
             return _left_otherwise(pod)
-        return ""
+        return conversion.why_unwanted(ledger, move, pod)
 
     def _source_fault(self, pod: Pod) -> str:
         assert pod.reservation is not None
@@ -190,12 +191,16 @@ class MoveRunner:
         if why := why_held(self._ledger, move.pod):
             return MoveWait(why, blocked=True)
         if move.target is not None or move.session is not None:
-            last = "target is being released" if pod.replicated else "half copy is being removed"
+            last = (
+                "target is being released" if move.reattaches(pod) else "half copy is being removed"
+            )
             return MoveWait(f"the last {last}")
         if why := obstacle(pod) or source_full(self._ledger.used, pod):
             return MoveWait(why, blocked=True)
         if pod.type in turns:
             return MoveWait(f"another instance of {pod.type} moves first")
+        if why := conversion.prepare(self._ledger, move, pod, self._new_id, now):
+            return MoveWait(why, blocked=conversion.is_held_up(self._ledger, move))
         waited, refusals = self._offers.want(move, now)
         if waited < PLACE_SECONDS:
             turns.add(pod.type)
@@ -245,7 +250,8 @@ class MoveRunner:
         if pause > move.max_pause:
             return self._pause_too_long(move, pause, now)
         self._too_long.pop(session.id, None)
-        if why := obstacle(pod) or busy(self._ledger, pod):
+        why = obstacle(pod) or busy(self._ledger, pod)
+        if why := why or conversion.waits_for(self._ledger, move, pod):
             return MoveWait(why)
         live = tuple(task.name for task in pod.tasks if task.live)
         if denial := self._gate.denial(StopRequest(Action.MOVE, pod, live, MOVING), now):
@@ -300,8 +306,13 @@ class MoveRunner:
         """A proof may be older than the subscription, and Mesos does not repeat an agent's loss."""
         assert move.target is not None
         assert pod.reservation is not None
-        grown = "its volumes have changed" if outgrown(pod.reservation, move.target) else ""
-        if why := grown or unusable(self._ledger, pod, move.target, self._away()):
+        grown = outgrown(pod.reservation, move.target, bool(move.storage))
+        why = "its volumes have changed" if grown else conversion.why_lost(self._ledger, move)
+        if away := conversion.waits_for(self._ledger, move, pod):
+            if not why and now < _pause_ends(move, subscribed):
+                return MoveWait(away)
+            why = why or away
+        if why := why or unusable(self._ledger, pod, move.target, self._away()):
             self._end(move, MovePhase.FAILED, why, now)
             return None
         target = move.target.agent_id
@@ -313,7 +324,9 @@ class MoveRunner:
             return None
         left = switching.switch(self._ledger, move, self._new_id, now)
         text = f"{move.pod} has moved to {move.target_host}: the copy is proven equal"
-        self._out.log(". ".join(filter(None, (text, what_is_kept(left)))))
+        self._out.log(
+            ". ".join(filter(None, (text, what_is_kept(left), conversion.kept_words(left))))
+        )
         self._sweep(now)
         return None
 
@@ -342,12 +355,12 @@ class MoveRunner:
     def _look_anew(self, move: Move, why: str, now: float) -> None:
         self._out.log(f"the move of {move.pod} needs another target: {why}")
         waiting = move.entering(MovePhase.WAITING, now).without_session()
-        self._ledger.put_move(replace(waiting, target_host="", failures=0, message=why))
+        self._ledger.put_move(replace(waiting, target_host="", failures=0, message=why, images=()))
 
     def _end(self, move: Move, phase: MovePhase, why: str, now: float) -> None:
         self._ledger.put_move(replace(move.entering(phase, now).without_session(), message=why))
         if phase is MovePhase.FAILED:
-            data = "" if self._ledger.pods[move.pod].replicated else " with all its data"
+            data = "" if move.reattaches(self._ledger.pods[move.pod]) else " with all its data"
             stays = f"It stays on {move.source_host}{data}"
             self._out.log(f"the move of {move.pod} has failed: {why}. {stays}", warning=True)
         else:
@@ -449,17 +462,6 @@ def _left_otherwise(pod: Pod | None) -> str:
 
 def _pause_ends(move: Move, subscribed: float) -> float:
     return max(move.since + move.max_pause, subscribed + SETTLE_SECONDS)
-
-
-def _not_from_the_future(move: Move, now: float) -> Move:
-    """Return the move without the times of a clock that was ahead: they put off its limits."""
-    latest = now + TOLERANCE_SECONDS
-    if max(move.since, move.not_before) > latest:
-        move = replace(move, since=min(move.since, now), not_before=min(move.not_before, now))
-    for task in move.tasks:
-        if task.since > latest and move.session is not None:
-            move = replace(move, session=move.session.with_task(replace(task, since=now)))
-    return move
 
 
 def _has_started(ledger: Ledger, pod: Pod) -> bool:

@@ -1,9 +1,11 @@
 """Judges a session of a move by what its two tasks have reported. Pure."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from holdfast.core.records.moves import Move, TransferTask
 from holdfast.core.records.pods import UNCERTAIN
+from holdfast.core.replicated.failover import driver_error
+from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer
 
@@ -50,9 +52,23 @@ def failure_of(move: Move, subscribed: float, now: float) -> Failure | None:
 
 
 def _failure(move: Move, task: TransferTask, receives: bool) -> Failure:
+    if receives and move.images and (error := driver_error(task.message)) is not None:
+        text = f"{move.target_host} could not attach the new volume: {error.text}"
+        return Failure(text, of_target=True, final=True)
     why = task.message or f"its task is {task.state}"
     of_target = task.fault in (transfer.TARGET_FULL, transfer.NOT_EMPTY) or (
         receives and task.fault == transfer.NO_RSYNC
     )
     host = move.target_host if receives or of_target else move.source_host
     return Failure(f"on {host}: {why}", task.fault, of_target, task.fault in FINAL)
+
+
+def not_from_the_future(move: Move, now: float) -> Move:
+    """Return the move without the times of a clock that was ahead: they put off its limits."""
+    latest = now + TOLERANCE_SECONDS
+    if max(move.since, move.not_before) > latest:
+        move = replace(move, since=min(move.since, now), not_before=min(move.not_before, now))
+    for task in move.tasks:
+        if task.since > latest and move.session is not None:
+            move = replace(move, session=move.session.with_task(replace(task, since=now)))
+    return move

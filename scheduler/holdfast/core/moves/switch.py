@@ -47,8 +47,12 @@ def switch(ledger: Ledger, move: Move, new_id: Callable[[], str], now: float) ->
             moved=origin_of(pod),
             restart=None,
             replace_at=None,
-        )
+            replicated=move.images if move.storage else pod.replicated,
+        ),
+        leaves=Cause(CauseCode.MOVED, f"converted by its move to {target.hostname}", move.id),
     )
+    for id_ in move.images:
+        ledger.replicated.put(replace(ledger.replicas.volumes[id_], left=None, used=True))
     ledger.put_retired(left)
     _note_last_use(ledger, left, move.size)
     return left
@@ -98,7 +102,7 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     pod_type, index = ledger.instance(move.pod)
     ledger.put_move(replace(move, target=None, disposable=False, sent=False))
     pod = ledger.pods.get(move.pod)
-    if not target.volumes and (pod is None or pod.replicated) and move.disposable:
+    if not target.volumes and (pod is None or pod.replicated or move.storage) and move.disposable:
         unused = Cause(CauseCode.NEVER_STARTED, "the target of a move that did not finish")
         ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), unused, now))
         return f"releasing what was reserved for {move.pod} on {target.hostname}"

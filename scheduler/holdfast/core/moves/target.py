@@ -9,8 +9,10 @@ from holdfast.core.disruption.cordon import closed
 from holdfast.core.placement.constraints import first_refusal
 from holdfast.core.placement.evaluate import amounts
 from holdfast.core.placement.owner import USUAL_SHARE
+from holdfast.core.records.kept_kind import with_kept_kind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Reservation, Volume
+from holdfast.core.records.replicated import Replicas
 from holdfast.service.model import Operator, PodSpec, ServiceSpec, VolumeKind, VolumeSpec
 from holdfast_executor.contract.volume_use import VolumeUse
 
@@ -26,6 +28,8 @@ class Sizes(Protocol):
     def service(self) -> ServiceSpec: ...
     @property
     def used(self) -> Mapping[str, VolumeUse]: ...
+    @property
+    def replicas(self) -> Replicas: ...
     def spec_of(self, pod: Pod) -> PodSpec: ...
     def sized(self, spec: PodSpec, name: str) -> PodSpec: ...
 
@@ -36,7 +40,7 @@ def target_spec(ledger: Sizes, pod: Pod, same_host: bool = False) -> PodSpec:
     On its own host the instance has its ports already, and reserves them after the switch.
     """
     assert pod.reservation is not None
-    wanted = ledger.service.pod(pod.type)
+    wanted = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
     launched = ledger.spec_of(pod)
     pairs = zip(amounts(wanted, USUAL_SHARE), amounts(launched, USUAL_SHARE), strict=True)
     spec = wanted if all(new >= old for new, old in pairs) else launched
@@ -44,6 +48,7 @@ def target_spec(ledger: Sizes, pod: Pod, same_host: bool = False) -> PodSpec:
     return replace(
         spec,
         placement=wanted.placement,
+        replicated_volumes=wanted.replicated_volumes,
         shared_volumes=tuple(_room(ledger, v, asked.get(v.path)) for v in pod.reservation.volumes),
         tasks=tuple(
             replace(task, volumes=(), ports=() if same_host else task.ports) for task in spec.tasks
@@ -83,10 +88,13 @@ def unusable(ledger: Ledger, pod: Pod, target: Reservation, away: Container[str]
     return f"the placement rules no longer allow {host} ({refusal})" if refusal else ""
 
 
-def outgrown(source: Reservation, target: Reservation) -> bool:
-    """Return whether the instance has got another or a larger volume since the move began."""
+def outgrown(source: Reservation, target: Reservation, converts: bool) -> bool:
+    """Return whether the instance has got another or a larger volume since the move began.
+
+    A conversion has its own check of the paths, and its volumes can grow after the switch.
+    """
     room = {volume.path: volume.size_mb for volume in target.volumes}
-    return any(
+    return not converts and any(
         volume.path not in room
         or (volume.kind is not VolumeKind.MOUNT and volume.size_mb > room[volume.path])
         for volume in source.volumes

@@ -19,6 +19,7 @@ from holdfast.core.plans.derive import (
 )
 from holdfast.core.plans.progress import Share
 from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import AT_WORK, Phase, Plan, Status, Step
@@ -220,7 +221,7 @@ def _job(
     if turn is not None and turn.plan == plan:
         run, parameters = turn.run, turn.parameters
     aim = Aim(ledger.asks_the_same(pod_type, config_id), run, orders.run <= 1)
-    spec = ledger.sized(ledger.configs[config_id].pod(pod_type), f"{pod_type}-{index}")
+    spec = fitted(ledger, ledger.configs[config_id].pod(pod_type), f"{pod_type}-{index}")
     restart = pod.restart if pod is not None and plan == RECOVERY and not anew else None
     work = Work(spec, step.tasks, aim, recovers, restart)
     return Job(index, config_id, work, parameters, plan == DECOMMISSION, anew)

@@ -37,6 +37,7 @@ from holdfast.core.plans.progress import Progress, Share
 from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.stopping import TaskStopper
 from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
+from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.overrides import Canary, PlanOverrides
@@ -313,7 +314,9 @@ class PlanCoordinator:
 
     def _work_on(self, rank: Rank, name: str, pod: Pod | None, now: float) -> WorkResult:
         """Make the next move of the plans that have a share in the instance."""
-        former = self._ledger.sized(self._ledger.spec_of(pod), name) if pod and pod.tasks else None
+        former = (
+            fitted(self._ledger, self._ledger.spec_of(pod), name) if pod and pod.tasks else None
+        )
         first: Reason | None = None
         shares = self._shares(rank, name, now)
         jobs = jobs_of(self._ledger, name, shares)
@@ -406,7 +409,7 @@ class PlanCoordinator:
         does one that is stopped for a move."""
         held, move = pod.reservation, self._ledger.moves.get(pod.name)
         if move is not None and move.phase is MovePhase.STOPPED:
-            until = "it has moved" if pod.replicated else "it is copied"
+            until = "it has moved" if move.reattaches(pod) else "it is copied"
             return WorkResult(Reason(f"it is stopped until {until} to {move.target_host}"))
         if held is None or held.hostname not in self._ledger.cordons:
             return None

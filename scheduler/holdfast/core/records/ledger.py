@@ -54,6 +54,7 @@ from holdfast.service.encode import pod_config_id, to_json
 from holdfast.service.instance_names import task_prefix, type_and_index, type_of
 from holdfast.service.model import Goal, PodSpec, ServiceSpec, VolumeKind
 from holdfast.service.one_off import task_changed
+from holdfast.service.volume_kinds import as_local
 from holdfast_executor.contract.volume_use import VolumeUse
 
 TARGET_PATH = "target"
@@ -242,7 +243,7 @@ class Ledger:
         spec = next((spec for spec in self.service.pods if spec.type == pod.type), None)
         if spec is None or pod.reservation is None:
             return
-        asked = {volume.path: volume.size_mb for volume in self.sized(spec, pod.name).volumes}
+        asked = {v.path: v.size_mb for v in self.sized(as_local(spec, ()), pod.name).volumes}
         self.put_sizes(
             {
                 size_key(pod.name, volume.path): OrderedSize(int(volume.size_mb), 0.0)

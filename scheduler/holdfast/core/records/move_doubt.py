@@ -14,7 +14,8 @@ def why_held(ledger: Ledger, name: str) -> str:
     move, pod = ledger.moves.get(name), ledger.pods.get(name)
     if move is None or move.target is None or not move.target.volumes:
         return ""
-    if pod is None or pod.reservation is None or pod.reservation.resource_id != move.source:
+    on_source = pod and pod.reservation and pod.reservation.resource_id == move.source
+    if not on_source and not (pod and pod.replicated and move.storage):  # as after a failover
         return ""
     volume = move.target.volumes[0].id
     return (

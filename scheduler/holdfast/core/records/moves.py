@@ -3,16 +3,18 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Any
+from typing import Annotated, Any
 
-from holdfast.codec import Codec
+from holdfast.codec import OMIT_EMPTY, Codec
 from holdfast.core.records.encode import (
     REQUIRES_MOVES,
     reservation_from_json,
     reservation_to_json,
 )
-from holdfast.core.records.pods import DEAD, UNCERTAIN, Reservation
+from holdfast.core.records.pods import DEAD, UNCERTAIN, Pod, Reservation
+from holdfast.core.records.replicated import FEATURE
 from holdfast.mesos.messages import TaskState
+from holdfast.releases import REQUIRES
 
 MOVES = "moves/"
 EVACUATIONS = "evacuations/"
@@ -116,6 +118,9 @@ class Move:
     `offline`: the instance was down already when it was STOPPED. `stopped_at` and `paused` tell
     when its pause began and how long it took, `size` how many bytes were proven equal. `message`
     says why it has failed, or what went wrong last.
+
+    With `storage` it converts the volumes to that class, or to local ones. `images` are the ids of
+    the replicated volumes that it copies into.
     """
 
     id: str
@@ -143,6 +148,12 @@ class Move:
     paused: float | None = None
     size: int | None = None
     message: str = ""
+    storage: Annotated[str, OMIT_EMPTY] = ""
+    images: Annotated[tuple[str, ...], OMIT_EMPTY] = ()
+
+    def reattaches(self, pod: Pod | None) -> bool:
+        """Return whether the instance takes its replicated volumes along, so nothing is copied."""
+        return pod is not None and bool(pod.replicated) and not self.storage
 
     @property
     def copies(self) -> bool:
@@ -190,7 +201,10 @@ EVACUATION = Codec(Evacuation)
 def move_to_json(move: Move) -> dict[str, Any]:
     """Return the record of a move; `move_from_json` is its inverse."""
     target = reservation_to_json(move.target) if move.target else None
-    return {**_MOVE.to_json(replace(move, target=None)), "target": target, **REQUIRES_MOVES}
+    record = {**_MOVE.to_json(replace(move, target=None)), "target": target, **REQUIRES_MOVES}
+    if move.storage or move.phase is MovePhase.RESERVED:
+        record[REQUIRES] = [*record[REQUIRES], FEATURE]
+    return record
 
 
 def move_from_json(data: Mapping[str, Any]) -> Move:

@@ -225,9 +225,9 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
 
 def _elsewhere(spec: PodSpec, situation: RecoveryInputs) -> str:
     """Return what replacing an instance does."""
-    if not spec.volumes and spec.external_volumes:
+    if not spec.volume_paths and spec.external_volumes:
         return "starts it elsewhere, with the same external volumes"
-    if not spec.volumes:
+    if not spec.volume_paths:
         return "starts it elsewhere, as it has no volumes"
     has_copies = only_copy(spec, situation.serving.get(spec.type, 0)) is None
     return f"{EMPTY}, which the others fill with their data" if has_copies else EMPTY

@@ -2,10 +2,11 @@
 
 from dataclasses import replace
 
-from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.causes import KEPT_TARGET, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import FOUND, Left, ReplicatedVolume
+from holdfast.core.storage.claim import Claim
 from holdfast.core.storage.state import ImageState
 
 NEVER_COMPLETE = Cause(CauseCode.NEVER_STARTED, "its creation was not finished")
@@ -32,7 +33,7 @@ def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: floa
         ledger.replicated.drop(id_)
         return f"framework {claim.owner.framework_id} has taken volume {id_} of {known.pod} over"
     elif claim.epoch > known.epoch and known.left is not None and ledger.uninstalling is None:
-        known = replace(known, left=Left(FOUND, now), destroy=False, foreign=False)
+        known = replace(known, left=_found(claim, now), destroy=False, foreign=False)
         told = f"volume {id_} of {known.pod} was used later than the records knew, and is kept"
     volume = replace(
         known,
@@ -60,5 +61,9 @@ def found_volume(storage: str, id_: str, image: ImageState, now: float) -> Repli
         epoch=claim.epoch,
         created=True,
         used=claim.formatted,
-        left=Left(FOUND, now) if claim.complete else Left(NEVER_COMPLETE, now, partial=True),
+        left=_found(claim, now) if claim.complete else Left(NEVER_COMPLETE, now, partial=True),
     )
+
+
+def _found(claim: Claim, now: float) -> Left:
+    return Left(KEPT_TARGET, now, partial=True) if claim.is_half_copy else Left(FOUND, now)

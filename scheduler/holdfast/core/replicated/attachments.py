@@ -1,12 +1,14 @@
 """Gives each new executor an epoch of its own, and the mounts that carry it to the agent."""
 
+from collections.abc import Container, Iterable
 from dataclasses import replace
 from typing import Any
 
 from holdfast.core.placement.difference import Placement
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import NEVER_STARTED, Pod
+from holdfast.core.records.pods import NEVER_STARTED, Pod, Reservation
+from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.near_copy import host_of, zone_of
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.claim import image_name
@@ -24,14 +26,29 @@ def mounts_for(
     """Raise the epoch in the records, and return that executor's volumes as mesos.v1.Volume."""
     if not spec.replicated_volumes:
         return []
-    records, place, mounts = ledger.replicated, placement.reservation, []
-    epoch, paths = records.next_epoch(pod.name), spec.volume_paths
-    for volume in [v for id_ in pod.replicated if (v := records.volumes[id_]).path in paths]:
+    volumes = map(ledger.replicas.volumes.__getitem__, pod.replicated)
+    asked = [volume for volume in volumes if volume.path in spec.volume_paths]
+    lingers = _may_linger(pod, placement)
+    busy = [v.id for v in asked if lingers or _is_being_unmounted(ledger, pod, v.id)]
+    return mounts_of(ledger, pod.name, asked, placement.reservation, launch, busy)
+
+
+def mounts_of(
+    ledger: Ledger,
+    name: str,
+    volumes: Iterable[ReplicatedVolume],
+    place: Reservation,
+    launch: str,
+    busy: Container[str],
+) -> list[dict[str, Any]]:
+    """Do the same for these volumes. A former executor may still be leaving those `busy`."""
+    records, mounts = ledger.replicated, []
+    epoch = records.next_epoch(name)
+    for volume in volumes:
         records.put(replace(volume, epoch=epoch))
         pool = records.now.storages[volume.storage].pool
         assert pool is not None, "nothing is launched before its storage has answered"
         host = host_of(pool, place)
-        waits = _may_linger(pod, placement) or _is_being_unmounted(ledger, pod, volume.id)
         attachment = Attachment(
             volume_id=volume.id,
             epoch=epoch,
@@ -46,7 +63,7 @@ def mounts_for(
             zone=zone_of(pool, place),
             owner=ledger.service.user,
             may_format=not volume.used,
-            patience=PATIENCE_SECONDS if waits else 0,
+            patience=PATIENCE_SECONDS if volume.id in busy else 0,
         )
         mounts.append(_mount(volume.path, attachment))
     return mounts

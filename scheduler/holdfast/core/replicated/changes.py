@@ -6,7 +6,14 @@ from datetime import UTC, datetime
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.attachments import PATIENCE_SECONDS
-from holdfast.core.replicated.supply import wanted_size
+from holdfast.core.replicated.copies import (
+    given_up,
+    is_half_copy,
+    is_target,
+    runs_locally,
+    was_just_copied,
+)
+from holdfast.core.replicated.supply import OLDER, wanted_size
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Owner
 from holdfast.core.storage.state import ImageState
@@ -14,15 +21,17 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ReplicatedVolumeSpec, ServiceSpec
 from holdfast.service.schedule import next_time
+from holdfast.service.volume_kinds import as_replicated
 
 SCHEDULED = "auto-"
 """What the names of scheduled snapshots begin with. No other snapshot is removed by `keep`."""
 
 
 def spec_of(service: ServiceSpec, volume: ReplicatedVolume) -> ReplicatedVolumeSpec | None:
-    """Return what svc.yml asks of a volume that is in use."""
+    """Return what svc.yml asks of a volume that is in use, be that of a local one by now."""
     pods = (pod for pod in service.pods if pod.type == type_of(volume.pod) and not volume.left)
-    return next((v for pod in pods for v in pod.replicated_volumes if v.path == volume.path), None)
+    asked = (v for pod in pods for v in as_replicated(pod, volume.storage).replicated_volumes)
+    return next((each for each in asked if each.path == volume.path), None)
 
 
 def stamp(now: float) -> str:
@@ -32,6 +41,10 @@ def stamp(now: float) -> str:
 
 def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ReplicatedVolume:
     """Return the record with what follows from its instance and from its schedule."""
+    if is_half_copy(volume):
+        return given_up(ledger, volume)
+    if volume.left is not None and volume.is_found and runs_locally(ledger, volume.pod):
+        return replace(volume, left=replace(volume.left, reason=OLDER))
     if volume.left is not None:
         return volume if volume.left.at else replace(volume, left=replace(volume.left, at=now))
     pod = ledger.pods.get(volume.pod)
@@ -63,7 +76,7 @@ def next_change(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ask.Cha
     if not volume.created:
         owner = Owner(ledger.service.name, framework_id, volume.pod, volume.path)
         create = ask.Create(volume.id, owner, volume.size_mb, volume.epoch, volume.source)
-        return None if volume.left else create
+        return None if volume.left and not is_target(ledger, volume) else create
     if image is None or image.claim is None or not image.usable:
         return None
     if volume.foreign or image.claim.owner.framework_id != framework_id:
@@ -110,6 +123,8 @@ def _cloned(ledger: Ledger, volume: ReplicatedVolume) -> set[str]:
 
 def _may_be_in_use(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
     """A task in reach is stopped and unmounted first. The removal cuts off any other one."""
+    if was_just_copied(ledger, volume, PATIENCE_SECONDS, now):
+        return True
     formers = (ledger.retired[id_].former for id_ in ledger.index.left_by(volume.pod))
     return any(
         task.live or (task.dead and 0 <= now - task.since < PATIENCE_SECONDS)

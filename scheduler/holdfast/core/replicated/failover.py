@@ -61,12 +61,17 @@ def attach_error(pod: Pod) -> StorageError | None:
         return None
     for task in pod.tasks:
         failed = task.failed
-        if failed and failed.kind is FailureKind.NOT_STARTED and failed.at >= task.since:
-            if (error := error_in(failed.text)) is not None:
-                return error
-            if any(sign in failed.text for sign in _OF_A_DRIVER):
-                return StorageError(Fault.AGENT, f"{failed.text}. {_INSTALL}")
+        refused = failed and failed.kind is FailureKind.NOT_STARTED and failed.at >= task.since
+        if failed and refused and (error := driver_error(failed.text)) is not None:
+            return error
     return None
+
+
+def driver_error(message: str) -> StorageError | None:
+    """Return why a driver has failed a launch, if the message of a task tells that."""
+    if (error := error_in(message)) is None and any(sign in message for sign in _OF_A_DRIVER):
+        return StorageError(Fault.AGENT, f"{message}. {_INSTALL}")
+    return error
 
 
 _OF_A_DRIVER = ("Unexpected termination of the subprocess", "'mount' timed out", "dvdcli")

@@ -13,6 +13,7 @@ from holdfast.core.records.replicated import Left, ReplicatedVolume
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.replicated.adoption import found_volume
 from holdfast.core.replicated.changes import SCHEDULED, spec_of, stamp
+from holdfast.core.replicated.copies import is_half_copy, is_target
 from holdfast.core.replicated.supply import (
     new_volume,
     on_data,
@@ -73,6 +74,11 @@ def destroy(ledger: Ledger, target: str, owner: str | None, now: float) -> str:
         ledger.replicated.put(replace(volume, drop=tuple(dict.fromkeys((*volume.drop, snapshot)))))
         return f"snapshot {snapshot} of volume {id_} will be destroyed"
     _require_left(ledger, volume)
+    if is_target(ledger, volume):
+        raise Conflict(
+            f"{volume.pod} is being copied to volume {id_}. {_UNCHANGED}. To remove the half copy,"
+            f" type `holdfast pod move {volume.pod} --cancel`"
+        )
     if volume.foreign:
         claim = _image(ledger, volume).claim
         assert claim is not None
@@ -117,6 +123,14 @@ def _require_left(ledger: Ledger, volume: ReplicatedVolume) -> None:
         )
 
 
+def _require_whole(volume: ReplicatedVolume) -> None:
+    if is_half_copy(volume):
+        raise Conflict(
+            f"volume {volume.id} is the target of a move of {volume.pod} that did not finish, so"
+            f" nothing can start on it. {_UNCHANGED}"
+        )
+
+
 def _require_own(volume: ReplicatedVolume) -> None:
     if volume.foreign:
         raise Conflict(
@@ -139,6 +153,7 @@ def snapshot(ledger: Ledger, target: str, name: str, now: float) -> str:
     volumes = _in_use(ledger, target) or [_named(ledger, target, now)]
     for volume in volumes:
         _require_own(volume)
+        _require_whole(volume)
         if name in (*volume.take, *(each.name for each in _image(ledger, volume).snapshots)):
             raise Conflict(f"volume {volume.id} has a snapshot {name} already. {_UNCHANGED}")
         if not volume.used:
@@ -169,8 +184,14 @@ def instance_of(ledger: Ledger, target: str, now: float) -> str:
     """Return the instance that would get this data. Raises CommandRefused if none can."""
     id_, at, name = target.partition("@")
     volume = _named(ledger, id_, now)
+    _require_whole(volume)
     _image(ledger, volume)
     _spec_for(ledger, volume)
+    if at and len(_local(ledger, volume.pod)) > 1:
+        raise Conflict(
+            f"{volume.pod} has several local volumes now, and the snapshot is of one. {_UNCHANGED}."
+            f" First type `holdfast volumes restore {id_}`"
+        )
     if at:
         _require_snapshot(ledger, volume, name)
     elif volume.left is None:
@@ -239,16 +260,16 @@ def restore(
         kept = (v for v in others if v and v.left and not (v.destroy or v.foreign))
         returning = [volume, *(each for each in kept if each.id != id_)]
     given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
-    ids = [each.id for each in returning]
+    ids, local = [each.id for each in returning], _local(ledger, volume.pod)
     why = why or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} got the data of {ids[0]}", ids[0])
     _begin_on(ledger, volume.pod, ids, given_up, left, why, new_id, now)
     for each in returning:
         ledger.replicated.put(replace(each, left=None))
         settle_found(ledger, each.pod, each.path)
     text = f"{volume.pod} starts on {f'a copy of {target}' if at else f'volume {id_}'}"
-    if not given_up:
+    if not (given_up := given_up or local):
         return text
-    if (gone := ledger.replicated.volumes[given_up[0]].left) is not None and gone.partial:
+    if not local and (gone := ledger.replicated.volumes[given_up[0]].left) and gone.partial:
         return (
             f"{text}. {', '.join(given_up)} is half restored, and only takes up room. To free that,"
             f" type `holdfast volumes destroy {given_up[0]}`"
@@ -257,6 +278,12 @@ def restore(
         f"{text}. This gives up all that was written to {', '.join(given_up)} since, which is kept."
         f" To return to it, type `holdfast volumes restore {given_up[0]}`"
     )
+
+
+def _local(ledger: Ledger, name: str) -> list[str]:
+    """Return the ids of the local volumes that the instance uses."""
+    pod = ledger.pods.get(name)
+    return [volume.id for volume in pod.reservation.volumes] if pod and pod.reservation else []
 
 
 def _begin_on(
@@ -291,7 +318,7 @@ def _spec_for(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolumeSpec:
     spec = spec_of(ledger.service, replace(volume, left=None))
     if spec is None or ledger.rank(volume.pod) is None:
         raise Conflict(
-            f"svc.yml does not ask for {volume.pod} with a replicated volume {volume.path}."
+            f"svc.yml does not ask for {volume.pod} with a volume {volume.path}."
             f" {_UNCHANGED}. Update the service first"
         )
     return spec

@@ -8,10 +8,12 @@ from immutables import Map
 from holdfast.core.effects import AskStorage
 from holdfast.core.events import StorageAnswered
 from holdfast.core.outbox import Outbox
+from holdfast.core.records.kept_kind import has_storages
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import StorageSeen, Trouble
 from holdfast.core.replicated.adoption import take_in
 from holdfast.core.replicated.changes import after_change, brought_up_to_date, next_change
+from holdfast.core.replicated.copies import why_in_doubt
 from holdfast.core.replicated.failover import FailedAttaches
 from holdfast.core.replicated.supply import supply
 from holdfast.core.storage import requests as ask
@@ -62,6 +64,8 @@ class StorageRunner:
         self._records = ledger.replicated
         self._in_use = {v.storage for pod in ledger.service.pods for v in pod.replicated_volumes}
         self._in_use.update(volume.storage for volume in self._records.volumes.values())
+        for pod in (each for each in ledger.pods.values() if each.replicated):
+            self._in_use.update(has_storages(pod, ledger.replicas).values())
         self._changes = ledger.follow() if self._in_use else {}
         self._attaches = FailedAttaches(ledger, out, new_id) if self._in_use else None
         self._framework_id = ledger.framework_id
@@ -76,9 +80,13 @@ class StorageRunner:
 
     def supply(self, name: str, spec: PodSpec, now: float) -> str | None:
         """Order the volumes that the instance lacks. Return why it cannot start yet."""
-        if not spec.replicated_volumes:
+        if not self._in_use:
             return None
-        self.waiting.add(name)
+        doubt = why_in_doubt(self._ledger, name, spec)
+        if doubt or spec.replicated_volumes or self._records.of_pod(name):
+            self.waiting.add(name)
+        if doubt or not spec.replicated_volumes:
+            return doubt
         if name in self._failed_at:
             return "its volume could not be attached, so its storage is checked first"
         before = self._ledger.pods.get(name)

@@ -10,6 +10,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume
 from holdfast.core.records.step_status import planned_tasks
+from holdfast.core.replicated.copies import is_half_copy, left_local
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import why_unfit
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
@@ -53,6 +54,11 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
                 f" `holdfast volumes restore {id_}` takes it back. {empty}"
             )
         return f"{_WITHOUT_RECORD.format(id_)}. {empty}"
+    if is_rebuilt(pod) and (local := left_local(ledger, name)):
+        found = (_found_later(ledger, name, each.path, None) for each in spec.replicated_volumes)
+        ids = (*local, *[each.id for each in found if each is not None and each.used][:1])
+        commands = " or ".join(f"`holdfast volumes restore {id_}`" for id_ in ids)
+        return f"its records were lost, and a local volume may have its data. Type {commands}"
     for wanted in spec.replicated_volumes if is_rebuilt(pod) else ():
         if _found_later(ledger, name, wanted.path, None) is None:
             lacks = f"storage {wanted.storage} has no volume {wanted.path} of it"
@@ -195,6 +201,7 @@ def _found_later(
     if own is None and pod is not None and pod.source is not None:
         return None  # the backup goes onto a new one
     there = [v for v in ledger.replicated.of_pod(name) if v.path == path and not v.foreign]
+    there = [each for each in there if not is_half_copy(each)]
     last = max(there, key=lambda v: (v.used, v.epoch, v is own), default=None)
     return last if last is not None and last.is_found and not last.destroy else None
 

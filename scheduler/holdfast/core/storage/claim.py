@@ -8,6 +8,9 @@ from typing import Any
 
 FORMAT = 1
 
+RECEIVES = "receiver."
+"""What the `launch` of a claim begins with while only a move has written to the volume."""
+
 
 @dataclass(frozen=True)
 class Owner:
@@ -38,6 +41,10 @@ class Claim:
     formatted: bool = False
     removed: bool = False
     copied: bool = False
+
+    @property
+    def is_half_copy(self) -> bool:
+        return self.launch.startswith(RECEIVES)
 
     def to_json(self) -> dict[str, Any]:
         return {"format": FORMAT, **asdict(self), "clients": list(self.clients)}

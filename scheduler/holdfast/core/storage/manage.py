@@ -97,6 +97,7 @@ def _latest(pool: ManagedPool, source: ask.Source, like: Owner) -> str:
         (image.claim.epoch, id_)
         for id_, image in _images(pool, source.service).items()
         if image.usable and image.claim is not None and image.claim.formatted
+        if not image.claim.is_half_copy
         if (image.claim.owner.pod, image.claim.owner.path) == (like.pod, like.path)
         if not source.snapshot or any(each.name == source.snapshot for each in image.snapshots)
     ]

@@ -10,6 +10,9 @@ from holdfast.core.storage.claim import Claim
 LEAST_COPIES = 3
 LEAST_FOR_WRITES = 2
 
+OVERHEAD_MB, OVERHEAD = 96, 0.06
+"""A file system is smaller than its image by at most its journal and this share."""
+
 
 @dataclass(frozen=True)
 class HostCopy:

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from holdfast.core.records.kept_kind import with_kept_kind
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import as_all_are
 from holdfast.core.records.step_status import vital_tasks
@@ -26,8 +27,7 @@ class Existing:
     `definition` has the pods, volumes and tasks that exist. Of its fields in `free` nothing depends
     yet. `formers` are the definitions that the service, or some of its pod instances, run with:
     going back to one loses nothing. `left` are the volumes, by pod type, that instances have kept
-    from a definition before the present one. `replicated` has the paths of the replicated volumes
-    that instances have, by pod type.
+    from a definition before the present one.
     """
 
     target: ServiceSpec
@@ -35,7 +35,6 @@ class Existing:
     free: tuple[str, ...]
     formers: tuple[ServiceSpec, ...]
     left: Mapping[str, tuple[VolumeSpec, ...]]
-    replicated: Mapping[str, Collection[str]]
 
     def refusals(
         self, new: ServiceSpec, source: Source = Source.FILE, policy: Policy = DEFAULT_POLICY
@@ -43,20 +42,7 @@ class Existing:
         """Return why the service cannot get the definition `new`; empty when it can."""
         there = replace(self.definition, **{name: getattr(new, name) for name in self.free})
         former = Former(self.target, there, self.formers)
-        problems = (*admit(new, former, source, policy), *self._unlike_what_is_left(new))
-        return problems or tuple(self._mixed(new))
-
-    def _mixed(self, new: ServiceSpec) -> Iterator[Problem]:
-        """A failover would leave local volumes behind, also those from a former definition."""
-        for pod in new.pods:
-            if pod.replicated_volumes and self.left.get(pod.type):
-                wanted, has = "be REPLICATED", f"the local volume {self.left[pod.type][0].path}"
-            elif pod.volumes and self.replicated.get(pod.type):
-                wanted, has = "be local", f"the replicated volume {min(self.replicated[pod.type])}"
-            else:
-                continue
-            why = f"cannot {wanted}: instances have {has} from a former definition; {KEEP}"
-            yield Problem(0, f"pods.{pod.type}.volumes", why)
+        return (*admit(new, former, source, policy), *self._unlike_what_is_left(new))
 
     def _unlike_what_is_left(self, new: ServiceSpec) -> Iterator[Problem]:
         for pod in new.pods:
@@ -106,7 +92,6 @@ def existing(known: StoredService) -> Existing:
         free,
         (target, *_formers(used, known.deployed, configs)),
         {type_: _left(specs[type_], used[type_]) for type_ in specs},
-        paths,
     )
 
 
@@ -119,7 +104,10 @@ def launched_as(known: StoredService) -> dict[str, PodSpec]:
     specs = {
         key: as_all_are(_spec_of(pod, known.configs), known.sizes) for key, pod in alike.items()
     }
-    return {name: specs[pod.launched_with, pod.type] for name, pod in launched.items()}
+    return {
+        name: with_kept_kind(specs[pod.launched_with, pod.type], pod, known.replicas)
+        for name, pod in launched.items()
+    }
 
 
 def _leaving(pods: Sequence[Pod], configs: Mapping[str, ServiceSpec]) -> PodSpec:
@@ -137,10 +125,13 @@ def _real(
     sizes: dict[str, int] = {}
     for volume in _volumes(pods):
         sizes[volume.path] = max(volume.size_mb, sizes.get(volume.path, 0))
+    paths = {*sizes, *replicated}
 
     def real(volumes: tuple[VolumeSpec, ...]) -> tuple[VolumeSpec, ...]:
-        there = (volume for volume in volumes if volume.path in sizes)
-        return tuple(replace(v, size_mb=min(v.size_mb, sizes[v.path])) for v in there)
+        there = (volume for volume in volumes if volume.path in paths)
+        return tuple(
+            replace(v, size_mb=min(v.size_mb, sizes.get(v.path, v.size_mb))) for v in there
+        )
 
     launched = {task.name for pod in pods if pod.tasks for task in _spec_of(pod, configs).tasks}
     return replace(
@@ -152,7 +143,7 @@ def _real(
             if task.name in launched
         ),
         shared_volumes=real(spec.shared_volumes),
-        replicated_volumes=tuple(v for v in spec.replicated_volumes if v.path in replicated),
+        replicated_volumes=tuple(v for v in spec.replicated_volumes if v.path in paths),
         resource_sets=tuple(replace(s, volumes=real(s.volumes)) for s in spec.resource_sets),
     )
 
@@ -163,7 +154,7 @@ def _count(pods: Iterable[Pod]) -> int:
 
 def _left(spec: PodSpec, pods: Sequence[Pod]) -> tuple[VolumeSpec, ...]:
     """Return the volumes that instances have and `spec` does not ask for; the smallest of each."""
-    asked = {volume.path for volume in spec.volumes}
+    asked = spec.volume_paths
     found = sorted(_volumes(pods), key=lambda volume: -volume.size_mb)
     return tuple({v.path: v for v in found if v.path not in asked}.values())
 

@@ -11,7 +11,7 @@ from holdfast.core.records.pods import Retired
 from holdfast.core.view import STALLED_SECONDS as START_SECONDS
 from holdfast.core.view import View
 from holdfast.core.work.item import Unit, WorkItem, size
-from holdfast.core.work.replicated import is_replicated
+from holdfast.core.work.replicated import volumes_of
 from holdfast.core.work.transfers import PAUSED_SECONDS, SILENT_SECONDS, STALLED_SECONDS
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract import transfer
@@ -49,14 +49,14 @@ def used_bytes(view: View, name: str) -> int | None:
     pod = view.pods.get(name)
     if pod is None or pod.reservation is None:
         return None
-    uses = [view.used.get(volume.id) for volume in pod.reservation.volumes]
+    uses = [view.used.get(volume.id) for volume in volumes_of(view, pod)]
     known = [use.used for use in uses if use is not None]
     return round(sum(known) * MEGABYTE) if len(known) == len(uses) else None
 
 
 def copied(view: View, move: Move) -> Copied:
-    """Return the numbers of a move. Replicated volumes have none."""
-    if is_replicated(view, move.pod):
+    """Return the numbers of a move. Replicated volumes have none, unless they are converted."""
+    if move.reattaches(view.pods.get(move.pod)):
         return Copied()
     if move.phase in (MovePhase.SWITCHED, MovePhase.DONE):
         return Copied(done=move.size or 0, total=move.size)
@@ -105,6 +105,16 @@ def source_left(view: View, move: Move) -> Retired | None:
     return next((each for each in moved if each.reservation.resource_id == move.source), None)
 
 
+def retired_by(view: View, move: Move) -> list[str]:
+    """Return the ids of the volumes that the move has retired, while they are kept."""
+    left = source_left(view, move)
+    replicated = view.replicas.volumes.values() if move.storage else ()
+    return [
+        *(volume.id for volume in (left.reservation.volumes if left else ())),
+        *sorted(v.id for v in replicated if v.left and v.left.reason.subject == move.id),
+    ]
+
+
 def fails_on_target(view: View, move: Move) -> bool:
     """Return whether the instance has had its time after the switch, and crashes or is lost."""
     pod = view.pods.get(move.pod)
@@ -117,7 +127,10 @@ def fails_on_target(view: View, move: Move) -> bool:
 def title(move: Move) -> str:
     """Return `move of db-0 from HOST to HOST`, as far as the target is known."""
     target = move.target_host or move.to
-    return f"move of {move.pod} from {move.source_host}{f' to {target}' if target else ''}"
+    to = (f" to {target}" if target else "") + (
+        f" (--storage {move.storage})" if move.storage else ""
+    )
+    return f"move of {move.pod} from {move.source_host}{to}"
 
 
 def state_of(view: View, move: Move) -> str:
@@ -127,7 +140,7 @@ def state_of(view: View, move: Move) -> str:
     pod = view.pods.get(move.pod)
     if move.phase is MovePhase.SWITCHED and pod is not None and is_recent(pod):
         return f"{move.pod} is ready on {move.target_host}, and must stay so for min-ready-secs"
-    if is_replicated(view, move.pod):
+    if move.reattaches(pod):
         return _without_copy(view, move)
     if move.phase is MovePhase.SWITCHED:
         return f"the copy is proven equal, and {move.pod} starts on {move.target_host}"

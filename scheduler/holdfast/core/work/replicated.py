@@ -5,16 +5,13 @@ from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.replicated.changes import spec_of
 from holdfast.core.storage.claim import Claim
-from holdfast.core.storage.state import PoolState
+from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB, PoolState
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_of
 from holdfast_executor.contract.replicated import parse_mount_name, replicated_mounts
 
 FRESH_SECONDS = 60.0
 """A storage is asked every 20 seconds. An answer that is older than this proves nothing."""
-
-OVERHEAD_MB, OVERHEAD = 96, 0.06
-"""A file system is smaller than its image by at most its journal and this share."""
 
 
 def is_replicated(view: View, name: str) -> bool:

@@ -49,8 +49,9 @@ def test_a_decommission_keeps_the_volume(world):
     assert len(world.cluster.images) == 2
 
 
-@pytest.mark.parametrize("text", [YAML, REPLICATED.replace("fast", "slow")], ids=["local", "other"])
+@pytest.mark.parametrize("text", [YAML, REPLICATED], ids=["local", "replicated"])
 def test_no_update_takes_the_volume_of_an_instance_between_two_agents(world, text):
+    text = text.replace("path: data", "path: other")
     view = world.core.view(world.now)
     pods = {name: replace(pod, reservation=None) for name, pod in view.pods.items()}
     assert existing(replace(view, pods=pods)).refusals(read(text))

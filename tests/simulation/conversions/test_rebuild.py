@@ -1,0 +1,92 @@
+"""The records are lost for good, and rebuilt while instances have another kind of volumes."""
+
+import pytest
+
+from holdfast.core import events as ev
+from holdfast.rebuild.choices import Choices
+from holdfast.rebuild.cluster import parse_cluster
+from holdfast.rebuild.framework import rebuild
+from holdfast.state.memory import MemoryStore
+from tests.simulation.clock import START
+from tests.simulation.conversions.services import single
+from tests.simulation.conversions.world import ConversionWorld
+from tests.simulation.lost_records import state
+from tests.simulation.moves.transfer import Moment
+from tests.simulation.moves.world import OF_THE_WORLD
+from tests.simulation.replicated.other_records import _end_executors, _lose_records
+from tests.simulation.replicated.services import STORAGE
+
+
+def wait(world, seconds):
+    world.clock.run_until(world.clock.now + seconds)
+    assert not world.judge.violations, "\n".join(world.trace)
+
+
+def converting():
+    world = ConversionWorld(1, single())
+    wait(world, 35)
+    world.ask_for(STORAGE)
+    wait(world, 5)
+    world.order(ev.Verb.POD_MOVE, "db-0", storage=STORAGE)
+    return world
+
+
+def rebuilt(world, stopped):
+    world._starting = True  # its supervisor is stopped
+    _lose_records(world, OF_THE_WORLD)
+    if stopped:
+        _end_executors(world)
+    wait(world, 20)
+    cluster = parse_cluster(state(world.master, world.target, world.records.recorded_tasks))
+    made = rebuild(world.target, cluster, START + world.clock.now, Choices(()))
+    MemoryStore(world.records.raw).commit(made.writes)
+    world.file = world.target
+    world._start_again()
+    wait(world, 150)
+
+
+def serving(world):
+    """Return whether each executor with a task of db-0 has local volumes."""
+    executors = (e for agent in world.agents for e in agent.executors.values() if e.pod == "db-0")
+    return [bool(e.volumes) for e in executors if any(task.alive for task in e.tasks.values())]
+
+
+def test_a_converted_instance_that_runs_keeps_its_replicated_volume():
+    world = converting()
+    wait(world, 90)
+    rebuilt(world, stopped=False)
+    _end_executors(world)
+    wait(world, 90)
+    assert serving(world) == [False]
+
+
+def test_a_converted_instance_that_is_down_waits_until_a_volume_is_named():
+    world = converting()
+    wait(world, 90)
+    (image,) = world.newest.view.pods["db-0"].replicated
+    rebuilt(world, stopped=True)
+    assert serving(world) == []
+    assert f"`holdfast volumes restore {image}`" in world.newest.view.explanations["db-0"].reason
+    world.order(ev.Verb.VOLUMES_RESTORE, image)
+    wait(world, 90)
+    assert serving(world) == [False]
+
+
+@pytest.mark.parametrize("stopped", [False, True])
+def test_a_half_copy_is_kept_and_not_started_on(stopped):
+    world, copies = converting(), []
+    world.when(Moment.COPYING, copies.append)
+    world.clock.run_until(world.clock.now + 90, done=lambda: bool(copies))
+    (source,) = world.newest.view.pods["db-0"].reservation.volumes
+    rebuilt(world, stopped)
+    (copy,) = world.newest.view.replicas.volumes.values()
+    assert copy.left.partial
+    assert not copy.destroy
+    if stopped:
+        reason = world.newest.view.explanations["db-0"].reason
+        assert source.id in reason
+        assert copy.id not in reason
+        world.order(ev.Verb.VOLUMES_RESTORE, source.id)
+    _end_executors(world)
+    wait(world, 90)
+    assert serving(world) == [True]

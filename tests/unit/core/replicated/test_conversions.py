@@ -1,0 +1,71 @@
+"""Orders to convert volumes, their records, and instances that still have the former kind."""
+
+from dataclasses import replace
+
+import pytest
+
+from holdfast.core.errors import Conflict, Outcome
+from holdfast.core.events import MovePod
+from holdfast.core.last_launch import task_info
+from holdfast.core.moves.orders import move_pod
+from holdfast.core.records.moves import Move, MovePhase, move_from_json, move_to_json
+from holdfast.core.records.plan import Status
+from holdfast.releases import REQUIRES
+from tests.unit.core.replicated.test_instances import Stored, read
+from tests.unit.core.replicated.with_storage import REPLICATED, YAML
+
+KINDS = [(YAML, REPLICATED, "local", "fast"), (REPLICATED, YAML, "fast", "local")]
+
+
+def deployed(*texts):
+    world = Stored(read(texts[0]), 3)
+    for text in texts:
+        world.start(read(text))
+        world.until(lambda: world.status() is Status.COMPLETE)
+        world.settle()
+    return world
+
+
+def order(world, storage):
+    return move_pod(world.core.ledger, MovePod("node-0", storage=storage), lambda: "id", world.now)
+
+
+@pytest.mark.parametrize(("old", "new", "has", "wanted"), KINDS, ids=["local", "replicated"])
+def test_svc_yml_must_ask_for_the_storage_first(old, new, has, wanted):
+    world = deployed(old)
+    assert order(world, has)[0] is Outcome.UNCHANGED
+    with pytest.raises(Conflict, match="First update the service"):
+        order(world, wanted)
+    assert not world.core.ledger.moves
+
+
+@pytest.mark.parametrize(("old", "new", "has", "wanted"), KINDS, ids=["local", "replicated"])
+def test_an_instance_keeps_its_volumes_until_it_is_converted(old, new, has, wanted):
+    world = deployed(old)
+    before = world.pod("node-0")
+    world.start(read(new))
+    world.settle(rounds=10)
+    pod = world.pod("node-0")
+    assert replace(pod, deployed=None) == replace(before, deployed=None)
+    info = task_info(world.core.view(world.now), pod, pod.reservation, pod.tasks[0])
+    assert info["executor"] == before.executor
+    assert "Its data is copied to" in order(world, wanted)
+    with pytest.raises(Conflict, match="is moving already, but not to"):
+        order(world, has)
+
+
+@pytest.mark.parametrize(
+    ("changes", "requires"),
+    [
+        ({}, ["moves"]),
+        ({"phase": MovePhase.RESERVED}, ["moves", "replicated-volumes"]),
+        ({"storage": "local"}, ["moves", "replicated-volumes"]),
+        ({"storage": "fast", "images": ("one",)}, ["moves", "replicated-volumes"]),
+    ],
+)
+def test_a_record_requires_what_release_0_10_0_does_not_know(changes, requires):
+    move = replace(Move("id", "db-0", MovePhase.COPYING, 1.0, 2.0, "source", "host"), **changes)
+    record = move_to_json(move)
+    assert record[REQUIRES] == requires
+    assert {"storage", "images"} & record.keys() == changes.keys() - {"phase"}
+    assert move_from_json(record) == move
