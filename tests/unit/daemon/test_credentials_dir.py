@@ -45,7 +45,14 @@ def test_the_first_start_makes_it(tmp_path: Path, given: dict[str, Any]) -> None
 
 
 def test_files_are_options_unless_these_are_given(tmp_path: Path, given: dict[str, Any]) -> None:
-    for name in ("api-tls-cert", "api-tls-key", "state-key", "principal-secret", "other"):
+    for name in (
+        "api-tls-cert",
+        "api-tls-key",
+        "state-key",
+        "principal-secret",
+        "storage",
+        "other",
+    ):
         (tmp_path / name).touch()
     (tmp_path / "mine").touch()
     (tmp_path / "secrets").mkdir()
@@ -55,6 +62,7 @@ def test_files_are_options_unless_these_are_given(tmp_path: Path, given: dict[st
     assert given["api_tls_key"] == tmp_path / "mine"
     assert given["state_key_file"] == tmp_path / "state-key"
     assert given["secrets_dir"] == tmp_path / "secrets"
+    assert given["storage"] == tmp_path / "storage"
     assert given["principal_secret_file"] == tmp_path / "principal-secret"
     assert given["api_credentials"] is None
 
