@@ -97,7 +97,15 @@ GROUPS = (
         "ceph-volumes",
         tuple(
             f"tests/storage/test_{each}.py"
-            for each in ("driver", "pool", "on_mesos", "kernel_driver", "failovers", "backups")
+            for each in (
+                "driver",
+                "pool",
+                "on_mesos",
+                "kernel_driver",
+                "failovers",
+                "backups",
+                "conversions",
+            )
         ),
         (
             *("scheduler/holdfast/storage/", "scheduler/holdfast/core/storage/", "tests/storage/"),

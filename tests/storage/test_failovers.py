@@ -25,15 +25,16 @@ PATIENT = replace(SPEC, ping_timeout_seconds=2, max_ping_timeouts=3)
 """On a busy machine, no agent is to count as lost but the chosen one."""
 
 
-class TestWithTheFence:
-    @pytest.fixture(scope="class")
-    def both(self):
-        with (
-            tempfile.TemporaryDirectory(prefix="holdfast-failovers-") as folder,
-            ground(Path(folder), ["postgres", "redis"], PATIENT) as all_,
-        ):
-            yield all_
+@pytest.fixture(scope="class")
+def both():
+    with (
+        tempfile.TemporaryDirectory(prefix="holdfast-failovers-") as folder,
+        ground(Path(folder), ["postgres", "redis"], PATIENT) as all_,
+    ):
+        yield all_
 
+
+class TestWithTheFence:
     @pytest.mark.parametrize("fault", faults.FAULTS)
     def test_both_come_back_elsewhere_with_all_acknowledged_writes(self, both, fault):
         print("seconds until the first write:", faults.fail_over(both, faults.FAULTS[fault]))
