@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
+from holdfast.core.records.moves import TRANSFER_PREFIX
 from holdfast.core.storage.claim import Claim
 from holdfast_executor.contract.replicated import replicated_ids
 from tests.simulation.agent import Agent
@@ -10,7 +11,7 @@ from tests.simulation.machine import Executor, is_transfer
 from tests.simulation.moves.judge import MoveJudge
 from tests.simulation.replicated.driver import Mount
 from tests.simulation.replicated.judge import StorageJudge, id_of
-from tests.simulation.replicated.storage import Image
+from tests.simulation.replicated.storage import Client, Image
 from tests.simulation.resources import Json
 
 
@@ -60,6 +61,12 @@ class ConversionJudge(StorageJudge, MoveJudge):
 
     def _origins(self, volumes: frozenset[str]) -> frozenset[str]:
         return super()._origins(volumes | self._mounted)
+
+    def blocking(self, client: Client) -> None:
+        """After a fault, an end of a move may be fenced while it unmounts: it loses nothing."""
+        mount = self.mounts.get(client)
+        if self.hears_all or mount is None or not mount.pod.startswith(TRANSFER_PREFIX):
+            super().blocking(client)
 
     def is_half_copy(self, volume: str) -> bool:
         return volume not in self._had and super().is_half_copy(volume)

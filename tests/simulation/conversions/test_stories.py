@@ -80,6 +80,11 @@ def test_an_instance_keeps_its_kind_until_it_is_converted(service):
     assert not [line for line in after if "CREATE" in line or "created volume" in line]
 
 
+def test_old_records_destroy_no_image_that_was_switched_to_and_never_started_on():
+    outcome = story(f"20:sealed/old_records:3,20:switched/pod_replace_named:0,{CONVERT}")
+    assert_ends_well(outcome, "so it is kept")
+
+
 def test_no_invariant_breaks_in_some_seeds():
     seen = set()
     for seed in range(6):

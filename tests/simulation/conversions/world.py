@@ -174,5 +174,5 @@ class ConversionWorld(MoveWorld):
     def _left_behind(self) -> Iterator[str]:
         yield from super()._left_behind()
         for id_ in map(id_of, self.cluster.images.values()):
-            if self.judge.is_half_copy(id_):
+            if self.judge.is_half_copy(id_) and not self._is_reported(id_):
                 yield f"the half copy {id_} is still in the storage"

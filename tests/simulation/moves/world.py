@@ -37,7 +37,9 @@ OLD_SECONDS = 420.0
 OF_THE_WORLD = ("WRITES", "TWO", "HALF", "KEPT", "LIVES", "I1", "I2", "REFUSED", "EXCEPTION")
 """The rules that are judged after old records were restored. Other judges follow the records."""
 
-KEPT = re.compile(r"volume ([0-9, ]+) on \S+ was made for a move of .* so it is kept")
+KEPT = re.compile(
+    r"volume ([0-9, ]+) (?:on|in storage) \S+ was made for a move of .* so it is kept"
+)
 
 Action = Callable[[str], None]
 

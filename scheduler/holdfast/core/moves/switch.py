@@ -8,6 +8,7 @@ from holdfast.core.records.causes import HALF_COPY, KEPT_TARGET, Cause, CauseCod
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
+from holdfast.core.replicated.copies import keep_copies
 from holdfast.service.instance_names import task_id
 from holdfast.service.model import VolumeKind
 
@@ -109,13 +110,15 @@ def give_up_target(ledger: Ledger, move: Move, new_id: Callable[[], str], now: f
     disposable = move.disposable or not target.volumes
     reason = HALF_COPY if disposable else KEPT_TARGET
     ledger.put_retired(Retired(new_id(), Pod(pod_type, index, target), reason, now))
-    if disposable:
+    images = [] if move.disposable or target.volumes else keep_copies(ledger, move.pod)
+    if disposable and not images:
         for volume in target.volumes:
             ledger.put_intent(DestroyIntent(volume.id, now))
         return f"removing the half copy of {move.pod} on {target.hostname}"
-    ids = ", ".join(volume.id for volume in target.volumes)
+    ids = [volume.id for volume in target.volumes] or [volume.id for volume in images]
+    where = f"on {target.hostname}" if target.volumes else f"in storage {images[0].storage}"
     return (
-        f"volume {ids} on {target.hostname} was made for a move of {move.pod}, but may have other"
+        f"volume {', '.join(ids)} {where} was made for a move of {move.pod}, but may have other"
         " data than a half copy, so it is kept. Look at it, then type `holdfast volumes destroy"
-        f" {target.volumes[0].id}`"
+        f" {ids[0]}`"
     )

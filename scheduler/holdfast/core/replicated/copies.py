@@ -6,7 +6,7 @@ enters itself in the claim, so a half copy is known as one also without records.
 
 from dataclasses import replace
 
-from holdfast.core.records.causes import HALF_COPY, CauseCode
+from holdfast.core.records.causes import HALF_COPY, KEPT_TARGET, CauseCode
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import BEFORE_SWITCH
@@ -35,16 +35,24 @@ def given_up(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolume:
     left = volume.left
     if left is None or left.reason != HALF_COPY or volume.destroy or volume.foreign:
         return volume
-    if is_target(ledger, volume):
+    if is_target(ledger, volume) or volume.pod in ledger.doubted:
         return volume
     return replace(volume, destroy=True)
 
 
+def keep_copies(ledger: Ledger, name: str) -> list[ReplicatedVolume]:
+    """Keep and return what a move has copied into, because it may have switched long ago."""
+    kept = []
+    for volume in ledger.replicated.of_pod(name):
+        if volume.left is not None and volume.left.reason == HALF_COPY and not volume.destroy:
+            kept.append(replace(volume, left=replace(volume.left, reason=KEPT_TARGET)))
+            ledger.replicated.put(kept[-1])
+    return kept
+
+
 def was_just_copied(ledger: Ledger, volume: ReplicatedVolume, seconds: float, now: float) -> bool:
     """Return whether an end of a conversion may still be unmounting the volume."""
-    move, uninstall = ledger.moves.get(volume.pod), ledger.uninstalling
-    if move is None and uninstall is not None:  # it has dropped the move with the instance
-        return is_half_copy(volume) and 0 <= now - uninstall.at < seconds
+    move = ledger.moves.get(volume.pod)
     if move is None or not move.storage or (volume.left and not is_half_copy(volume)):
         return False
     is_ending = move.session is not None and move.session.over
