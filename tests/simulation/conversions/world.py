@@ -6,6 +6,7 @@ from holdfast.core import events as ev
 from holdfast.core.records.moves import ENDED, MovePhase
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.recovery.proposal import FAIL_OVER
+from holdfast.service.encode import config_id
 from holdfast.service.model import ServiceSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of
 from holdfast_executor.contract.replicated import replicated_ids
@@ -89,6 +90,11 @@ class ConversionWorld(MoveWorld):
     def ask_for(self, storage: str) -> None:
         if self.newest.alive and not self.uninstalling and storage != self.storage:
             self.order_update(in_storage(self.target, storage))
+
+    def order_update(self, spec: ServiceSpec):
+        """Of two updates in one step, the first is never stored as the target."""
+        self.judge._configs[config_id(spec)] = spec
+        return super().order_update(spec)
 
     def order(self, verb: ev.Verb, target: str, *parts: str | None, **fields):
         seen = (each for each in fields.get("seen", ()) if each.startswith(FAIL_OVER))
