@@ -85,6 +85,11 @@ def test_old_records_destroy_no_image_that_was_switched_to_and_never_started_on(
     assert_ends_well(outcome, "so it is kept")
 
 
+def test_a_conversion_that_waits_in_old_records_does_not_copy_the_source_again():
+    faults = "35:convert:9841,37:reserved/old_records:3432,40:pod_convert:6858"
+    assert_ends_well(story(faults, "pair"), "db-0 is cancelled: it has used volume")
+
+
 def test_no_invariant_breaks_in_some_seeds():
     seen = set()
     for seed in range(6):

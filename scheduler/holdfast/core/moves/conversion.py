@@ -11,11 +11,12 @@ from dataclasses import replace
 from holdfast.core.errors import Conflict
 from holdfast.core.moves.target import SPARE, target_spec
 from holdfast.core.records.causes import HALF_COPY
-from holdfast.core.records.kept_kind import has_other_kind, has_storages
+from holdfast.core.records.kept_kind import has_other_kind, has_storages, with_kept_kind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.replicated import Left, ReplicatedVolume
+from holdfast.core.replicated.copies import used_later, why_in_doubt
 from holdfast.core.replicated.supply import new_volume, wanted_size, why_missing, why_unusable
 from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB, why_unfit
 from holdfast.service.model import PodSpec
@@ -30,6 +31,11 @@ def is_needed(ledger: Ledger, pod: Pod, storage: str) -> bool:
     if why := _why_not_asked(ledger, pod, storage):
         raise Conflict(
             f"{pod.name} cannot move to {place_words(storage)}: {why}. Nothing was changed"
+        )
+    if id_ := used_later(ledger, pod.name):
+        raise Conflict(
+            f"{pod.name} cannot move: volume {id_} may have newer data. Nothing was changed."
+            f" `holdfast explain {pod.name}` and `holdfast volumes list` tell more"
         )
     if why := _why_away(ledger, spec) or why_unusable(ledger.replicas, pod) or "":
         raise Conflict(f"{pod.name} cannot move: {why}. Nothing was changed")
@@ -71,9 +77,11 @@ def images_of(ledger: Ledger, move: Move) -> list[ReplicatedVolume]:
 
 
 def why_unwanted(ledger: Ledger, move: Move, pod: Pod) -> str:
-    """Return why an update has made the conversion pointless; "" if none has."""
+    """Return why the conversion has become pointless, or is long over; "" if neither is so."""
     if not move.storage:
         return ""
+    if id_ := used_later(ledger, pod.name):
+        return f"it has used volume {id_} later than the records knew"
     spec = ledger.service.pod(pod.type)
     asked = {(each.path, each.storage) for each in spec.replicated_volumes}
     stale = any((each.path, each.storage) not in asked for each in images_of(ledger, move))
@@ -103,6 +111,9 @@ def waits_for(ledger: Ledger, move: Move, pod: Pod) -> str:
     """Return why the replicated volumes of either side cannot be attached now; "" if they can."""
     if not move.storage:
         return ""
+    kept = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
+    if why := why_in_doubt(ledger, pod.name, kept):
+        return why
     both = replace(pod, replicated=(*pod.replicated, *move.images))
     return why_unusable(ledger.replicas, both) or ""
 

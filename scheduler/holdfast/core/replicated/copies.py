@@ -80,15 +80,21 @@ def why_in_doubt(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
                 f" has the newest data of {name} if the records were restored from a copy. If they"
                 f" were not, type `holdfast volumes forget {copy}`"
             )
-    later = [each for each in volumes if each.is_found and each.used and not each.destroy]
-    if not later or not is_local(ledger.pods.get(name)):
+    if not is_local(ledger.pods.get(name)) or (id_ := used_later(ledger, name)) is None:
         return None
-    id_ = max(later, key=lambda each: each.epoch).id
     return (
         f"it has used the replicated volume {id_}, of which the records know nothing, so that may"
         f" have its newest data. `holdfast volumes restore {id_}` continues with it. `holdfast"
         f" volumes forget {id_}` leaves it alone, and {name} starts on its local volume"
     )
+
+
+def used_later(ledger: Ledger, name: str) -> str | None:
+    """Return the id of a volume that was found, and may have newer data than the instance has."""
+    volumes = [each for each in ledger.replicated.of_pod(name) if not each.foreign]
+    own = max((each.epoch for each in volumes if each.left is None), default=0)
+    later = (v for v in volumes if v.is_found and v.used and not v.destroy and v.epoch > own)
+    return max(((each.epoch, each.id) for each in later), default=(0, None))[1]
 
 
 def runs_locally(ledger: Ledger, name: str) -> bool:
