@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from holdfast_playground import ceph
 from holdfast_playground.cluster import Cluster
 from holdfast_playground.leftovers import mounts_under
 
@@ -28,10 +29,10 @@ class Demo:
     def directory(self) -> Path:
         return self.home / "holdfast" / "demo"
 
-    def start(self) -> subprocess.Popen[bytes]:
+    def start(self, *options: str) -> subprocess.Popen[bytes]:
         with self.log(len(self.runs)).open("wb") as output:
             run = subprocess.Popen(
-                [sys.executable, "-m", "holdfast_playground.demo"],
+                [sys.executable, "-m", "holdfast_playground.demo", *options],
                 env={**os.environ, "XDG_STATE_HOME": str(self.home)},
                 stdin=subprocess.DEVNULL,
                 stdout=output,
@@ -101,6 +102,18 @@ def test_runs_to_the_end_after_an_earlier_run_was_killed(demo: Demo) -> None:
     assert "writes lost           0" in said
     assert "may be switched off" in said
     assert "✗" not in said
+    demo.assert_nothing_left()
+
+
+@pytest.mark.timeout(2 * DEMO_SECONDS)
+@pytest.mark.long
+def test_a_single_server_comes_back_beside_a_copy(demo: Demo) -> None:
+    if why := ceph.obstacle():
+        pytest.skip(why)
+    assert demo.start("--replicated").wait(DEMO_SECONDS) == 0, demo.output()
+    said = demo.output()
+    assert said.count("beside a whole copy") == 3
+    assert "writes lost           0" in said
     demo.assert_nothing_left()
 
 

@@ -5,7 +5,7 @@ import hashlib
 import os
 import signal
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
@@ -15,11 +15,11 @@ import click
 
 from holdfast_playground.addresses import claims_directory
 from holdfast_playground.cluster import Cluster
-from holdfast_playground.demo import ending, failures, opening
+from holdfast_playground.demo import ending, etcd, failures, opening, replicated
 from holdfast_playground.demo.checks import CheckFailed, NotYet
 from holdfast_playground.demo.narration import Narrator
-from holdfast_playground.demo.scheduler import SERVICE, Scheduler
-from holdfast_playground.demo.stage import SPEC, Picture, Stage
+from holdfast_playground.demo.scheduler import Scheduler
+from holdfast_playground.demo.stage import SPEC, Stage
 from holdfast_playground.errors import PlaygroundError
 from holdfast_playground.state import read_state
 
@@ -36,28 +36,36 @@ def directory() -> Path:
 
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
 @click.option("--keep", is_flag=True, help="Keep everything running at the end.")
-def main(keep: bool) -> NoReturn:
+@click.option(
+    "--replicated",
+    "on_ceph",
+    is_flag=True,
+    help="Instead let a single Redis on a replicated volume lose its machine. Needs root.",
+)
+def main(keep: bool, on_ceph: bool) -> NoReturn:
     """Run etcd on a real Mesos cluster with Holdfast, and let everything below it fail."""
     narrator = Narrator()
     with _alone():
         for number in (signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, _interrupt)
-        cluster = Cluster.create(directory() / "cluster", SPEC)
-        sys.exit(_run(Stage(cluster, Scheduler(cluster), narrator), keep))
+        cluster = Cluster.create(directory() / "cluster", replicated.SPEC if on_ceph else SPEC)
+        scheduler = replicated.scheduler(cluster) if on_ceph else Scheduler(cluster)
+        play = replicated.play if on_ceph else _play
+        sys.exit(_run(Stage(cluster, scheduler, narrator), play, keep))
 
 
-def _run(stage: Stage, keep: bool) -> int:
-    cluster, narrator = stage.cluster, stage.narrator
+def _run(stage: Stage, play: Callable[[Stage], list[str]], keep: bool) -> int:
+    cluster, narrator, service = stage.cluster, stage.narrator, stage.scheduler.service
     try:
-        if not SERVICE.exists():
-            raise CheckFailed(f"the demo needs a checkout of Holdfast: {SERVICE} is missing")
+        if not service.exists():
+            raise CheckFailed(f"the demo needs a checkout of Holdfast: {service} is missing")
         if read_state(cluster.directory) is not None:
             narrator.plain("Removing an earlier demo ...")
         ending.remove(stage)
-        picture = _play(stage)
+        commands = play(stage)
         ending.summary(stage)
         if keep:
-            ending.how_to_look(stage, picture)
+            ending.how_to_look(stage, commands)
         else:
             ending.tear_down(stage)
     except KeyboardInterrupt:
@@ -78,7 +86,8 @@ def _run(stage: Stage, keep: bool) -> int:
     return 0
 
 
-def _play(stage: Stage) -> Picture:
+def _play(stage: Stage) -> list[str]:
+    """Run all steps with etcd. Return the commands with which to look at it."""
     opening.start_cluster(stage)
     picture = opening.deploy(stage)
     opening.write(stage, picture)
@@ -90,7 +99,8 @@ def _play(stage: Stage) -> Picture:
     picture = failures.lose_an_agent_for_good(stage, picture)
     failures.read_back(stage, picture)
     failures.delete_everything(stage, picture)
-    return picture
+    endpoints = ",".join(etcd.client_url(i.agent) for i in picture.instances.values())
+    return [f"etcdctl --endpoints={endpoints} member list --write-out=table"]
 
 
 def _explain(stage: Stage, error: Exception) -> None:

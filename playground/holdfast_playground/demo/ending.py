@@ -2,7 +2,7 @@
 
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -10,7 +10,7 @@ from holdfast_playground import leftovers, processes
 from holdfast_playground.cluster import Cluster
 from holdfast_playground.demo import etcd
 from holdfast_playground.demo.checks import require
-from holdfast_playground.demo.stage import Picture, Stage
+from holdfast_playground.demo.stage import Stage
 from holdfast_playground.processes import ProcessRecord, all_processes, boot_id
 from holdfast_playground.scheduler import BIN
 from holdfast_playground.state import read_state
@@ -86,10 +86,9 @@ def _processes_naming(directory: Path) -> Iterator[ProcessRecord]:
             yield ProcessRecord(facts.pid, facts.started, boot)
 
 
-def how_to_look(stage: Stage, picture: Picture) -> None:
-    """Return the commands to explore a demo that was left running."""
+def how_to_look(stage: Stage, of_server: Sequence[str]) -> None:
+    """Print the commands to explore a demo that was left running."""
     narrator, holdfast = stage.narrator, f"{_shown(BIN)}/holdfast"
-    endpoints = ",".join(etcd.client_url(i.agent) for i in picture.instances.values())
     narrator.plain()
     narrator.plain("The service keeps running. To look at it:")
     for line in (
@@ -97,7 +96,7 @@ def how_to_look(stage: Stage, picture: Picture) -> None:
         f"{holdfast} plan show deploy",
         f"{holdfast} pod status",
         f"{holdfast} volumes list",
-        f"etcdctl --endpoints={endpoints} member list --write-out=table",
+        *of_server,
         f"curl --silent {stage.cluster.leader()}/master/state",
         f"tail -f {stage.scheduler.log}",
         f"{holdfast} playground --directory {stage.cluster.directory} status",

@@ -14,7 +14,7 @@ from holdfast_playground.demo.stage import MEMBERS, Picture, Stage
 
 
 @contextmanager
-def _failure(stage: Stage, title: str) -> Iterator[None]:
+def failure(stage: Stage, title: str) -> Iterator[None]:
     """Run a step, and report what clients noticed."""
     with stage.narrator.step(title):
         began = time.monotonic()
@@ -33,7 +33,7 @@ def lose_an_agent_for_a_while(stage: Stage, before: Picture) -> Picture:
     """Kill an agent and everything on it; it returns with its disk."""
     name = "etcd-1"
     victim = stage.agent_at(before.instances[name].agent)
-    with _failure(stage, f"kill -9 {victim.name} and everything on it, then start it again"):
+    with failure(stage, f"kill -9 {victim.name} and everything on it, then start it again"):
         stage.cluster.agent_kill(victim.number)
         left = etcd.member_processes([victim.ip])
         require(not left, f"{victim.name} is dead with all it ran", f"{left}", name)
@@ -49,7 +49,7 @@ def lose_an_agent_for_a_while(stage: Stage, before: Picture) -> Picture:
 
 def lose_the_scheduler(stage: Stage, before: Picture) -> Picture:
     """Kill the scheduler; its successor continues with the records in ZooKeeper."""
-    with _failure(stage, "kill -9 the Holdfast scheduler, then start it again"):
+    with failure(stage, "kill -9 the Holdfast scheduler, then start it again"):
         old = stage.scheduler.kill()
         stage.writes_go_on(20, 15)
         stage.narrator.verified("etcd works without the scheduler")
@@ -63,7 +63,7 @@ def lose_the_scheduler(stage: Stage, before: Picture) -> Picture:
 def lose_a_task(stage: Stage, before: Picture) -> Picture:
     """Kill an etcd process; Holdfast starts it again with its data."""
     name = "etcd-2"
-    with _failure(stage, f"kill -9 the etcd process of {name}"):
+    with failure(stage, f"kill -9 the etcd process of {name}"):
         processes.kill([before.processes[name]])
         after = stage.settled(f"{name} is back", 60, changed={name: before.instances[name].task_id})
         old, new = before.processes[name].pid, after.processes[name].pid
@@ -74,7 +74,7 @@ def lose_a_task(stage: Stage, before: Picture) -> Picture:
 
 def lose_the_master(stage: Stage, before: Picture) -> Picture:
     """Kill the leading master, and then the next one."""
-    with _failure(stage, "kill -9 the leading Mesos master; another one takes over"):
+    with failure(stage, "kill -9 the leading Mesos master; another one takes over"):
         killed = stage.cluster.master_kill()
         leader = stage.cluster.wait_for_leader()
         stage.narrator.say(f"master-{killed} is dead; ZooKeeper elected {leader}")
@@ -91,7 +91,7 @@ def retire_a_machine(stage: Stage, before: Picture) -> Picture:
     """Empty an agent: its member moves to another one with its data, and stays the same member."""
     name, instance = next((n, i) for n, i in before.instances.items() if i.zone == "a")
     old = stage.agent_at(instance.agent)
-    with _failure(stage, f"{old.name} is retired: `holdfast maintenance start --move`"):
+    with failure(stage, f"{old.name} is retired: `holdfast maintenance start --move`"):
         stage.scheduler.holdfast("maintenance", "start", old.ip, "--move", "--timeout", "55")
         after = stage.settled(f"{name} runs elsewhere", 60, changed={name: instance.task_id})
         new = stage.agent_at(after.instances[name].agent)
@@ -113,7 +113,7 @@ def lose_an_agent_for_good(stage: Stage, before: Picture) -> Picture:
     name, instance = next((n, i) for n, i in before.instances.items() if i.zone == "a")
     victim = stage.agent_at(instance.agent)
     other = next(a for a in stage.cluster.agents if a.zone == "a" and a.number != victim.number)
-    with _failure(stage, f"{victim.name} is gone for good: `holdfast pod replace {name}`"):
+    with failure(stage, f"{victim.name} is gone for good: `holdfast pod replace {name}`"):
         stage.cluster.agent_remove(victim.number)
         stage.narrator.say(f"{victim.name} (zone a) and its volumes are gone, and with them {name}")
         stage.writes_go_on(50, 30)

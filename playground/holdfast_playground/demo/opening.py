@@ -12,14 +12,15 @@ KEYS: Final = 1000
 
 
 def start_cluster(stage: Stage) -> None:
-    """Start ZooKeeper, two masters, and four agents in three zones."""
+    """Start ZooKeeper, the masters, and four agents in three zones."""
     with stage.narrator.step("A real Mesos cluster, with real ZooKeeper"):
         stage.cluster.up()
         ids = stage.cluster.agent_ids()
         require(len(ids) == stage.cluster.spec.agents, "every agent is registered", f"{ids}")
+        count = stage.cluster.spec.masters
+        masters = f"{count} Mesos masters, the leader" if count > 1 else "a Mesos master"
         stage.narrator.verified(
-            f"ZooKeeper at {stage.cluster.zookeeper_address}, {stage.cluster.spec.masters} Mesos"
-            f" masters, the leader at {stage.cluster.leader()}"
+            f"ZooKeeper at {stage.cluster.zookeeper_address}, {masters} at {stage.cluster.leader()}"
         )
         stage.narrator.table(
             ("agent", "zone", "address", "agent id"),

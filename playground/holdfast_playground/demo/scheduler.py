@@ -5,7 +5,7 @@ import os
 import secrets
 import subprocess
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,7 +18,7 @@ from holdfast_playground.processes import ProcessRecord
 from holdfast_playground.scheduler import BIN, NAME
 
 PORT: Final = 8080
-SERVICE: Final = Path(__file__).parents[3] / "services" / "etcd" / "svc.yml"
+SERVICES: Final = Path(__file__).parents[3] / "services"
 TIMEOUT_SECONDS: Final = 5.0
 SESSION_SECONDS: Final = 4
 
@@ -40,9 +40,12 @@ class Instance:
 
 @dataclass(frozen=True, slots=True)
 class Scheduler:
-    """The scheduler of the etcd service. It is recorded with the cluster and ends with it."""
+    """The scheduler of the demo's service. It is recorded with the cluster and ends with it."""
 
     cluster: Cluster
+    service: Path = SERVICES / "etcd" / "svc.yml"
+    options: tuple[str, ...] = ()
+    settings: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def url(self) -> str:
@@ -71,11 +74,13 @@ class Scheduler:
         scheduler.spawn(
             self.cluster,
             self.log,
-            str(SERVICE),
+            str(self.service),
             *options,
+            *self.options,
             f"--backup-repositories={self._repositories()}",
             TMPDIR=str(self.scratch),
             BACKUP_REPOSITORY="folder",
+            **self.settings,
         )
 
     def _repositories(self) -> Path:
