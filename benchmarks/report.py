@@ -12,19 +12,24 @@ from holdfast import __version__
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """One measured value. It may be `limit` at most; None means it is for information."""
+    """One measured value. It may be `limit` at most, or `at_least`; None means it is for
+    information."""
 
     name: str
     value: float
     unit: str = ""
     limit: float | None = None
+    at_least: bool = False
 
     @property
     def missed(self) -> bool:
-        return self.limit is not None and self.value > self.limit
+        if self.limit is None:
+            return False
+        return self.value < self.limit if self.at_least else self.value > self.limit
 
     def cells(self) -> tuple[str, ...]:
-        limit = "" if self.limit is None else f"{self.limit:g} {self.unit}".strip()
+        bound = "at least " if self.at_least else ""
+        limit = "" if self.limit is None else f"{bound}{self.limit:g} {self.unit}".strip()
         verdict = "" if self.limit is None else "MISSED" if self.missed else "ok"
         return self.name, f"{shown(self.value)} {self.unit}".strip(), limit, verdict
 

@@ -61,6 +61,8 @@ mgr_initial_modules = ""
 mgr_data = {folder}/mgr
 [osd]
 osd_data = {folder}/osd-$id
+# Without one, an OSD does not answer `ceph tell`.
+admin_socket = {folder}/osd-$id.sock
 osd_crush_update_on_start = false
 osd_class_update_on_start = false
 osd_op_queue = wpq

@@ -27,6 +27,14 @@ def test_a_value_above_its_limit_is_missed(value: float, limit: float | None, ve
     assert row.missed == (verdict == "MISSED")
 
 
+def test_a_value_below_its_least_is_missed() -> None:
+    rows = [Row("share", value, limit=0.95, at_least=True) for value in (0.94, 0.95)]
+    assert [row.cells()[2:] for row in rows] == [
+        ("at least 0.95", "MISSED"),
+        ("at least 0.95", "ok"),
+    ]
+
+
 def test_numbers_keep_their_digits() -> None:
     assert [shown(value) for value in (0.0123, 1.0, 12.34, 1234.5)] == [
         "0.0123",

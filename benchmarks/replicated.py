@@ -1,0 +1,297 @@
+"""A failover and the speed of a replicated volume beside the same by hand. It needs root and Ceph.
+
+python -m benchmarks.replicated
+"""
+
+import json
+import re
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from functools import partial
+from pathlib import Path
+from statistics import median
+from typing import Any, NamedTuple
+
+import click
+import requests
+
+from benchmarks import disk_speed, rbd_by_hand, rig
+from benchmarks.disk_speed import Speed
+from benchmarks.rbd_by_hand import ByHand
+from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.rig import Failed
+from holdfast_playground import leftovers
+from holdfast_playground.ceph import Ceph, obstacle
+from holdfast_playground.checker.redis import PORT, RedisStore
+from holdfast_playground.checker.store import Unanswered
+from holdfast_playground.cluster import Cluster, ClusterSpec
+from holdfast_playground.spec import Agent
+
+ROUNDS = 7
+LONGER = 1.3
+"""So much longer than by hand may a failover take."""
+SHARE = 0.95
+"""Of the throughput by hand."""
+SIZE_MB = 1024
+WRITES = 100
+"""Before each failover, so that the file system has a log to replay."""
+WITH_OSD = (1, 2, 3)
+SPEC = ClusterSpec(
+    agents=5,
+    zones=("a", "b", "c", "a", "d"),
+    launcher="linux",
+    network_namespaces=True,
+    ping_timeout_seconds=1,
+)
+READERS = {
+    1: "on an agent with a copy: from that agent",
+    4: "on an agent in a zone with a copy: from that zone",
+    5: "on an agent in a zone without a copy: from the same OSD",
+}
+"""By the number of the agent. The OSD in question is that of the first one."""
+
+
+class Times(NamedTuple):
+    """The seconds of one round: a failover, the part of the driver in it, and the steps by hand."""
+
+    failover: float
+    driver: float
+    fence: float
+    attach: float
+    start: float
+
+    @property
+    def by_hand(self) -> float:
+        return self.fence + self.attach + self.start
+
+
+class Bench:
+    """One Redis under Holdfast, and one by hand."""
+
+    def __init__(self, cluster: Cluster, ceph: Ceph, by_hand: ByHand, url: str) -> None:
+        self._cluster, self._ceph, self._by_hand, self._url = cluster, ceph, by_hand, url
+
+    def prepare(self) -> None:
+        agent = self._agent()
+        self._by_hand.create(SIZE_MB, self._enter(agent))
+        self._by_hand.start(self._enter(agent), agent.ip)
+        _write([agent.ip], rbd_by_hand.PORT, WRITES)
+
+    def failover(self) -> Times:
+        former = self._agent()
+        count = _write([former.ip], PORT, WRITES)
+        self._cluster.agent_kill(former.number)
+        _wait(lambda: self._instance()["state"] == "unreachable", "Mesos misses the agent")
+        others = [each.ip for each in self._cluster.agents if each.number != former.number]
+        began = time.monotonic()
+        self._ask("POST", "pod/db-0/failover")
+        _continue(others, PORT, count)
+        failover = time.monotonic() - began
+        _wait(lambda: self._instance()["state"] == "running", "the instance runs")
+        agent = self._agent()
+        log = self._cluster.layout.agent_attachments(agent.number) / "driver.log"
+        driver = float(re.findall(r"mounted \S+ in ([\d.]+) s", log.read_text())[-1])
+        by_hand = self._failover_by_hand(former, agent)
+        self._cluster.agent_start(former.number)
+        self._cluster.wait_for_agents([former.number])
+        return Times(failover, driver, *by_hand)
+
+    def _failover_by_hand(self, former: Agent, agent: Agent) -> tuple[float, float, float]:
+        count = _write([former.ip], rbd_by_hand.PORT, WRITES)
+        self._by_hand.lose_power()
+        began = time.monotonic()
+        self._by_hand.fence()
+        fenced = time.monotonic()
+        self._by_hand.attach(self._enter(agent))
+        attached = time.monotonic()
+        self._by_hand.start(self._enter(agent), agent.ip)
+        _continue([agent.ip], rbd_by_hand.PORT, count)
+        return fenced - began, attached - fenced, time.monotonic() - attached
+
+    def speeds(self, rounds: int) -> list[list[Speed]]:
+        """Return the rounds of Holdfast's mount, of the one by hand, and of a local folder."""
+        local = self._agent().work_dir / "local"
+        local.mkdir()
+        folders = [self._mount_point(), self._by_hand.mount_point, local]
+        for folder in folders:
+            disk_speed.write(folder / "cold")
+            disk_speed.write(folder / "large")  # the rounds overwrite it, and allocate nothing
+        found: dict[Path, list[Speed]] = {folder: [] for folder in folders}
+        for number in range(rounds):
+            for folder in folders[:: -1 if number % 2 else 1]:
+                found[folder].append(disk_speed.speed_of(folder))
+        return list(found.values())
+
+    def read_shares(self) -> list[Row]:
+        """Return which part of a file the first OSD sends. `speeds` has written that file."""
+        rows = []
+        for number, name in READERS.items():
+            self._move_to(self._cluster.agents[number - 1])
+            before = self._sent()
+            disk_speed.read(self._mount_point() / "cold")
+            sent = [now - then for now, then in zip(self._sent(), before, strict=True)]
+            if sum(sent) < disk_speed.MEGABYTES * 1e6:
+                raise Failed(f"the OSDs have counted only {sent} bytes")
+            rows.append(Row(f"reads {name}", 100 * sent[0] / sum(sent), "%"))
+        return rows
+
+    def _move_to(self, agent: Agent) -> None:
+        def runs_there() -> bool:
+            now = self._instance()
+            return bool(now["agent"] == agent.ip and now["state"] == "running")
+
+        if not runs_there():
+            self._ask("POST", f"pod/db-0/move?to={agent.ip}")
+            _wait(runs_there, f"the move to {agent.name}")
+
+    def _sent(self) -> list[int]:
+        dumps = (self._ceph.ceph("tell", f"osd.{number}", "perf", "dump") for number in WITH_OSD)
+        return [each["osd"]["op_r_out_bytes"] for each in dumps]
+
+    def _mount_point(self) -> Path:
+        folder = self._cluster.layout.agent_attachments(self._agent().number)
+        return next(each for each in leftovers.mounts_under(folder) if each.name == "mount")
+
+    def _enter(self, agent: Agent) -> list[str]:
+        return self._cluster.network.within(agent.name, ())
+
+    def _agent(self) -> Agent:
+        ip = self._instance()["agent"]
+        return next(each for each in self._cluster.agents if each.ip == ip)
+
+    def _instance(self) -> Any:
+        return self._ask("GET", "instances")["pods"][0]["instances"][0]
+
+    def _ask(self, method: str, path: str) -> Any:
+        answer = requests.request(method, f"{self._url}/v1/{path}", timeout=30)
+        if not answer.ok:
+            raise Failed(f"{path}: {answer.text}")
+        return answer.json()
+
+
+def _write(ips: Sequence[str], port: int, count: int) -> int:
+    """Write as soon as one of the addresses answers. Return the position of the last write."""
+    with closing(RedisStore(ips, port)) as store:
+
+        def written() -> int | None:
+            for _ in ips:
+                try:
+                    return store.write("key", "value").position
+                except Unanswered:
+                    continue
+            return None
+
+        return [rig.wait(written, "a write", lambda: None) for _ in range(count)][-1]
+
+
+def _continue(ips: Sequence[str], port: int, count: int) -> None:
+    """Return after the first write of a server that has the `count` former ones."""
+    if (found := _write(ips, port, 1) - 1) < count:
+        raise Failed(f"after the failover Redis has {found} of {count} writes")
+
+
+def _wait(found: Callable[[], bool], what: str) -> None:
+    rig.wait(found, what, lambda: None)
+
+
+@contextmanager
+def bench_in(folder: Path) -> Iterator[Bench]:
+    """Yield the bench once both servers run."""
+    with rig.cluster_of(folder, SPEC) as cluster:
+        ceph = Ceph.beside(cluster, WITH_OSD)
+        ceph.up()
+        redis = f"exec {rbd_by_hand.REDIS} --bind $MESOS_CONTAINER_IP"
+        pod = {
+            "count": 1,
+            "min-ready-secs": 0,
+            "volume": {"path": "data", "type": "REPLICATED", "size": SIZE_MB, "storage": "ceph"},
+            "tasks": {"server": {"goal": "RUNNING", "cmd": redis, "cpus": 1, "memory": 256}},
+        }
+        settings = {"zookeeper": cluster.zookeeper_address, "user": "root"}
+        definition = {"name": "bench", "scheduler": settings, "pods": {"db": pod}}
+        (folder / "svc.yml").write_text(json.dumps(definition))
+        host, log = cluster.zookeeper_address.split(":")[0], folder / "scheduler.log"
+        options = f"--host={host}", f"--port={rig.PORT}", f"--storage={ceph.add_class(cluster)}"
+        command = [*rig.SCHEDULER_COMMAND, str(folder / "svc.yml"), *options]
+        by_hand = ByHand(ceph, folder / "by-hand")
+        with rig.process_of(command, log) as scheduler:
+            alive = partial(rig.check_alive, scheduler, log)
+            rig.wait(lambda: "the service is deployed" in log.read_text(), "the deployment", alive)
+            try:
+                bench = Bench(cluster, ceph, by_hand, f"http://{host}:{rig.PORT}")
+                bench.prepare()
+                yield bench
+            finally:
+                by_hand.lose_power()
+
+
+def failover_rows(rounds: Sequence[Times]) -> list[Row]:
+    times = Times(*map(median, zip(*rounds, strict=True)))
+    by_hand = median(each.by_hand for each in rounds)
+    return [
+        Row("**failover** by hand: fence", times.fence, "s"),
+        Row("attach", times.attach, "s"),
+        Row("start, until the first write", times.start, "s"),
+        Row("all by hand", by_hand, "s"),
+        Row("by Holdfast, from the decision to the first write", times.failover, "s"),
+        Row("of that, fence and attach by the driver", times.driver, "s"),
+        Row("times as long as by hand", times.failover / by_hand, "", LONGER),
+    ]
+
+
+def speed_rows(ours: list[Speed], by_hand: list[Speed], local: list[Speed]) -> list[Row]:
+    def middle(rounds: list[Speed], what: str) -> float:
+        return float(median(getattr(each, what) for each in rounds))
+
+    def ratio(others: list[Speed], what: str) -> float:
+        pairs = zip(ours, others, strict=True)
+        return float(median(getattr(one, what) / getattr(other, what) for one, other in pairs))
+
+    rows = []
+    for what in ("write", "read"):
+        rows += [
+            Row(f"**{what}**: replicated volume", middle(ours, what), "MB/s"),
+            Row("times the image by hand", ratio(by_hand, what), "", SHARE, at_least=True),
+            Row("local volume", middle(local, what), "MB/s"),
+            Row("replicated, times the local volume", ratio(local, what)),
+        ]
+    return [
+        *rows,
+        Row("**a commit**: replicated volume", 1000 * middle(ours, "commit"), "ms"),
+        Row("times as long as on the image by hand", ratio(by_hand, "commit")),
+        Row("local volume", 1000 * middle(local, "commit"), "ms"),
+        Row("replicated, times as long as on the local volume", ratio(local, "commit")),
+    ]
+
+
+def report(rounds: int = ROUNDS) -> tuple[str, bool]:
+    """Return the table, and whether all limits are kept."""
+    if why := obstacle():
+        raise Failed(f"replicated volumes do not work here: {why}")
+    where = machine()
+    with tempfile.TemporaryDirectory() as folder, bench_in(Path(folder)) as bench:
+        rows = failover_rows([bench.failover() for _ in range(rounds)])
+        rows += speed_rows(*bench.speeds(rounds))
+        rows += bench.read_shares()
+    text = (
+        f"{where}. Medians of {rounds}. Five agents and three OSDs share this machine and its disk,"
+        f" and images are attached in user space.\n\n"
+        f"{table(HEADINGS, [row.cells() for row in rows])}\n"
+    )
+    return text, not any(row.missed for row in rows)
+
+
+@click.command()
+@click.option("--rounds", default=ROUNDS, type=click.IntRange(1), help="Runs of each way.")
+def main(rounds: int) -> None:
+    """Measure replicated volumes. Ends with 1 when a limit is missed."""
+    rig.end_with_signals()
+    text, kept = report(rounds)
+    click.echo(text)
+    raise SystemExit(0 if kept else 1)
+
+
+if __name__ == "__main__":
+    main()
