@@ -56,7 +56,7 @@ def test_a_volume_is_converted_there_and_back_with_all_acknowledged_writes(tmp_p
         return list(dict.fromkeys(line.split()[0] for line in acknowledged()))
 
     def volumes(state):
-        return [each for each in scheduler.get("volumes")["volumes"] if each["state"] == state]
+        return [each for each in scheduler.get("volumes") if each["state"] == state]
 
     def convert(kind, storage):
         before, (source,) = writers(), volumes("in-use")
