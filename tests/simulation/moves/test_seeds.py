@@ -31,6 +31,7 @@ MENDED = {
     10412: "a policy counts the pause of a move as an outage",
     203217: "a volume changes its size in the offer in which its sender would start",
     302399: "the target is marked gone after its proof, while no scheduler runs",
+    308948: "a server in a crash loop is restarted because its peer has moved",
 }
 
 

@@ -21,6 +21,7 @@ from holdfast.core.conditions.condition import (
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.disruption.holds import Hold, holds
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.moves import MovePhase
@@ -287,6 +288,8 @@ class _Instance:
         """The first failure is tried again at once. A loop holds between two of its crashes."""
         for spec, task in self._tasks():
             young = task.running and self._view.at - task.since < LOOP_SECONDS
+            if has_code(task.stopping, CauseCode.PEER_REPLACED):  # which cures nothing
+                young = self._view.at - task.launched < LOOP_SECONDS
             if task.failures < 2 or not (keeps_failing(spec, task) or young):
                 continue
             vital = self._is_down or (spec.essential and spec.goal is Goal.RUNNING)
