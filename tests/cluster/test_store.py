@@ -797,9 +797,10 @@ class TestRecords:
     def test_another_schema_is_refused(
         self, schedulers: Schedulers, operator: KazooClient, service: str
     ) -> None:
-        operator.create(f"{service_root(service)}/schema", b"7", makepath=True)
+        later = releases.FORMAT + 1
+        operator.create(f"{service_root(service)}/schema", b"%d" % later, makepath=True)
         store = schedulers.open(service)
-        with pytest.raises(SchemaMismatch, match="have format 7"):
+        with pytest.raises(SchemaMismatch, match=f"have format {later}"):
             store.elect(schedulers.stop, schedulers.told.append)
         with pytest.raises(SchemaMismatch):
             store.load()
