@@ -78,7 +78,7 @@ def add(
     from holdfast.inputs.problems import InputError
     from holdfast.inputs.text import read_text
     from holdfast.storage import adding
-    from holdfast.storage.ceph.files import keyring_with, only_key_of
+    from holdfast.storage.ceph.files import KEY_CHANGED, keyring_with, only_key_of
     from holdfast.storage.classes import BadClasses
 
     if (keyring is None) == (secret is None):
@@ -98,7 +98,7 @@ def add(
         except ValueError as error:
             raise Invalid(f"{keyring} {error}.") from None
         settings = read_text(conf, SETTINGS) if conf else _conf_of_service(api)
-        added = adding.add_class(
+        added, has_changed = adding.add_class(
             *(file, name),
             conf=settings,
             keyring=key,
@@ -116,8 +116,15 @@ def add(
     click.echo(
         f"{file} has the storage class {name}. Copy {added.conf} and {added.keyring} to each agent,"
         f" and type there as root:\n\n    holdfast storage install {name} --conf {name}.conf"
-        f" --keyring {name}.keyring --user {added.user} --pool {added.pool}"
+        f" --keyring {name}.keyring --user {user} --pool {added.pool}"
     )
+    if added.user != user:
+        click.echo(
+            f"\nThe class still has the user {added.user}. When all agents have the new key, write"
+            f" `user: {user}` in {file}, and restart the instances with volumes of this class."
+        )
+    elif has_changed:
+        click.echo(f"\n{KEY_CHANGED}")
 
 
 def _conf_of_service(api: "Connection") -> str:
@@ -156,11 +163,23 @@ def check(**options: object) -> None:
 
 
 @storage.command()
+@click.argument("name")
+@click.argument("image")
+@click.option("--yes", is_flag=True, help="Give up all that only the former image has.")
+def accept(name: str, image: str, yes: bool) -> None:
+    """Use IMAGE, which was imported under the name of a volume of the class NAME, as that volume.
+
+    Needs root, on an agent. An instance that still runs on the former image is cut off from it.
+    """
+    _run_program("accept", {}, *(("--yes",) if yes else ()), "--", name, image)
+
+
+@storage.command()
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 def driver(file: Path) -> None:
     """Write the volume driver to FILE, for agents that do not have `holdfast`.
 
-    There `FILE install` and `FILE check` work like the commands of the same names here.
+    There `FILE install`, `FILE check` and `FILE accept` work like these commands here.
     """
     from holdfast.storage import program
 

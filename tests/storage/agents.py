@@ -75,6 +75,10 @@ class Agent:
         command = [self.driver, *words]
         return subprocess.run(command, env=self.variables, capture_output=True, text=True)
 
+    def install(self, conf, keyring, *more):
+        files = f"--conf={conf}", f"--keyring={keyring}", f"--folder={self.folder.parent / 'bin'}"
+        return self.call("install", CLASS, *files, *more).stdout
+
     def mount(self, volume):
         done = self._mount(volume)
         assert (done.returncode, done.stderr) == (0, ""), done.stderr
@@ -83,7 +87,7 @@ class Agent:
     def refusal(self, volume):
         """Return the error of a mount that must fail, and must leave nothing behind."""
         done = self._mount(volume)
-        assert (done.returncode, done.stdout, done.stderr.count("\n")) == (1, "", 1), done
+        assert (done.returncode, done.stdout, done.stderr.count("\n")) == (1, "", 0), done
         assert not (self.folder / "run" / volume.name).exists()
         return error_in(done.stderr)
 

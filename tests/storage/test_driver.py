@@ -1,8 +1,11 @@
 """The driver of agents on real Ceph: one writer, and a typed error for each refusal."""
 
+import json
 import os
 import pwd
+import re
 import signal
+import socket
 import subprocess
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -10,10 +13,12 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.storage.faults import Fault
+from holdfast.core.storage import requests as ask
+from holdfast.core.storage.faults import Fault, StorageError
 from holdfast_playground import processes
 from tests.cluster.running_service import wait_until
-from tests.storage.agents import CLASS, next_launch, write
+from tests.heavy import ROOT
+from tests.storage.agents import CLASS, SERVICE, next_launch, write
 
 pytestmark = pytest.mark.slow
 
@@ -107,13 +112,167 @@ def test_a_damaged_file_system_or_claim_is_left_as_it_is(pool, agents, tmp_path)
     here.unmount(volume)
     spec = f"{volume.pool}/{volume.image}"
     pool.ceph.run("rbd", "bench", "--io-type=write", "--io-total=4096", "--io-size=4096", spec)
-    volume = replace(next_launch(volume), may_format=True)
-    assert here.refusal(volume).fault is Fault.DAMAGED
+    blocked = pool.blocked()
+    for _ in range(2):
+        error = here.refusal(volume := next_launch(volume))
+        assert error.fault is Fault.DAMAGED
+        assert error.text.endswith('"Repairing a file system" in the manual')
+    assert (pool.image(volume).claim.clients, pool.blocked()) == ((), blocked)
+    assert here.refusal(replace(next_launch(volume), may_format=True)).fault is Fault.DAMAGED
+    volume = next_launch(volume)
 
     (tmp_path / "claim").write_text("{")
     pool.ceph.run("rados", "-p", volume.pool, "put", f"claim.{volume.image}", tmp_path / "claim")
     assert here.refusal(next_launch(volume)).fault is Fault.DAMAGED
     assert "cannot be read" in pool.image(volume).unreadable
+
+
+def commands_in(text):
+    return [each.split() for each in re.findall(r"`(rbd .*?)`", text)]
+
+
+def test_an_imported_image_is_the_volume_only_when_it_is_accepted(ceph, pool, agents, tmp_path):
+    here, there = agents
+    volume = pool.create()
+    spec, folder = f"{volume.pool}/{volume.image}", here.mount(volume)
+    write(folder / "log", "old\n")
+    pool.ask(ask.TakeSnapshot(volume.volume_id, "night"))
+    ceph.run("rbd", "export", f"{spec}@night", tmp_path / "night")
+    write(folder / "log", "new\n")
+    ceph.run("rbd", "trash", "mv", spec)
+    assert "rbd trash restore" in pool.image(volume).displaced
+    ceph.run("rbd", "import", tmp_path / "night", spec)
+
+    found = pool.image(volume)
+    assert not found.usable
+    volume = next_launch(volume)
+    assert "another image" in there.refusal(volume).text
+    with pytest.raises(StorageError, match="is left as it is"):
+        pool.ask(ask.Remove(volume.volume_id, volume.epoch))
+    assert pool.image(volume) == found
+    rename, restore = commands_in(found.displaced)
+    ceph.run(*rename)
+    ceph.run(*restore)
+    assert pool.image(volume).usable
+    folder = there.mount(volume)
+    assert (folder / "log").read_text() == "old\nnew\n"
+
+    ceph.run("rbd", "trash", "mv", spec)
+    ceph.run("rbd", "rename", rename[-1], spec)
+    here.install(ceph.conf, ceph.keyring)
+    accept = "accept", CLASS, volume.image
+    assert "exclusive-lock" in here.call(*accept, "--yes").stderr
+    ceph.run(*commands_in(found.flaw)[0])
+    assert "add --yes" in here.call(*accept).stderr
+    assert "is now volume data of db-0" in here.call(*accept, "--yes").stdout
+    with pytest.raises(OSError, match="Input/output error"):
+        write(folder / "log", "too late\n")
+    assert (here.mount(next_launch(volume)) / "log").read_text() == "old\n"
+
+
+def test_the_manual_repairs_a_file_system(ceph, pool, agents, tmp_path):
+    here, _ = agents
+    volume = pool.create()
+    write(here.mount(volume) / "log", "old\n")
+    here.unmount(volume)
+    spec = f"{volume.pool}/{volume.image}"
+    ceph.run("rbd", "bench", "--io-type=write", "--io-total=512", "--io-size=512", spec)
+    volume = next_launch(volume)
+    assert here.refusal(volume).fault is Fault.DAMAGED
+
+    here.install(ceph.conf, ceph.keyring)
+    section = (ROOT / "docs/storage-classes.md").read_text().split("## Repairing a file system")[1]
+    script = "\n".join(re.findall(r"(?m)^    (.*)", section.split("\n## ")[0]))
+    for name, own in {
+        "holdfast.db.ID": volume.image,
+        "/etc/holdfast/storage": here.variables["HOLDFAST_STORAGE_KEYS"],
+        "holdfast storage": here.driver,
+    }.items():
+        script = script.replace(name, str(own))
+    subprocess.run(["sh", "-ec", script], env=here.variables, cwd=tmp_path, check=True)
+    assert (here.mount(next_launch(volume)) / "log").read_text() == "old\n"
+
+
+def test_deleted_files_give_their_room_back(ceph, pool, agents):
+    volume = pool.create()
+    folder = agents[0].mount(volume)
+
+    def megabytes():
+        write(folder / "log", "commit\n")
+        answer = ceph.run("rbd", "du", "--format=json", f"{volume.pool}/{volume.image}")
+        return json.loads(answer)["images"][0]["used_size"] >> 20
+
+    write(folder / "large", "x" * (40 << 20))
+    before = megabytes()
+    (folder / "large").unlink()
+    wait_until("the room is back", lambda: megabytes() <= before - 28, 90, 1)
+
+
+def test_a_clone_for_another_user_gets_the_files_of_the_former_one(pool, agents, tmp_path):
+    here, there = agents
+    former, new, third = (pwd.getpwnam(name) for name in ("nobody", "daemon", "bin"))
+    volume = pool.create()
+    folder = here.mount(volume)
+    (folder / "private").mkdir(mode=0o700)
+    (tmp_path / "outside").touch()
+    (folder / "link").symlink_to(tmp_path / "outside")
+    owners = {"private": former, "private/own": former, "link": former, "other": third}
+    for name in ("private/own", "other"):
+        (folder / name).touch()
+    for path, user in (
+        (tmp_path / "outside", former),
+        *((folder / n, u) for n, u in owners.items()),
+    ):
+        os.lchown(path, user.pw_uid, user.pw_gid)
+    os.chown(folder, third.pw_uid, former.pw_gid)
+    here.unmount(volume)
+
+    def found(top):
+        return [(f.st_uid, f.st_gid) for f in ((top / name).lstat() for name in (".", *owners))]
+
+    def ids(*users):
+        return [(user.pw_uid, user.pw_gid) for user in users]
+
+    clone = replace(pool.create(ask.Source(SERVICE, volume.volume_id)), owner="daemon")
+    assert found(there.mount(clone)) == ids(new, new, new, new, third)
+    assert (tmp_path / "outside").stat().st_uid == former.pw_uid
+    assert found(here.mount(next_launch(volume))) == ids(former, former, former, former, third)
+    there.unmount(clone)
+    again = replace(next_launch(clone), owner="nobody")
+    assert found(there.mount(again)) == ids(former, former, former, former, third)
+
+
+def test_an_agent_goes_by_the_monitors_of_its_latest_mount(ceph, pool, agents, tmp_path):
+    here, _ = agents
+    volume = pool.create()
+    here.mount(volume)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        gone = f"[v2:127.0.0.1:{silent.getsockname()[1]}]"
+        (tmp_path / "former.conf").write_text(f"[global]\nmon_host = {gone}\n")
+        said = here.install(tmp_path / "former.conf", ceph.keyring)
+        assert f"warning storage {CLASS}: no monitor of {CLASS}.conf answers" in said
+        assert "can write and fence" in said
+        for name in ("ceph.conf", "options.json"):
+            file = here.folder / "run" / volume.name / name
+            file.write_text(file.read_text().replace(volume.monitors, gone))
+        here.unmount(volume)
+    assert pool.image(volume).claim.clients == ()
+
+
+def test_a_class_changes_its_user_while_a_volume_is_mounted(ceph, pool, agents, tmp_path):
+    here, _ = agents
+    user, keyring = f"next-{uuid.uuid4().hex[:8]}", tmp_path / "next.keyring"
+    rights = "mon", "profile rbd", "osd", "profile rbd pool=holdfast", "mgr", "allow r"
+    keyring.write_text(ceph.run("ceph", "auth", "get-or-create", f"client.{user}", *rights))
+    here.install(ceph.conf, keyring, f"--user={user}")
+    here.mount(volume := pool.create())
+    assert f"no longer takes it: {volume.image}. Restart" in here.call("check").stdout
+    here.unmount(volume)
+    here.mount(replace(next_launch(volume), user=user))
+    assert "former key" not in here.install(ceph.conf, keyring, f"--user={user}")
+
+    keyring.write_text(ceph.keyring.read_text().replace("client.holdfast", f"client.{user}"))
+    assert "The key differs" in here.install(ceph.conf, keyring, f"--user={user}")
 
 
 def test_a_short_blocklist_entry_is_no_fence(pool, agents):

@@ -1,6 +1,7 @@
 """The scheduler's requests on real Ceph, beside mounted volumes and in pools that are not well."""
 
 import os
+import shlex
 import signal
 import subprocess
 import threading
@@ -86,6 +87,22 @@ def test_a_clone_has_one_moment_of_a_volume_under_a_writer(pool, agents):
     assert b == list(range(len(b)))
     assert a in (b, [*b, len(b)])
     assert before <= len(b) <= after + 1
+
+
+def test_what_an_administrator_holds_is_named_with_its_command(ceph, pool):
+    volume = pool.create()
+    snapshot = f"{NAME}/{volume.image}@of a tool"
+    ceph.run("rbd", "snap", "create", snapshot)
+    ceph.run("rbd", "snap", "protect", snapshot)
+    ceph.run("rbd", "clone", snapshot, f"{NAME}/copy-{volume.volume_id}")
+    with pytest.raises(StorageError, match="rbd snap unprotect"):
+        pool.ask(ask.RemoveSnapshot(volume.volume_id, "of a tool"))
+    for command in ("rbd flatten", "rbd snap unprotect"):
+        with pytest.raises(StorageError, match=f"type `{command}") as raised:
+            pool.ask(ask.Remove(volume.volume_id, 0))
+        assert raised.value.fault is Fault.REFUSED
+        ceph.run(*shlex.split(raised.value.text.split("`")[1]))
+    assert pool.ask(ask.Remove(volume.volume_id, 0)).size_mb is None
 
 
 def test_with_a_frozen_client_a_volume_grows_and_a_snapshot_waits_for_the_fence(pool, agents):

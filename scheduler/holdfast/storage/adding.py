@@ -12,7 +12,7 @@ from pathlib import Path
 
 from holdfast.inputs.limits import SETTINGS
 from holdfast.inputs.text import read_text
-from holdfast.storage.ceph.files import replace_file
+from holdfast.storage.ceph.files import renewed, replace_file
 from holdfast.storage.classes import ENGINE, BadClasses, StorageClass, read_classes
 
 _TOP = re.compile(r"^storage:[ \t]*(\{\})?[ \t]*(#.*)?$\n?", re.MULTILINE)
@@ -39,9 +39,12 @@ def add_class(
     pool: str,
     services: Sequence[str],
     renew: bool,
-) -> StorageClass:
+) -> tuple[StorageClass, bool]:
     """Write NAME.conf and NAME.keyring beside the file, and the class into it. With `renew` a class
-    that exists gets only the two files. Raises NotAdded, BadClasses, InputError and OSError."""
+    that exists gets only the two files. Return the class, and whether the user's key has changed.
+
+    Raises NotAdded, BadClasses, InputError and OSError.
+    """
     file = file.resolve()
     known = read_classes(file)[0] if file.exists() else {}
     own = {"conf": file.with_name(f"{name}.conf"), "keyring": file.with_name(f"{name}.keyring")}
@@ -54,6 +57,9 @@ def add_class(
         raise NotAdded(f"{file} has the class {name}. To renew its conf and key, add --renew")
     elif (known[name].conf, known[name].keyring) != tuple(own.values()):
         raise NotAdded(f"the class {name} uses other files than {own['conf']}. Change those")
+    has_changed = False
+    if name in known:
+        keyring, has_changed = renewed(own["keyring"], keyring)
     contents = {own["conf"]: conf, own["keyring"]: keyring}
     for path, content in contents.items() if not renew else ():
         if path.exists() and read_text(path, SETTINGS) != content:
@@ -62,7 +68,7 @@ def add_class(
         _write(path, content, like=file, mode=0o600)
     if text is not None:
         _write(file, text, like=file, mode=file.stat().st_mode & 0o777 if file.exists() else 0o644)
-    return read_classes(file)[0][name]
+    return read_classes(file)[0][name], has_changed
 
 
 def _with_entry(

@@ -147,6 +147,13 @@ def image_deleted(world: StorageWorld, pick: int) -> None:
     _deleted(world, pick, world.cluster.images)
 
 
+def image_replaced(world: StorageWorld, pick: int) -> None:
+    if (id_ := _in_use(world, pick)) is not None and id_ not in world.damaged:
+        others.import_older(world.cluster, image_name(world.spec.name, id_))
+        world.damaged.add(id_)
+        _troubled(world)
+
+
 def claim_deleted(world: StorageWorld, pick: int) -> None:
     _deleted(world, pick, world.cluster.claims)
 
@@ -280,7 +287,7 @@ ORDERS = _named(
     "destroy_snapshot": _order(ev.Verb.VOLUMES_DESTROY, _snapshot),
     "forget_volume": _order(ev.Verb.VOLUMES_FORGET, _volume),
 }
-OWN = OF_MACHINES | OF_STORAGE | ORDERS | _named(old_records, rebuild)
+OWN = OF_MACHINES | OF_STORAGE | ORDERS | _named(old_records, rebuild, image_replaced)
 
 OF_HOSTS = {*MACHINES, *OF_MACHINES, "host_closed", "drain", "schedule", "hog"}
 """These choose a machine by their `pick`, and most others an instance."""

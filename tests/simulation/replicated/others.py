@@ -6,7 +6,7 @@ from holdfast.core.storage import manage
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Owner, image_name
 from holdfast.core.storage.fence import change_claim, fence
-from tests.simulation.replicated.storage import Cluster, Content, Pool
+from tests.simulation.replicated.storage import Cluster, Content, Image, Pool
 from tests.simulation.world import NEIGHBOUR
 
 
@@ -25,3 +25,11 @@ def take_over(cluster: Cluster, id_: str, service: str) -> None:
     manage.change(pool, service, ask.Adopt(id_, NEIGHBOUR))
     claim = change_claim(pool, image, lambda c: replace(c, epoch=c.epoch + 1, launch="of another"))
     fence(pool, image, claim.clients)
+
+
+def import_older(cluster: Cluster, name: str) -> None:
+    """An administrator moves the image to the trash, and imports an early copy under its name."""
+    own = cluster.images[name]
+    cluster.trash[own.id] = own
+    early = Content(True, True, own.content.writes[:1])
+    cluster.images[name] = Image(name, next(cluster.ids), own.size_mb, early)

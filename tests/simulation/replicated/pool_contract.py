@@ -7,13 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Protocol
 
-from holdfast.core.storage import manage
+from holdfast.core.storage import identity, manage
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Claim, Owner, image_name
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.core.storage.fence import fence
+from holdfast.core.storage.fence import change_claim, fence
 from holdfast.core.storage.ports import ManagedPool
 from holdfast.core.storage.state import ImageState, why_unfit
 
@@ -209,6 +210,31 @@ def no_late_request_revives_a_volume(bench: Bench) -> None:
     assert manage.change(bench.pool, bench.name, create).size_mb is None
 
 
+def another_image_of_the_name_is_not_the_volume(bench: Bench) -> None:
+    pool, image, create = bench.pool, bench.image("a"), ask.Create("a", bench.owner, SIZE_MB, 1)
+    manage.change(pool, bench.name, create)
+    change_claim(pool, image, lambda claim: replace(claim, formatted=True))
+    pool.remove(image)
+    bench.made("a", b"older")
+    pool.take_snapshot(image, "theirs")
+    found = manage.change(pool, bench.name, create)
+    assert (found.usable, found.snapshots) == (False, ())
+    assert "another image has its name" in found.displaced
+    requests: list[ask.Change] = [
+        *(ask.Grow("a", 2 * SIZE_MB), ask.Flatten("a"), ask.Remove("a", 1)),
+        *(ask.TakeSnapshot("a", "s"), ask.RemoveSnapshot("a", "theirs")),
+        ask.Create("b", bench.owner, SIZE_MB, 1, ask.Source(bench.name, "a", "theirs")),
+        ask.Create("c", bench.owner, SIZE_MB, 1, ask.Source(bench.name)),
+    ]
+    for request in requests:
+        assert fault_of(partial(manage.change, pool, bench.name, request)) is Fault.REFUSED, request
+    assert pool.image(image) == found
+    identity.accept(pool, image)
+    assert pool.image(image).usable
+    assert bench.snapshots(image) == ["theirs"]
+    assert bench.has(image, b"older")
+
+
 CHECKS = (
     a_healthy_pool_is_fit,
     a_claim_changes_only_by_compare_and_set,
@@ -222,6 +248,7 @@ CHECKS = (
     a_fenced_client_writes_no_more,
     an_earlier_short_block_is_no_fence,
     no_late_request_revives_a_volume,
+    another_image_of_the_name_is_not_the_volume,
 )
 
 

@@ -7,6 +7,7 @@ from enum import Enum, StrEnum, auto
 
 from holdfast.core.storage.claim import Claim, decode
 from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.identity import is_another, why_displaced
 from holdfast.core.storage.state import HostCopy, ImageState, PoolState, Snapshot
 from tests.simulation.clock import START, Clock
 
@@ -48,6 +49,7 @@ class Content:
 @dataclass(slots=True, eq=False)
 class Image:
     name: str
+    id: str
     size_mb: int
     content: Content = field(default_factory=Content)
     parent: str | None = None
@@ -69,6 +71,8 @@ class Cluster:
 
     def __init__(self, clock: Clock, watch: Watch) -> None:
         self.images: dict[str, Image] = {}
+        self.trash: dict[str, Image] = {}
+        self.ids = (f"id{number}" for number in itertools.count(1))
         self.claims: dict[str, tuple[bytes, int]] = {}
         self.blocklist: dict[str, float] = {}
         self.clients: dict[str, Client] = {}
@@ -150,6 +154,8 @@ class Client:
 class Pool:
     """A `ManagedPool`. `travel` is the way of each call to the cluster: it may take long."""
 
+    name = "pool"
+
     def __init__(self, cluster: Cluster, travel: Callable[[], None] = lambda: None) -> None:
         self._cluster, self._travel = cluster, travel
 
@@ -191,6 +197,13 @@ class Pool:
     def has_image(self, image: str) -> bool:
         return image in self._disks().images
 
+    def image_id(self, image: str) -> str | None:
+        found = self._disks().images.get(image)
+        return found and found.id
+
+    def is_in_trash(self, image_id: str) -> bool:
+        return image_id in self._cluster.trash
+
     def block(self, address: str, seconds: float) -> None:
         cluster = self._monitors()
         cluster.watch.blocking(cluster.clients[address])
@@ -226,20 +239,23 @@ class Pool:
 
     def image(self, image: str) -> ImageState:
         found, (claim, _) = self._disks().images.get(image), self._claim(image)
-        if found is None:
-            return ImageState(claim, None)
+        if found is None or is_another(claim, found.id):
+            displaced = why_displaced(self, image, claim, found and found.id)
+            return ImageState(claim, found and found.size_mb, displaced=displaced)
         snapshots = tuple(each for each, _ in found.snapshots.values())
         return ImageState(claim, found.size_mb, snapshots, found.parent is not None)
 
     def create(self, image: str, size_mb: int) -> None:
-        self._disks(needs_room=True).images.setdefault(image, Image(image, size_mb))
+        cluster = self._disks(needs_room=True)
+        cluster.images.setdefault(image, Image(image, next(cluster.ids), size_mb))
 
     def clone(self, image: str, parent: str, snapshot: str) -> None:
         source = self._existing(parent, needs_room=True)
         if snapshot not in source.snapshots:
             raise StorageError(Fault.MISSING, f"{parent} has no snapshot {snapshot}")
         taken, content = source.snapshots[snapshot]
-        self._cluster.images.setdefault(image, Image(image, taken.size_mb, content.copy(), parent))
+        made = Image(image, next(self._cluster.ids), taken.size_mb, content.copy(), parent)
+        self._cluster.images.setdefault(image, made)
 
     def flatten(self, image: str) -> None:
         self._existing(image, needs_room=True).parent = None

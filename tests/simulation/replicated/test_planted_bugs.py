@@ -45,6 +45,10 @@ def formats_again(patch):
     patch.setattr(attach, "needs_format", lambda *arguments: True)
 
 
+def goes_by_the_name(patch):
+    patch.setattr(attach, "is_another", lambda *arguments: False)
+
+
 def stays_in_the_claim(patch):
     patch.setattr(attach, "leave_claim", lambda *arguments: None)
 
@@ -136,6 +140,7 @@ PLANTED = [
     (enters_a_later_claim, "FENCE", f"{STALLED},{LATER}", "near"),
     (lifts_the_block, "ONE", f"{FROZEN},{LATER}", "near"),
     (formats_again, "FORMAT", POWER_LOST, "near"),
+    (goes_by_the_name, "WRITES", f"39:stopped/image_replaced:0,40:pod_move:0,{LATER}", "near"),
     (stays_in_the_claim, "CLEAN", "40:pod_move:0", "near"),
     (fails_over_to_a_new_volume, "EMPTY", POWER_LOST, "near"),
     (does_not_look_for_lost_volumes, "EMPTY", "40:rebuild:1", "near"),

@@ -8,6 +8,7 @@ from click.testing import CliRunner
 from holdfast.service.load import load
 from holdfast.service.problems import ServiceError
 from holdfast.storage.catalog import Catalog, NotUsable
+from holdfast.storage.ceph.files import keys_in
 from holdfast.storage.classes import BadClasses, StorageClass, read_classes
 from holdfast_cli.main import main
 
@@ -115,6 +116,19 @@ def test_add_keeps_the_file_and_copies_only_its_own_key(file):
     assert "--renew" in add(file, "slow").output
     assert add(file, "slow", "--renew").exit_code == 0
     assert read_classes(file)[0] == after
+
+
+def test_a_renewal_says_what_another_key_or_user_needs(file):
+    other = base64.b64encode(bytes(range(28))).decode()
+    add(file, "slow")
+    assert "restart" not in add(file, "slow", "--renew").output
+    said = add(file, "slow", "--renew", "--user=next", key=f"[client.next]\nkey = {other}\n").output
+    assert "--user next" in said
+    assert "write `user: next`" in said
+    keys = keys_in(file.with_name("slow.keyring").read_text())
+    assert keys == {"holdfast": KEY, "next": other}
+    said = add(file, "slow", "--renew", key=f"[client.holdfast]\nkey = {other}\n").output
+    assert "The key differs" in said
 
 
 def test_add_changes_nothing_that_it_cannot_do_right(file):

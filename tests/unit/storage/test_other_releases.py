@@ -69,3 +69,8 @@ def test_the_kernel_keeps_the_protocol_that_the_operator_has_chosen():
 def test_a_cluster_before_ceph_16_is_not_safe(listed, release, is_old):
     flaws = flaws_of({"type": 1, "tiers": []}, {listed: {}, "require_osd_release": release})
     assert ["older than Ceph 16" in each for each in flaws] == [True] * is_old
+
+
+def test_a_large_volume_has_no_longer_log_than_a_small_one():
+    assert xfs.log_options(512 << 20) == []
+    assert xfs.log_options(4 << 40) == ["-l", "size=64m"]

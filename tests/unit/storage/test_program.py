@@ -23,6 +23,7 @@ from holdfast.storage import program
 from holdfast.storage.catalog import Catalog
 from holdfast.storage.ceph import kernel_client, options, wire
 from holdfast.storage.ceph.limited import within
+from holdfast.storage.ceph.processes import last_words
 
 OWNER = Owner("db", "framework", "db-0", "data")
 WANTED = Attachment(
@@ -91,10 +92,17 @@ def test_steps_end_with_their_time_and_a_bug_is_the_fault_of_the_agent(tmp_path,
     monkeypatch.setenv("HOLDFAST_STORAGE_RUN", str(tmp_path))
     with pytest.raises(StorageError, match="Ceph does not answer"):
         within(0.05, "mount", lambda: time.sleep(600))
+    with pytest.raises(StorageError, match="cannot mount: XFS replays"):
+        within(0.05, "mount", lambda: time.sleep(600), lambda: "XFS replays its log")
     with pytest.raises(StorageError, match="ZeroDivisionError") as raised:
         within(60, "mount", lambda: 1 / 0)
     assert raised.value.fault is Fault.AGENT
     assert "Traceback" in (tmp_path / "driver.log").read_text()
+
+
+def test_the_output_of_a_tool_is_one_line_of_whole_words():
+    assert last_words("mount: /run/a/mount: bad\n  superblock\n", 24) == "... bad superblock"
+    assert last_words("bad\nsuperblock\n") == "bad superblock"
 
 
 def test_requests_and_states_cross_the_wire():

@@ -17,6 +17,7 @@ from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.claim import Claim
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import change_claim, existing_claim, fence
+from holdfast.core.storage.identity import is_another
 from holdfast.core.storage.ports import Host, Pool
 
 LOOK_SECONDS = 0.1
@@ -34,18 +35,21 @@ def attach(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
     host.release(wanted)  # what an interrupted call has left
     try:
         yield from _take_over(wanted, pool, host)
-    except StorageError:
-        host.release(wanted)
+    except StorageError as error:
+        address = host.release(wanted)
+        if address is not None and error.fault is not Fault.UNREACHABLE:
+            try:
+                leave_claim(wanted.image, address, pool)
+            except StorageError as later:  # the next launch blocks it; the cause matters more
+                raise error from later
         raise
 
 
 def _take_over(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
     image = wanted.image
     yield from _await_release(wanted, pool)
-    if not pool.has_image(image):
-        raise StorageError(
-            Fault.MISSING, f"the image {wanted.pool}/{image} does not exist, so nothing starts"
-        )
+    found = pool.image_id(image)
+    require_image(pool.read_claim(image)[0], wanted, found)
     former = change_claim(pool, image, lambda claim: with_epoch(claim, wanted, host.name)).clients
     yield 0
     fence(pool, image, former)
@@ -53,6 +57,8 @@ def _take_over(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
     address = host.map(wanted)
     yield 0
     claim = change_claim(pool, image, lambda claim: with_client(claim, wanted, address))
+    for each in (found, pool.image_id(image)):  # the name led there before and after `map`
+        require_image(claim, wanted, each)
     yield 0
     if needs_format(claim, wanted):
         host.format(wanted)
@@ -95,6 +101,19 @@ def require_own(claim: Claim, wanted: Attachment) -> Claim:
             f" epoch {wanted.epoch} does not get it",
         )
     return claim
+
+
+def require_image(claim: Claim | None, wanted: Attachment, found: str | None) -> None:
+    """`found` is the id of the image that has the volume's name."""
+    name = f"{wanted.pool}/{wanted.image}"
+    if found is None:
+        raise StorageError(Fault.MISSING, f"the image {name} does not exist, so nothing starts")
+    if is_another(claim, found):
+        raise StorageError(
+            Fault.MISSING,
+            f"{name} is another image than the one that was made for the volume, so nothing starts."
+            " `holdfast conditions` has the remedy",
+        )
 
 
 def needs_format(claim: Claim, wanted: Attachment) -> bool:

@@ -29,7 +29,8 @@ class Claim:
     `launch` is the executor that got this epoch, on `host`. `clients` are the addresses that may
     still have the image open. The image exists once the claim is `complete`, and has a file system
     once it is `formatted`. A `removed` claim stays, so that no late request revives its volume.
-    `copied`: it began with the data of a snapshot.
+    `copied`: it began with the data of a snapshot. `image_id` is that of its image once it is
+    complete: another image of the same name is not the volume.
     """
 
     owner: Owner
@@ -41,6 +42,7 @@ class Claim:
     formatted: bool = False
     removed: bool = False
     copied: bool = False
+    image_id: str = ""
 
     @property
     def is_half_copy(self) -> bool:

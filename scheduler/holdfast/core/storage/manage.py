@@ -8,6 +8,7 @@ from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Claim, Owner, image_name, image_prefix
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import change_claim, existing_claim, fence
+from holdfast.core.storage.identity import refuse_another
 from holdfast.core.storage.ports import ManagedPool
 from holdfast.core.storage.state import ImageState, StorageState, why_unfit
 
@@ -35,6 +36,8 @@ def _images(pool: ManagedPool, service: str, known: tuple[str, ...] = ()) -> dic
 def change(pool: ManagedPool, service: str, request: ask.Change) -> ImageState:
     """Carry out the request, and return the image as it is afterwards."""
     image = image_name(service, request.volume_id)
+    if not isinstance(request, (ask.Create, ask.Adopt)):
+        refuse_another(pool, image)
     if isinstance(request, ask.Create):
         _create(pool, image, request)
     elif isinstance(request, ask.Remove):
@@ -75,7 +78,14 @@ def _create(pool: ManagedPool, image: str, request: ask.Create) -> None:
         pool.create(image, request.size_mb)
     else:
         _clone(pool, image, request, source)
-    if change_claim(pool, image, lambda claim: replace(claim, complete=True)).removed:
+    made = pool.image_id(image)
+
+    def completed(claim: Claim) -> Claim:
+        if made is None and not claim.removed:
+            raise StorageError(Fault.MISSING, f"the image {image} was removed while it was made")
+        return claim if claim.complete else replace(claim, complete=True, image_id=made or "")
+
+    if change_claim(pool, image, completed).removed:
         pool.remove(image)  # the removal may have come before the image
 
 
@@ -83,6 +93,7 @@ def _clone(pool: ManagedPool, image: str, request: ask.Create, source: ask.Sourc
     parent = image_name(source.service, source.volume_id or _latest(pool, source, request.owner))
     snapshot = source.snapshot or FOR_CLONE + request.volume_id
     if not pool.has_image(image):
+        refuse_another(pool, parent)
         if not source.snapshot:
             _take_snapshot(pool, parent, snapshot)
         pool.clone(image, parent, snapshot)
@@ -96,8 +107,8 @@ def _latest(pool: ManagedPool, source: ask.Source, like: Owner) -> str:
     found = [
         (image.claim.epoch, id_)
         for id_, image in _images(pool, source.service).items()
-        if image.usable and image.claim is not None and image.claim.formatted
-        if not image.claim.is_half_copy
+        if image.claim is not None and image.claim.formatted and not image.claim.is_half_copy
+        if image.usable or (image.displaced and not image.claim.removed)  # not an older one instead
         if (image.claim.owner.pod, image.claim.owner.path) == (like.pod, like.path)
         if not source.snapshot or any(each.name == source.snapshot for each in image.snapshots)
     ]

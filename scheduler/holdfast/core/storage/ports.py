@@ -12,6 +12,8 @@ from holdfast.core.storage.state import ImageState, PoolState
 class Pool(Protocol):
     """Images and their claims, by the name of the image."""
 
+    name: str
+
     def read_claim(self, image: str) -> tuple[Claim | None, int]:
         """Return the claim and its version; None and 0 without one. Raises DAMAGED."""
 
@@ -19,6 +21,11 @@ class Pool(Protocol):
         """Store it if it still has that version. Return False if it has another one."""
 
     def has_image(self, image: str) -> bool: ...
+
+    def image_id(self, image: str) -> str | None:
+        """Return what no other image has had, and what stays in the trash; None without one."""
+
+    def is_in_trash(self, image_id: str) -> bool: ...
 
     def block(self, address: str, seconds: float) -> None:
         """Cut off that client for so long. An earlier entry stays as it is, also a shorter one.
@@ -75,7 +82,7 @@ class Host(Protocol):
     def format(self, attachment: Attachment) -> None: ...
 
     def mount(self, attachment: Attachment) -> None:
-        """Mount the file system, and let it fill its image."""
+        """Mount the file system, give it to its owner, and let it fill its image."""
 
     def release(self, attachment: Attachment) -> str | None:
         """Undo `mount` and `map`, as far as they were done. Return the client's address if it is

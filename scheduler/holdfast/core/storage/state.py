@@ -67,18 +67,25 @@ class Snapshot:
 @dataclass(frozen=True)
 class ImageState:
     """`size_mb` is None if the image does not exist. `claim` is None without a claim, or with the
-    reason why it is `unreadable`. A clone `has_parent` until it has its own copy of all data."""
+    reason why it is `unreadable`. A clone `has_parent` until it has its own copy of all data.
+
+    `displaced` says that another image has the volume's name, or that its own is in the trash.
+    `flaw` says that it has a feature that weakens the fence. Both have the remedy.
+    """
 
     claim: Claim | None
     size_mb: int | None
     snapshots: tuple[Snapshot, ...] = ()
     has_parent: bool = False
     unreadable: str = ""
+    displaced: str = ""
+    flaw: str = ""
 
     @property
     def usable(self) -> bool:
         claim = self.claim
-        return self.size_mb is not None and bool(claim and claim.complete and not claim.removed)
+        is_there = self.size_mb is not None and not self.displaced
+        return is_there and bool(claim and claim.complete and not claim.removed)
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,7 @@ from holdfast.core.storage.attach import require_own
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import existing_claim
+from holdfast.core.storage.identity import refuse_another
 from holdfast.core.storage.manage import FOR_CLONE
 from holdfast.storage.ceph import mounts
 from holdfast.storage.ceph.host import MOUNT_OPTIONS, AgentHost, Folder
@@ -27,6 +28,7 @@ from holdfast.storage.ceph.images import ManagedCephPool
 from holdfast.storage.ceph.names import FOR_BACKUP
 from holdfast.storage.ceph.places import log
 from holdfast.storage.ceph.processes import run as run_tool
+from holdfast.storage.ceph.settings import latest_monitors
 from holdfast_executor.contract.replicated import BACKUP_SOCKET, OK, TAKE, mount_name
 
 LOCK_SECONDS = 3600.0
@@ -107,11 +109,12 @@ def _serve(
 ) -> None:
     """Return when the backup has closed the connection."""
     label = f"{FOR_BACKUP}{wanted.epoch}-{os.urandom(4).hex()}"
-    copy = replace(wanted, image=f"{wanted.image}.{label}")
+    copy = replace(wanted, image=f"{wanted.image}.{label}", monitors=latest_monitors(wanted))
     require_own(existing_claim(pool, wanted.image)[0], wanted)
     backup.send(OK)
     if backup.recv(len(TAKE)) != TAKE:
         return
+    refuse_another(pool, wanted.image)
     pool.take_snapshot(wanted.image, FOR_CLONE + label)
     backup.send(OK)
     pool.clone(copy.image, wanted.image, FOR_CLONE + label)

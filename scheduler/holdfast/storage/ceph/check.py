@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import argparse
-import json
 import os
+from contextlib import suppress
 from pathlib import Path
 from typing import Iterator, Sequence
 
 from holdfast import __version__
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.state import why_unfit
-from holdfast.storage.ceph import kernel_client, processes, user_client
+from holdfast.storage.ceph import installed, kernel_client, monitors, processes, user_client
 from holdfast.storage.ceph.agent_process import agent_findings
 from holdfast.storage.ceph.dvdcli import is_ours
 from holdfast.storage.ceph.findings import FAILED, OK, WARNING, Finding
 from holdfast.storage.ceph.host import client_kind
-from holdfast.storage.ceph.places import host_name, keys_folder, own_file
+from holdfast.storage.ceph.places import host_name, keys_folder, own_file, run_folder
+from holdfast.storage.ceph.settings import key_digest
 
 EXIT_FAILED, EXIT_WARNING = 6, 11
 """Those of `holdfast`."""
@@ -116,18 +117,24 @@ def _machine() -> Iterator[Finding]:
 
 
 def _storage(name: str) -> Iterator[Finding]:
-    from holdfast.storage.ceph.connection import Connection, explained
-    from holdfast.storage.ceph.images import ManagedCephPool
+    from holdfast.storage.ceph.connection import explained
 
-    subject, files = f"storage {name}", f"{keys_folder()}/{name}"
-    try:
-        facts = json.loads(Path(f"{files}.json").read_text())
-        user, pool = facts["user"], facts["pool"]
-    except (OSError, ValueError, KeyError, TypeError):
-        remedy = f"Type `holdfast storage install {name} --conf FILE --keyring FILE`"
-        raise StorageError(Fault.AGENT, f"{files}.json cannot be read. {remedy}") from None
-    link = Connection(f"{files}.conf", user, pool, f"{files}.keyring")
-    state = ManagedCephPool(link).state()
+    subject, (managed, is_current) = f"storage {name}", installed.connect(name)
+    link, state = managed.connection, managed.state()
+    user, pool = link.user, link.pool
+    monitors.remember(name, state.cluster, " ".join(state.monitors))
+    if not is_current:
+        yield Finding(
+            *(WARNING, subject),
+            f"no monitor of {name}.conf answers, but those of the last mount do. Type `holdfast"
+            f" storage install {name} --conf FILE --keyring FILE` with the scheduler's files",
+        )
+    if former := _with_another_key(name, key_digest(name, user)):
+        yield Finding(
+            *(WARNING, subject),
+            f"these volumes were mounted with a former key, and hang when Ceph no longer takes it:"
+            f" {', '.join(former)}. Restart their instances",
+        )
     if why := why_unfit(state):
         raise StorageError(Fault.REFUSED, f"the pool {pool} is not safe: {why}")
     if state.inactive:
@@ -146,3 +153,14 @@ def _storage(name: str) -> Iterator[Finding]:
     if isinstance(answer, StorageError) and answer.fault is Fault.REFUSED:
         text = "the key lacks `mgr 'allow r'`, so a scheduler with it cannot tell stale copies"
         yield Finding(WARNING, subject, text)
+
+
+def _with_another_key(name: str, digest: str) -> list[str]:
+    """Return the images of the class that are mounted here with another key."""
+    found = []
+    for file in sorted(run_folder().glob("*/key")):
+        with suppress(FileNotFoundError):  # it was unmounted meanwhile
+            storage, image, used = file.read_text().split()
+            if storage == name and used != digest:
+                found.append(image)
+    return found

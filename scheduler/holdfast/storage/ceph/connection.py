@@ -70,7 +70,10 @@ def explained(doing: str) -> Iterator[None]:
 class Connection:
     """A client of the cluster, for one pool. Raises StorageError."""
 
-    def __init__(self, conf: str, user: str, pool: str, keyring: str = "") -> None:
+    def __init__(
+        self, conf: str, user: str, pool: str, keyring: str = "", monitors: str = ""
+    ) -> None:
+        """`keyring` and `monitors` replace those of `conf`."""
         self.user, self.pool = user, pool
         try:
             with explained(f"connect to Ceph as client.{user}"):
@@ -78,6 +81,7 @@ class Connection:
                 for key, value in {
                     **_SETTINGS,
                     **({"keyring": keyring} if keyring else {}),
+                    **({"mon_host": monitors} if monitors else {}),
                 }.items():
                     self._set(key, str(value))
                 self.cluster.connect()

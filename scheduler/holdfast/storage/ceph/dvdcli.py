@@ -14,7 +14,7 @@ from typing import NoReturn, Sequence
 from holdfast.core.storage.attach import attach, leave_claim
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.storage.ceph import mounts, options
+from holdfast.storage.ceph import monitors, mounts, options
 from holdfast.storage.ceph.host import AgentHost, Folder
 from holdfast.storage.ceph.limited import within
 from holdfast.storage.ceph.places import log, own_file
@@ -28,6 +28,7 @@ MARK = b"holdfast/storage/ceph/dvdcli.py"
 MOUNT_SECONDS = 45.0
 """An agent gives an executor a minute to register, and the scheduler is to learn the cause."""
 LEAVE_SECONDS = 10.0
+LATE_LEAVE_SECONDS = 2.0
 UNMOUNT_LOCK_SECONDS = 90.0
 
 
@@ -56,7 +57,7 @@ def mount(wanted: Attachment) -> Path:
     folder, began = Folder(wanted.name), time.monotonic()
 
     def steps() -> None:
-        pool = folder.connect()
+        pool = folder.connect(wanted.monitors if is_new else "")
         for seconds in attach(wanted, pool, AgentHost(folder, pool)):
             time.sleep(seconds)
 
@@ -67,13 +68,17 @@ def mount(wanted: Attachment) -> Path:
         try:
             if is_new:
                 folder.note(wanted)
-            within(max(began + MOUNT_SECONDS - time.monotonic(), 1), "mount the volume", steps)
+            left = max(began + MOUNT_SECONDS - time.monotonic(), 1)
+            within(left, "mount the volume", steps, lambda: folder.read("busy") if is_new else "")
         except StorageError as error:
             log(f"{wanted.name}: not mounted: {error.fault.value}: {error.text}")
             if is_new:
-                folder.release()
+                if (address := folder.release()) is not None:
+                    log(f"{wanted.name}: {_leave(folder, address, LATE_LEAVE_SECONDS)}")
                 folder.remove()
             raise
+        if is_new:
+            monitors.remember(wanted.storage, wanted.cluster, wanted.monitors)
         folder.start_watcher()
     log(f"{wanted.name}: mounted {wanted.image} in {time.monotonic() - began:.2f} s")
     return folder.mount_point
@@ -88,16 +93,21 @@ def unmount(name: str) -> None:
         address = folder.release()
         outcome = "the next launch blocks its client, which did not end cleanly"
         if address is not None:
-            try:
-                within(
-                    *(LEAVE_SECONDS, "leave the claim"),
-                    lambda: leave_claim(folder.wanted().image, address, folder.connect()),
-                )
-                outcome = "its client has ended"
-            except StorageError as error:
-                outcome = f"the next launch blocks its client: {error.text}"
+            outcome = _leave(folder, address, LEAVE_SECONDS)
         folder.remove()
     log(f"{name}: unmounted; {outcome}")
+
+
+def _leave(folder: Folder, address: str, seconds: float) -> str:
+    """Take a client that has ended cleanly out of the claim. Return the outcome, for the log."""
+    try:
+        within(
+            *(seconds, "leave the claim"),
+            lambda: leave_claim(folder.wanted().image, address, folder.connect()),
+        )
+    except StorageError as error:
+        return f"the next launch blocks its client: {error.text}"
+    return "its client has ended"
 
 
 def is_ours(file: Path) -> bool:
@@ -117,7 +127,7 @@ def _pass_on(arguments: Sequence[str]) -> NoReturn:
     if other is None:
         raise SystemExit(
             f"This is Holdfast's dvdcli, for the driver {DRIVER}. It passes calls for other drivers"
-            " on to another dvdcli in the PATH, but there is none. Its own commands are `install`"
-            " and `check`."
+            " on to another dvdcli in the PATH, but there is none. Its own commands are `install`,"
+            " `check` and `accept`."
         )
     os.execv(other, [str(other), *arguments])

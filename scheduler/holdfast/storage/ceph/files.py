@@ -11,6 +11,12 @@ _KEY = re.compile(r"\s*key\s*=\s*\"?([A-Za-z0-9+/]{20,200}={0,2})\"?\s*")
 _AES256K = 2
 """The first byte of such a key. New clusters make them since Ceph 19.2.6 and 20.2.4."""
 
+KEY_CHANGED = (
+    "The key differs from the former one. A mounted volume keeps the former key, and hangs when it"
+    " must log in again, within an hour by default. As soon as the agents have the new key, type"
+    " `holdfast pod restart POD --watch` for each instance with a volume of this class."
+)
+
 
 def keyring_with(user: str, key: str) -> str:
     return f"[client.{user}]\nkey = {key}\n"
@@ -31,6 +37,30 @@ def only_key_of(user: str, keyring: str) -> str:
     raise ValueError(
         f"has no key of client.{user}{named}. `ceph auth get client.{user}` prints its keyring"
     )
+
+
+def keys_in(keyring: str) -> dict[str, str]:
+    """Return the keys of clients, by their users."""
+    found, section = {}, ""
+    for line in keyring.splitlines():
+        if line.strip().startswith("["):
+            section = line.strip().strip("[]")
+        elif section.startswith("client.") and (key := _KEY.fullmatch(line)):
+            found[section[len("client.") :]] = key[1]
+    return found
+
+
+def renewed(file: Path, keyring: str) -> tuple[str, bool]:
+    """Return what is to replace the keyring `file`, and whether a user gets another key by that.
+
+    The keys of other users stay: while a class changes its user, both are needed.
+    """
+    former, new = (
+        keys_in(file.read_text(errors="replace") if file.exists() else ""),
+        keys_in(keyring),
+    )
+    text = "".join(keyring_with(user, key) for user, key in {**former, **new}.items())
+    return text, any(former.get(user, key) != key for user, key in new.items())
 
 
 def has_long_key(keyring: str) -> bool:

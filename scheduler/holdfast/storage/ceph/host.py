@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Iterator, Sequence
 
 from holdfast.core.storage.attachment import Attachment, attachment_of
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.storage.ceph import kernel_client, mounts, places, xfs
+from holdfast.storage.ceph import kernel_client, mounts, ownership, places, xfs
 from holdfast.storage.ceph.kernel_client import KernelClient
 from holdfast.storage.ceph.processes import Daemon, as_daemon, run, start, wait
-from holdfast.storage.ceph.settings import conf_text, keyring_of
+from holdfast.storage.ceph.settings import conf_text, key_digest, keyring_of, latest_monitors
 from holdfast.storage.ceph.user_client import UserClient
 
 if TYPE_CHECKING:
@@ -29,6 +29,12 @@ if TYPE_CHECKING:
 
 # `nouuid`: a clone has the id of its origin, and a fenced mount may still exist on this machine.
 MOUNT_OPTIONS = "nouuid,nosuid,nodev"
+
+_REPLAYS = (
+    "it was attached, but `mount` did not end in time: XFS replays its log, or Ceph is slow or"
+    " full. It is tried again. Look at `ceph status`, and at `dmesg` on the agent"
+)
+_HANDS_OVER = "its files are still being given to their new user. The next try continues that"
 
 
 def client_kind(keyrings: Sequence[Path]) -> tuple[str, str]:
@@ -83,6 +89,9 @@ class Folder:
         self.path.mkdir(mode=0o700, exist_ok=True)
         self.write("ceph.conf", conf)
         self.write("options.json", json.dumps(wanted.options()))
+        self.write(
+            "key", f"{wanted.storage} {wanted.image} {key_digest(wanted.storage, wanted.user)}"
+        )
 
     def wanted(self) -> Attachment:
         return attachment_of(self.name, json.loads(self.read("options.json") or "{}"))
@@ -99,13 +108,14 @@ class Folder:
     def client(self) -> KernelClient | UserClient:
         return (KernelClient if self.read("kind") == KernelClient.KIND else UserClient)(self.path)
 
-    def connect(self) -> CephPool:
+    def connect(self, monitors: str = "") -> CephPool:
         """Return the pool, if its cluster is the one that the scheduler means."""
         from holdfast.storage.ceph.connection import Connection
         from holdfast.storage.ceph.pool import CephPool
 
         wanted = self.wanted()
-        connection = Connection(str(self.path / "ceph.conf"), wanted.user, wanted.pool)
+        conf, monitors = str(self.path / "ceph.conf"), monitors or latest_monitors(wanted)
+        connection = Connection(conf, wanted.user, wanted.pool, monitors=monitors)
         if (found := connection.cluster.get_fsid()) != wanted.cluster:
             raise StorageError(
                 Fault.REFUSED,
@@ -128,7 +138,7 @@ class Folder:
         mounts.detach(self.mount_point)
         if self.mount_point.exists():
             self.mount_point.rmdir()
-        for name in ("address", "filled", "client.log"):
+        for name in ("address", "filled", "client.log", "busy"):
             (self.path / name).unlink(missing_ok=True)
         return address if has_ended and address else None
 
@@ -166,6 +176,7 @@ class AgentHost:
         client = self._folder.client()
         address = client.start(attachment, lambda: self._pool.watchers(attachment.image))
         self._folder.write("address", address)
+        self._folder.write("image", self._pool.image_id(attachment.image) or "")
         return address
 
     def format(self, attachment: Attachment) -> None:
@@ -173,9 +184,11 @@ class AgentHost:
 
     def mount(self, attachment: Attachment) -> None:
         point, device = self._folder.mount_point, self._device()
+        user = ownership.user_named(attachment.owner)
         point.mkdir(exist_ok=True)
         self._done("attach")
-        options = MOUNT_OPTIONS
+        self._folder.write("busy", _REPLAYS)
+        options = f"{MOUNT_OPTIONS},discard"  # XFS sends them after a commit, and does not wait
         if isinstance(self._folder.client(), KernelClient):
             options += ",_netdev"  # at a shutdown, systemd unmounts it before it stops the network
         try:
@@ -187,6 +200,8 @@ class AgentHost:
             grow(self._folder)
         except StorageError as error:  # the watcher tries again, and the data is usable meanwhile
             places.log(f"{self._folder.name}: {error.text}")
+        self._folder.write("busy", _HANDS_OVER)
+        ownership.hand_over(point, user)
         self._done("mount")
         places.log(f"{self._folder.name}: {', '.join(self._took)}")
 
@@ -212,10 +227,12 @@ class AgentHost:
             return StorageError(Fault.AGENT, "the agent's kernel has no XFS")
         if self._pool.blocked_for(self._folder.read("address")):
             return StorageError(Fault.STALE, "a later launch took the volume during the mount")
+        places.log(f"{self._folder.name}: {error.text}")
         return StorageError(
             Fault.DAMAGED,
             f"the file system of {attachment.volume_id} cannot be mounted, and is left as it is."
-            f" `dmesg` on {self.name} tells why. {error.text}",
+            f" `dmesg` on {self.name} tells why. Return to a snapshot with `holdfast volumes"
+            ' restore`, or see "Repairing a file system" in the manual',
         )
 
 

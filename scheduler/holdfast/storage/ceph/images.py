@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import shlex
 from contextlib import contextmanager, suppress
 from datetime import timezone
 from typing import Any, Iterator
 
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import LEAST_BLOCK_SECONDS
+from holdfast.core.storage.identity import is_another, why_displaced
 from holdfast.core.storage.state import ImageState, PoolState, Snapshot
 from holdfast.storage.ceph.connection import explained
 from holdfast.storage.ceph.names import FOR_BACKUP
@@ -19,6 +21,13 @@ import rbd  # isort: skip
 
 FEATURES = rbd.RBD_FEATURE_LAYERING | rbd.RBD_FEATURE_DEEP_FLATTEN
 """With `exclusive-lock` the next client would break a dead one's lock, and block it for an hour."""
+_FORBIDDEN = {
+    "journaling": rbd.RBD_FEATURE_JOURNALING,
+    "fast-diff": rbd.RBD_FEATURE_FAST_DIFF,
+    "object-map": rbd.RBD_FEATURE_OBJECT_MAP,
+    "exclusive-lock": rbd.RBD_FEATURE_EXCLUSIVE_LOCK,
+}
+"""The others need the last one."""
 
 
 class ManagedCephPool(CephPool):
@@ -45,14 +54,25 @@ class ManagedCephPool(CephPool):
             try:
                 opened = rbd.Image(self.objects, image, read_only=True)
             except rbd.ImageNotFound:
-                return ImageState(claim, None, unreadable=unreadable)
+                displaced = why_displaced(self, image, claim, None)
+                return ImageState(claim, None, unreadable=unreadable, displaced=displaced)
             with opened:
+                size, flaw = opened.size() >> 20, self._flaw(image, opened.features())
+                if is_another(claim, opened.id()):
+                    displaced = why_displaced(self, image, claim, opened.id())
+                    return ImageState(claim, size, displaced=displaced, flaw=flaw)
                 snapshots = tuple(
                     Snapshot(each["name"], _taken_at(opened, each["id"]), each["size"] >> 20)
                     for each in _snapshots(opened)
                 )
-                size = opened.size() >> 20
-                return ImageState(claim, size, snapshots, _has_parent(opened), unreadable)
+                return ImageState(claim, size, snapshots, _has_parent(opened), unreadable, "", flaw)
+
+    def _flaw(self, image: str, features: int) -> str:
+        found = " ".join(name for name, bit in _FORBIDDEN.items() if features & bit)
+        return found and (
+            "its image has the feature exclusive-lock, with which Ceph blocks a former client for"
+            f" only an hour. Type `rbd feature disable {self.name}/{image} {found}`"
+        )
 
     def create(self, image: str, size_mb: int) -> None:
         with explained(f"create the image {image}"), suppress(rbd.ImageExists):
@@ -111,6 +131,7 @@ class ManagedCephPool(CephPool):
         if self.has_image(image):
             with self._opened(image, f"remove {image}@{name}") as opened:
                 if any(each["name"] == name for each in _snapshots(opened)):
+                    self._refuse_protected(opened, image, [name])
                     opened.remove_snap(name)
 
     def remove(self, image: str) -> None:
@@ -118,14 +139,11 @@ class ManagedCephPool(CephPool):
             self.remove(copy)
         if self.has_image(image):
             with self._opened(image, f"remove the snapshots of {image}") as opened:
-                if clones := _clones(opened):
-                    raise StorageError(
-                        Fault.REFUSED,
-                        f"the clone {clones[0]} still needs the data of {image}. It is removed when"
-                        " the clone has its own copy",
-                    )
-                for each in _snapshots(opened):
-                    opened.remove_snap(each["name"])
+                self._refuse_cloned(opened, image)
+                snapshots = [each["name"] for each in _snapshots(opened)]
+                self._refuse_protected(opened, image, snapshots)
+                for name in snapshots:
+                    opened.remove_snap(name)
         # Also without a header: an interrupted removal leaves the name behind.
         with explained(f"remove the image {image}"), suppress(rbd.ImageNotFound):
             self._create_trash()
@@ -140,6 +158,36 @@ class ManagedCephPool(CephPool):
                 f"Ceph has not removed {image}. `rbd rm {self.connection.pool}/{image}` tells why"
             )
             raise StorageError(Fault.REFUSED, text)
+
+    def _refuse_cloned(self, opened: Any, image: str) -> None:
+        """A scheduler gives the clones of its volumes their own copy, and nobody else's."""
+        clones = sorted(opened.list_descendants(), key=lambda each: str(each["image"]))
+        for each in clones:
+            place = "/".join(filter(None, (each["pool"], each["pool_namespace"])))
+            spec, id_ = shlex.quote(f"{place}/{each['image']}"), f"{place}/{each['id']}"
+            if each["trash"]:
+                remedy = f"It is in the trash. To give it up, type `rbd trash rm {id_}`"
+            elif place != self.name or self.read_claim(each["image"])[0] is None:
+                remedy = f"It is no volume. To give it its own copy, type `rbd flatten {spec}`"
+            else:
+                continue
+            text = f"the clone {each['image']} still needs the data of {image}. {remedy}"
+            raise StorageError(Fault.REFUSED, text)
+        if clones:
+            raise StorageError(
+                Fault.REFUSED,
+                f"the clone {clones[0]['image']} still needs the data of {image}. It is removed"
+                " when the clone has its own copy",
+            )
+
+    def _refuse_protected(self, opened: Any, image: str, snapshots: list[str]) -> None:
+        for name in filter(opened.is_protected_snap, snapshots):
+            spec = shlex.quote(f"{self.name}/{image}@{name}")
+            raise StorageError(
+                Fault.REFUSED,
+                f"somebody has protected the snapshot {name}. If it is no longer needed, type `rbd"
+                f" snap unprotect {spec}`, after `rbd flatten` for each of its clones",
+            )
 
     def _create_trash(self) -> None:
         """A removal passes through this object, which librbd cannot create in a full pool."""
@@ -161,10 +209,6 @@ def _snapshots(opened: Any) -> list[dict[str, Any]]:
 
 def _taken_at(opened: Any, snapshot_id: int) -> float:
     return float(opened.get_snap_timestamp(snapshot_id).replace(tzinfo=timezone.utc).timestamp())
-
-
-def _clones(opened: Any) -> list[str]:
-    return sorted(each["image"] for each in opened.list_descendants())
 
 
 def _has_parent(opened: Any) -> bool:

@@ -12,7 +12,7 @@ from typing import Sequence
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph import check, names
 from holdfast.storage.ceph.dvdcli import FORMER, is_ours
-from holdfast.storage.ceph.files import only_key_of, replace_file
+from holdfast.storage.ceph.files import KEY_CHANGED, only_key_of, renewed, replace_file
 from holdfast.storage.ceph.places import keys_folder, own_file
 
 MOST_BYTES = 1 << 20
@@ -30,7 +30,10 @@ def run(arguments: Sequence[str]) -> int:
         parser.error("NAME, --conf and --keyring must be given together")
     check.require_root()
     files = _files_of_class(given) if given.name is not None else {}
+    keyring, has_changed = f"{given.name}.keyring", False
     try:
+        if files:
+            files[keyring], has_changed = renewed(keys_folder() / keyring, files[keyring])
         _install_driver(given.folder)
         keys_folder().mkdir(mode=0o700, parents=True, exist_ok=True)
         for name, text in files.items():
@@ -39,6 +42,8 @@ def run(arguments: Sequence[str]) -> int:
         raise StorageError(Fault.AGENT, f"cannot install: {error}") from error
     if files:
         print(f"Installed the key of storage {given.name} in {keys_folder()}.")
+    if has_changed:
+        print(KEY_CHANGED)
     return check.report(given.folder, given.agent_pid)
 
 

@@ -18,8 +18,13 @@ from holdfast.storage.ceph.processes import wait
 _MOST_TEXT = 1000
 
 
-def within(seconds: float, doing: str, steps: Callable[[], None]) -> None:
-    """Raises StorageError. After it has returned or raised, `steps` take no further step."""
+def within(
+    seconds: float, doing: str, steps: Callable[[], None], why_late: Callable[[], str] = str
+) -> None:
+    """Raises StorageError. After it has returned or raised, `steps` take no further step.
+
+    `why_late` may know better what has taken so long.
+    """
     reader, writer = os.pipe()
     child = os.fork()
     if not child:
@@ -37,11 +42,8 @@ def within(seconds: float, doing: str, steps: Callable[[], None]) -> None:
     answer = os.read(reader, 8 * _MOST_TEXT) if has_answered else b""
     os.close(reader)
     if not has_answered:
-        raise StorageError(
-            Fault.UNREACHABLE,
-            f"cannot {doing}: Ceph does not answer in {seconds:.0f} s, or its pool is full. Look at"
-            " `ceph status`",
-        )
+        why = f"Ceph does not answer in {seconds:.0f} s, or its pool is full. Look at `ceph status`"
+        raise StorageError(Fault.UNREACHABLE, f"cannot {doing}: {why_late() or why}")
     if not answer:
         raise StorageError(Fault.AGENT, f"cannot {doing}: the driver has crashed")
     if outcome := json.loads(answer):

@@ -15,6 +15,7 @@ _JOBS = {
     "holdfast-backup": "backup_copy",
     "install": "install",
     "check": "check",
+    "accept": "accept",
 }
 """The modules by argument. All else is a call of Mesos to `dvdcli`."""
 
@@ -27,7 +28,8 @@ def main() -> NoReturn:
     try:
         code = module.run(arguments[1:] if job else arguments)
     except StorageError as error:
-        print(f"Error: {error.text}." if job else error.line(), file=sys.stderr)
+        end = "\n" if sys.stderr.isatty() else ""  # Mesos would put it into the task's status
+        sys.stderr.write(f"Error: {error.text}.\n" if job else error.line() + end)
         code = 1
     sys.stdout.flush()
     sys.stderr.flush()

@@ -74,8 +74,9 @@ def _is_free(device: str) -> bool:
 
 
 def _completed(device: str | None) -> list[str]:
-    """Return the numbers of reads and writes so far (Linux: Documentation/block/stat.rst)."""
-    return _facts(device, "stat").split()[0:5:4] if device else []
+    """Return the numbers of reads, writes and discards (Linux: Documentation/block/stat.rst)."""
+    numbers = _facts(device, "stat").split() if device else []
+    return numbers[0:5:4] + numbers[11:12]
 
 
 def _facts(device: str, name: str) -> str:

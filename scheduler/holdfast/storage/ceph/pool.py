@@ -36,6 +36,7 @@ class CephPool:
 
     def __init__(self, connection: Connection) -> None:
         self.connection, self.objects = connection, connection.objects
+        self.name = connection.pool
 
     def read_claim(self, image: str) -> tuple[Claim | None, int]:
         with explained(f"read the claim of {image}"):
@@ -65,13 +66,28 @@ class CephPool:
         return True
 
     def has_image(self, image: str) -> bool:
-        return self.size_of(image) is not None
+        return self.image_id(image) is not None
 
-    def size_of(self, image: str) -> int | None:
-        """Return the bytes of the image; None if it does not exist."""
+    def image_id(self, image: str) -> str | None:
         with explained(f"open the image {image}"):
             try:
                 with rbd.Image(self.objects, image, read_only=True) as opened:
+                    return str(opened.id())
+            except rbd.ImageNotFound:
+                return None
+
+    def is_in_trash(self, image_id: str) -> bool:
+        with explained("look into the trash"):
+            try:
+                return bool(rbd.RBD().trash_get(self.objects, image_id)["source"] != "REMOVING")
+            except rbd.ImageNotFound:
+                return False
+
+    def size_of(self, image_id: str) -> int | None:
+        """Return the bytes of the image, whatever its name is now; None if it does not exist."""
+        with explained(f"open the image with the id {image_id}"):
+            try:
+                with rbd.Image(self.objects, image_id=image_id, read_only=True) as opened:
                     return int(opened.size())
             except rbd.ImageNotFound:
                 return None

@@ -61,8 +61,14 @@ def run(*command: object, fault: Fault = Fault.AGENT, seconds: float = SECONDS) 
         output.seek(0)
         text = output.read().decode(errors="replace").strip()
     if process.returncode:
-        raise StorageError(fault, f"{command[0]} failed: {text[-250:] or process.returncode}")
+        raise StorageError(fault, f"{command[0]} failed: {last_words(text) or process.returncode}")
     return text
+
+
+def last_words(text: str, most: int = 250) -> str:
+    """Return the end of a tool's output in one line, without a part of a word or a path."""
+    line = " ".join(text.split())
+    return line if len(line) <= most else f"... {line[-most - 1 :].partition(' ')[2]}"
 
 
 def wait(reached: Callable[[], object], seconds: float) -> bool:

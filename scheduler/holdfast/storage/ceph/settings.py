@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import hashlib
 from pathlib import Path
 
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph import monitors
+from holdfast.storage.ceph.files import keys_in
 from holdfast.storage.ceph.places import keys_folder
 from holdfast.storage.ceph.topology import ZONE_TYPES
 
@@ -20,6 +23,17 @@ def keyring_of(storage: str) -> Path:
             " install` there",
         )
     return keyring
+
+
+def key_digest(storage: str, user: str) -> str:
+    """Return what tells the installed key of that user from another one, and does not reveal it."""
+    key = keys_in(keyring_of(storage).read_text(errors="replace")).get(user, "")
+    return hashlib.sha256(f"{user} {key}".encode()).hexdigest()
+
+
+def latest_monitors(wanted: Attachment) -> str:
+    """Return the addresses for a volume that was mounted earlier."""
+    return monitors.latest(wanted.storage, wanted.cluster) or wanted.monitors
 
 
 def location(wanted: Attachment) -> list[tuple[str, str]]:

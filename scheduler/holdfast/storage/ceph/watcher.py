@@ -25,13 +25,13 @@ LOOK_SECONDS = 2.0
 def run(arguments: Sequence[str]) -> int:
     """The argument is the file with its process id. It ends with the mount."""
     folder = Folder(Path(arguments[0]).parent.name)
-    client, image = folder.client(), folder.wanted().image
+    client, image_id = folder.client(), folder.read("image")
     pool: CephPool | None = None
 
     def image_size() -> int | None:
         nonlocal pool
         pool = pool or folder.connect()
-        return pool.size_of(image)
+        return pool.size_of(image_id)
 
     trouble, backups = "", BackupCalls(folder)
     time.sleep(LOOK_SECONDS)  # the mount has just done the same

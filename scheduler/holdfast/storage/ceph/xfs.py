@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import fcntl
 import os
-import pwd
 import struct
 from pathlib import Path
 
 from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph.mounts import device_size
+from holdfast.storage.ceph.ownership import label_of, user_named
 from holdfast.storage.ceph.processes import find, run
 
 _WITHOUT_MOUNTS = 'mount -t tmpfs none /proc && : > /proc/mounts && exec "$@"'
@@ -28,20 +29,21 @@ _GROWTH = struct.Struct("=QI4x")
 
 def create(device: str, owner: str, scratch: Path) -> None:
     """The top folder gets its owner from mkfs, so that no crash can come between the two."""
-    try:
-        user = pwd.getpwnam(owner or "root")
-    except KeyError:
-        text = f"the agent has no user {owner}, who is to own the volume"
-        raise StorageError(Fault.AGENT, text) from None
-    mkfs = find("mkfs.xfs")
+    user, mkfs = user_named(owner), find("mkfs.xfs")
     if mkfs is None:
         raise StorageError(Fault.AGENT, "the agent has no mkfs.xfs. Install the package xfsprogs")
     scratch.write_text(f"/dev/null\n0 0\nd--755 {user.pw_uid} {user.pw_gid}\n$\n")
     features = common_features(run("sh", "-c", '"$0" || true', mkfs))
     run(
         *("unshare", "--mount", "--propagation", "private", "sh", "-c", _WITHOUT_MOUNTS, "sh"),
-        *(mkfs, "-q", "-f", "-K", *features, "-p", scratch, device),
+        *(mkfs, "-q", "-f", "-K", *features, *log_options(device_size(device))),
+        *("-L", label_of(user), "-p", scratch, device),
     )
+
+
+def log_options(size: int) -> list[str]:
+    """A failover replays the log, which mkfs.xfs would make up to 2 GB for a large device."""
+    return ["-l", "size=64m"] if size >= 8 << 30 else []
 
 
 def common_features(usage: str) -> list[str]:

@@ -1,0 +1,30 @@
+"""Remembers where the monitors of a class were last. A mount may outlive all that it began with."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from holdfast.storage.ceph.files import replace_file
+from holdfast.storage.ceph.places import keys_folder, log
+
+
+def remember(storage: str, cluster: str, monitors: str) -> None:
+    """Call it with addresses at which the cluster has just answered."""
+    try:
+        if latest(storage, cluster) != monitors:
+            replace_file(_file(storage), f"{cluster} {monitors}\n".encode(), 0o600)
+    except OSError as error:
+        log(f"cannot note the monitors of storage {storage}: {error}")
+
+
+def latest(storage: str, cluster: str = "") -> str:
+    """Return the addresses; "" if none are known, or they are of another than that cluster."""
+    try:
+        found, _, monitors = _file(storage).read_text(errors="replace").strip().partition(" ")
+    except FileNotFoundError:
+        return ""
+    return monitors if cluster in ("", found) else ""
+
+
+def _file(storage: str) -> Path:
+    return keys_folder() / f"{storage}.monitors"

@@ -1,0 +1,79 @@
+"""Gives a volume that has just been mounted to the user of its tasks.
+
+The label of the file system has the id of that user. So a clone knows whose files it has, also if
+a task has given the top folder to somebody else.
+"""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+import pwd
+import re
+import stat
+from pathlib import Path
+
+from holdfast.core.storage.faults import Fault, StorageError
+
+# Linux: include/uapi/linux/fs.h
+_GETFSLABEL, _SETFSLABEL, _LABEL_BYTES = 0x81009431, 0x41009432, 256
+_LABEL = re.compile(rb"u(\d+)\0")
+
+
+def user_named(owner: str) -> pwd.struct_passwd:
+    try:
+        return pwd.getpwnam(owner or "root")
+    except KeyError:
+        text = f"the agent has no user {owner}, who is to own the volume"
+        raise StorageError(Fault.AGENT, text) from None
+
+
+def label_of(user: pwd.struct_passwd) -> str:
+    return f"u{user.pw_uid}"
+
+
+def hand_over(top: Path, user: pwd.struct_passwd) -> None:
+    """The user gets the top folder, and all files of a former user. Nothing else may use the mount.
+
+    The label changes last, so the next mount continues what was interrupted.
+    """
+    try:
+        handle = os.open(top, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            former, facts = _former_user(handle), os.fstat(handle)
+            is_new = former is not None and former != user.pw_uid
+            if former is not None and is_new:
+                _give_files(top, former, facts.st_gid, user)
+            if (facts.st_uid, facts.st_gid) != (user.pw_uid, user.pw_gid):
+                os.fchown(handle, user.pw_uid, user.pw_gid)
+            if is_new:
+                fcntl.ioctl(handle, _SETFSLABEL, label_of(user).encode().ljust(_LABEL_BYTES, b"\0"))
+        finally:
+            os.close(handle)
+    except OSError as error:
+        text = f"cannot give the volume to {user.pw_name}: {error.strerror}"
+        raise StorageError(Fault.AGENT, text) from error
+
+
+def _former_user(handle: int) -> int | None:
+    try:
+        found = _LABEL.match(fcntl.ioctl(handle, _GETFSLABEL, bytes(_LABEL_BYTES)))
+    except OSError as error:
+        if error.errno != errno.ENOTTY:  # before Linux 4.18
+            raise
+        return None
+    return int(found[1]) if found else None
+
+
+def _give_files(top: Path, former: int, group: int, user: pwd.struct_passwd) -> None:
+    """Links are not followed. A file keeps its group, unless that is the top folder's."""
+    folders = [str(top)]
+    while folders:
+        with os.scandir(folders.pop()) as entries:
+            for entry in entries:
+                facts = entry.stat(follow_symlinks=False)
+                if stat.S_ISDIR(facts.st_mode):
+                    folders.append(entry.path)
+                if facts.st_uid == former:
+                    os.lchown(entry.path, user.pw_uid, user.pw_gid if facts.st_gid == group else -1)
