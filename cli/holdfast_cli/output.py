@@ -44,7 +44,7 @@ _COLOURS = {
     "red": (
         *("ERROR", "FAILED", "LOST", "DROPPED", "GONE", "GONE_BY_OPERATOR", "UNKNOWN"),
         *("DOWN", "DISCONNECTED", "to-be-destroyed", "refused", "decommission"),
-        *("missing", "full", "inactive", "unavailable"),
+        *("missing", "full", "inactive", "unavailable", "hanging", "damaged"),
     ),
 }
 _COLOUR_OF = {word.upper(): colour for colour, words in _COLOURS.items() for word in words}
@@ -297,6 +297,11 @@ def _asking(explanation: str, option: str) -> Iterator[None]:
         if not sys.stdin.isatty():
             click.echo(f"\nNobody answered: confirm with {option}. Nothing was changed.", err=True)
         raise
+
+
+def is_at_terminal() -> bool:
+    """Return whether a person would see a question, and could answer it."""
+    return sys.stdin.isatty() and sys.stdout.isatty()
 
 
 def needs_person(option: str) -> None:

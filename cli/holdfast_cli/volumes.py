@@ -66,13 +66,16 @@ def _replicated_table(found: list[dict[str, Any]]) -> None:
     def row(volume: dict[str, Any]) -> "tuple[str | Text, ...]":
         storage = volume["replicated"]["storage"]
         is_there = volume["state"] not in ("missing", "creating")
+        fault, health = volume["replicated"].get("fault"), storage["health"]
+        if fault and (fault == "damaged" or health in ("healthy", "degraded", "unsafe")):
+            health = fault
         return (
             *(volume["id"], output.status(volume["state"]), volume["pod"], volume["path"]),
             *(storage["name"], output.megabytes(volume["size"]), _used(volume)),
             volume["replicated"]["holder"] or "-",
             replicated.copies(storage) if is_there else "-",
             (is_there and replicated.zones(storage)) or "-",
-            output.status(storage["health"]) if is_there else "-",
+            output.status(health) if is_there else "-",
             volume["reason"] or "",
         )
 
@@ -257,6 +260,7 @@ def _what_is_kept(api: Connection, volume: dict[str, Any]) -> str:
 @click.argument("name", shell_complete=completes("volumes"))
 @click.argument("size", type=Amount(MEGABYTES, 1), metavar="SIZE")
 @click.option("--path", help="Path of the volume, if NAME has several.")
+@click.option("--yes", is_flag=True, help="Do not ask.")
 @watched.watch_option
 @watched.timeout_option
 @output.json_option
@@ -266,6 +270,7 @@ def grow_volume(
     name: str,
     size: int,
     path: str | None,
+    yes: bool,
     watch: bool,
     timeout: float | None,
     as_json: bool,
@@ -276,11 +281,16 @@ def grow_volume(
     the other, those that are down first. To cancel this for those that still wait for room, give
     their present SIZE.
 
-    Replicated volumes grow without a restart. --watch waits until their file systems are measured
-    to be larger.
+    Replicated volumes grow without a restart, and never shrink. On a terminal it asks first if
+    their storage has less than SIZE free. --watch waits until their file systems are measured to be
+    larger.
     """
     watched.check(watch, timeout)
-    before = growth_watch.replicated_volumes(api, name, path) if watch else []
+    asks = not (yes or as_json) and output.is_at_terminal()
+    before = growth_watch.replicated_volumes(api, name, path) if watch or asks else []
+    if asks and (lack := _lack_of_room(before, size)):
+        output.may_ask(True)
+        output.confirm(lack, f"Grow to {size} MB?", "--yes")
     watched.show_answer(api.post("volumes", name, "grow", query=_size(size, path)), as_json, watch)
     if watch:
         it = (
@@ -289,6 +299,20 @@ def grow_volume(
             else watched.plan(api, watched.RECOVERY)
         )
         watched.follow(it, timeout, as_json, ordered=True)
+
+
+def _lack_of_room(found: list[growth_watch.Volume], size: int) -> str:
+    """Return a warning if a storage has less free than its volumes are to have; else ""."""
+    storages = [each["replicated"]["storage"] for each in found if each["size"] < size]
+    for storage in storages:
+        wanted, free = size * storages.count(storage), storage["free_mb"]
+        if free is not None and wanted > free:
+            return (
+                f"Storage {storage['name']} has only {free} MB free, and you ask for {wanted} MB."
+                " Once it is full, writes to all its volumes hang.\nThis cannot be undone: a"
+                " replicated volume never shrinks."
+            )
+    return ""
 
 
 @volumes.command("shrink")
@@ -301,9 +325,12 @@ def grow_volume(
 def shrink_volume(api: Connection, name: str, size: int, path: str | None, yes: bool) -> Reply:
     """Make the volume of NAME smaller, to SIZE (MB, or as in 10GB), with its data.
 
-    Refused if the data does not fit well. NAME is as in `holdfast volumes grow`.
+    Refused if the data does not fit well, and for a replicated volume. NAME is as in
+    `holdfast volumes grow`.
     """
     if not yes:
+        if growth_watch.replicated_volumes(api, name, path):
+            raise Refused(f"A replicated volume cannot shrink. Nothing was changed of {name}.")
         explanation = (
             f"The volume of {name} keeps its data and gets {size} MB. Each instance restarts for"
             " that, one after the other."

@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 from typing import Any, Callable, Mapping
 
+from holdfast_executor.contract.replicated import mounted_epochs, replicated_ids
 from holdfast_executor.contract.report import EVERY_SECONDS, CheckState, Report, encode
-from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB
+from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB, VolumeState
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.volumes.meter import VolumeMeter, measured_volumes
 
@@ -39,12 +40,23 @@ class Reporter:
         self._checks = checks
         self._send = send
         self._meters: dict[str, VolumeMeter] = {}
+        self._replicated: dict[str, tuple[str, int]] = {}
+        self._hangs_for: Callable[[str], float] | None = None
         self._waiting: Timer | None = None
         self._is_soon_due = False
         self._next_soon = 0.0
 
-    def start(self, sandbox: str, executor: Mapping[str, Any]) -> None:
-        """Measure the persistent volumes of an ExecutorInfo from now on."""
+    def start(
+        self,
+        sandbox: str,
+        executor: Mapping[str, Any],
+        hangs_for: Callable[[str], float] | None = None,
+    ) -> None:
+        """Measure the volumes of an ExecutorInfo from now on. `hangs_for` tells for the path of a
+        replicated one how long a write to it hangs."""
+        epochs, self._hangs_for = mounted_epochs(executor), hangs_for
+        for path, id_ in replicated_ids(executor).items():
+            self._replicated[id_] = path, epochs[id_]
         for id_, path, whole in measured_volumes(sandbox, executor):
             self._meters[id_] = VolumeMeter(self._reactor, self._groups, path, whole, self._on_idle)
         # At once: a server that finds its disk full soon ends, and its executor too.
@@ -57,7 +69,7 @@ class Reporter:
         uses = ((id_, meter.use()) for id_, meter in self._meters.items())
         report = Report(
             use={id_: use for id_, use in uses if use is not None},
-            volumes={id_: meter.state() for id_, meter in self._meters.items()},
+            volumes={id_: self._state(id_) for id_ in self._meters},
             checks=self._checks(),
         )
         if report.volumes or report.checks:
@@ -73,6 +85,13 @@ class Reporter:
     def measure_now(self) -> None:
         """Probe the volumes, and report."""
         self._measure(HASTE_SECONDS, anew=True)
+
+    def _state(self, id_: str) -> VolumeState:
+        state = self._meters[id_].state()
+        if id_ not in self._replicated or self._hangs_for is None:
+            return state
+        path, epoch = self._replicated[id_]
+        return state._replace(epoch=epoch, hangs_for=self._hangs_for(path))
 
     def _on_soon(self) -> None:
         self._is_soon_due, self._next_soon = False, self._reactor.now() + SOON_SECONDS

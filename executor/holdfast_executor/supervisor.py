@@ -143,7 +143,7 @@ class Supervisor:
             self._replicated = tuple(replicated_ids(executor))
             mounted = (path for path in self._replicated if not why_not_mounted(sandbox, path))
             self._watch.start({path: os.path.join(sandbox, path) for path in mounted})
-            self._reporter.start(sandbox, executor)
+            self._reporter.start(sandbox, executor, self._watch.hangs_for)
         else:  # a report may have been lost, and without one the instance counts as down
             self._reporter.send()
         self._container_id = subscribed.get("container_id")

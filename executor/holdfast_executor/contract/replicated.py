@@ -47,3 +47,9 @@ def replicated_ids(executor: Mapping[str, Any]) -> dict[str, str]:
         each["container_path"]: parse_mount_name(each["source"]["docker_volume"]["name"])[0]
         for each in replicated_mounts(executor)
     }
+
+
+def mounted_epochs(executor: Mapping[str, Any]) -> dict[str, int]:
+    """Return by volume id the epochs that an ExecutorInfo mounts."""
+    mounts = replicated_mounts(executor)
+    return dict(parse_mount_name(each["source"]["docker_volume"]["name"]) for each in mounts)

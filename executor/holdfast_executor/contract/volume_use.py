@@ -39,6 +39,9 @@ class VolumeState(NamedTuple):
     None if never; the next count should be there in `count_due`, which is negative if it is late.
     `has_files` is 1 if the last probe found something in its folder. `deleted` are the MB of its
     use that deleted files take, because a process still holds them.
+
+    A replicated volume is mounted with that `epoch`. If a write to it has not ended in time, it
+    `hangs_for` so long.
     """
 
     probed_ago: float = 0.0
@@ -53,3 +56,5 @@ class VolumeState(NamedTuple):
     count_due: float = 60.0
     has_files: int = 0
     deleted: float = 0.0
+    epoch: int = 0
+    hangs_for: float = 0.0

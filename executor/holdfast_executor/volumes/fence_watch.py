@@ -1,7 +1,7 @@
 """Notices that the storage has cut this agent off from a replicated volume, and syncs volumes.
 
 A fenced task cannot write, but it can still answer from its memory. Only a write shows the fence.
-A write that hangs shows nothing: the storage may be recovering, and the meter reports that.
+A write that hangs ends no task, because the storage may be recovering. It is reported.
 """
 
 from __future__ import annotations
@@ -21,6 +21,9 @@ EVERY_SECONDS = 3.0
 AGAIN_SECONDS = 1.0
 """The pause after a process for a sync could not start, or was killed."""
 
+HANGS_SECONDS = 45.0
+"""A write that takes so long hangs. Ceph gets over the loss of an OSD in about half of that."""
+
 _CUT_OFF = (
     *(errno.EIO, errno.ESHUTDOWN, errno.EUCLEAN, errno.EROFS),
     *(errno.ENODEV, errno.ENXIO, errno.ENOTCONN),
@@ -31,7 +34,7 @@ _CUT_OFF = (
 class FenceWatch:
     """Calls `on_fenced` once. From then on `fenced` has the message for the tasks.
 
-    It calls `on_grown` when a probe finds that a file system has become larger.
+    It calls `on_news` when a file system has become larger, when a write hangs, and when that ends.
     """
 
     def __init__(
@@ -39,13 +42,14 @@ class FenceWatch:
         reactor: Reactor,
         groups: dict[int, str],
         on_fenced: Callable[[], None],
-        on_grown: Callable[[], None],
+        on_news: Callable[[], None],
     ) -> None:
         """`groups` are the process groups that the executor knows, with their owners."""
         self._reactor = reactor
         self._groups = groups
         self._on_fenced = on_fenced
-        self._on_grown = on_grown
+        self._on_news = on_news
+        self._hanging: dict[str, float] = {}
         self._sizes: dict[str, int] = {}
         self.folders: Mapping[str, str] = {}
         self.fenced = ""
@@ -55,6 +59,11 @@ class FenceWatch:
         self.folders = folders
         for path in folders:
             self._probe(path)
+
+    def hangs_for(self, path: str) -> float:
+        """Return for how long a write to that volume hangs; 0 if none does."""
+        began = self._hanging.get(path)
+        return 0.0 if began is None else round(self._reactor.now() - began, 1)
 
     def sync(self, then: Callable[[str], None]) -> None:
         """Write all that is in memory to the storage. `then` gets what has failed; "" if nothing.
@@ -83,16 +92,24 @@ class FenceWatch:
             begin(each)
 
     def _probe(self, path: str) -> None:
+        def hangs() -> None:
+            self._hanging[path] = began
+            self._on_news()
+
         def ended(found: Sequence[int] | None) -> None:
+            late.cancel()
+            is_news = self._hanging.pop(path, None) is not None
             error, size = found or (0, 0)
             self._judge(path, error)
             if size:
                 before, self._sizes[path] = self._sizes.get(path, size), size
-                if size > before:
-                    self._on_grown()
+                is_news |= size > before
+            if is_news:
+                self._on_news()
             if not self.fenced:
                 self._reactor.call_later(EVERY_SECONDS, partial(self._probe, path))
 
+        began, late = self._reactor.now(), self._reactor.call_later(HANGS_SECONDS, hangs)
         work = partial(_error_and_size, self.folders[path])
         if not call_in_child(self._reactor, self._groups, work, ended):
             ended(None)

@@ -13,6 +13,8 @@ from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.summary import in_order, of_service
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.framework.view import FrameworkView
+from holdfast.core.records.pods import Pod
+from holdfast.core.replicated.hanging import hangs_since
 from holdfast.core.view import View
 from holdfast.core.work.replicated import fresh_pool, storages
 from holdfast.notify.subjects import SCHEDULER, Subject, SubjectKind
@@ -81,10 +83,11 @@ _ALIKE = {
 _OF_A_STORAGE = (
     *(Code.STORAGE_UNSAFE, Code.STORAGE_DEGRADED, Code.STORAGE_FILLING, Code.NEAR_COPY_MISSING),
     *(Code.VOLUME_MISSING, Code.CLAIM_DAMAGED, Code.CLAIM_MISMATCH, Code.VOLUME_FOREIGN),
-    Code.VOLUME_CHANGE_FAILS,
+    *(Code.VOLUME_CHANGE_FAILS, Code.VOLUME_UNSAFE),
 )
 """Only an answer of the storage shows that these are over."""
 
+_MEASURED = (Code.INODES_LOW, Code.VOLUME_NOT_GROWN, Code.VOLUME_HANGS)
 _LOOKED_AT = (Code.REPOSITORY_FAILS, Code.REPOSITORY_SETTINGS, Code.REPOSITORY_FILLING)
 
 _KINDS = {code: kind for kind, codes in _TOGETHER.items() for code in codes}
@@ -139,8 +142,10 @@ def is_unknown(view: FrameworkView, subject: Subject) -> bool:
     if of_it is None or of_it.uninstalling is not None:
         return False
     code = subject.code
-    if subject.kind is SubjectKind.VOLUME or code in (Code.INODES_LOW, Code.VOLUME_NOT_GROWN):
+    if subject.kind is SubjectKind.VOLUME or code in _MEASURED:
         pod = of_it.pods.get(subject.owner)
+        if code == Code.VOLUME_HANGS and pod and _hangs(of_it, pod):
+            return True  # the condition of its pool stands for it
         volumes = pod.reservation.volumes if pod and pod.reservation else ()
         ids = (*(each.id for each in volumes), *(pod.replicated if pod else ()))
         return any(each not in of_it.evidence.volumes for each in ids)
@@ -152,6 +157,10 @@ def is_unknown(view: FrameworkView, subject: Subject) -> bool:
     if subject.kind is SubjectKind.BACKUP or code in _LOOKED_AT:
         return of_it.repositories_checked == 0
     return False
+
+
+def _hangs(view: View, pod: Pod) -> bool:
+    return any(hangs_since(view.evidence, pod, id_) for id_ in pod.replicated)
 
 
 def _level(condition: Condition) -> Level:

@@ -9,10 +9,12 @@ from holdfast.core.conditions.codes import Code
 from holdfast.core.storage.claim import image_name
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import change_claim
+from holdfast.core.storage.state import ImageState
 from holdfast_cli import move, polling, watch
 from tests.simulation.bad_states.stage import NAME, definition
 from tests.simulation.bad_states.state import OWN_COMMAND, Table
 from tests.simulation.replicated import others
+from tests.simulation.replicated import storage as simulated
 from tests.simulation.replicated.scheduler import Mishap
 from tests.simulation.replicated.storage import Pool, Trouble
 from tests.simulation.replicated.world import StorageWorld
@@ -134,6 +136,51 @@ def an_image_is_deleted(stage):
     return mend
 
 
+@STATES.row(Code.VOLUME_HANGS)
+def the_writes_of_one_client_hang(stage):
+    install(stage)
+    send, id_ = stage.world.master.message, volume_of(stage)
+    epoch = stage.scheduler.view.replicas.volumes[id_].epoch
+
+    def message(report):
+        if id_ in report.volumes and stage.scheduler.view.replicas.volumes[id_].epoch == epoch:
+            state = report.volumes[id_]._replace(epoch=epoch, hangs_for=45.0)
+            report = report._replace(volumes={id_: state})
+        send(report)
+
+    _exchanged(stage, stage.world.master, "message", message)
+    return OWN_COMMAND
+
+
+@STATES.row(Code.VOLUME_DAMAGED, task_fails=True)
+def a_file_system_cannot_be_mounted(stage):
+    install(stage)
+    id_ = volume_of(stage)
+    stage.type("holdfast volumes snapshot db-0 --name good")
+    stage.world.cluster.images[image_name(NAME, id_)].content.formatted = False
+    stage.type("holdfast pod restart db-0")
+    stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
+    for _ in range(60):  # also during each further try
+        stage.wait(1.0)
+        found = {each.code: each for each in stage.conditions()}
+        assert f"`holdfast volumes restore {id_}@good`" in found[Code.VOLUME_DAMAGED].text
+        assert not any("holdfast logs" in each.command for each in found.values())
+
+    def mend():
+        stage.type(f"holdfast volumes restore {id_}@good --yes")
+        left = stage.scheduler.view.replicas.volumes[id_].left
+        assert left.reason.text == f"db-0 got the data of {id_}@good"
+
+    return mend
+
+
+@STATES.row(Code.VOLUME_UNSAFE)
+def an_image_gets_an_exclusive_lock(stage):
+    install(stage)
+    flawed = partial(ImageState, flaw="it has the feature exclusive-lock")
+    return _exchanged(stage, simulated, "ImageState", flawed)
+
+
 @STATES.row(Code.CLAIM_DAMAGED)
 def a_claim_is_deleted(stage):
     install(stage)
@@ -161,6 +208,14 @@ def the_storage_does_not_grow_an_image(stage):
     _exchanged(stage, Pool, "grow", _refuse)
     stage.type("holdfast volumes grow db-0 2000")
     return partial(stage.type, "holdfast volumes grow db-0 1000")
+
+
+@STATES.row(Code.VOLUME_MISSING)
+def another_image_gets_the_name_of_a_volume(stage):
+    install(stage)
+    stage.type(f"holdfast maintenance start {stage.agent().hostname} --force")
+    stage.wait(20.0)
+    others.import_older(stage.world.cluster, image_name(NAME, volume_of(stage)))
 
 
 @STATES.row(Code.VOLUME_NOT_GROWN)

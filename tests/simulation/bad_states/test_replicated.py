@@ -6,9 +6,11 @@ import pytest
 import requests
 
 from holdfast.core.conditions.codes import INFO, Code
+from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.notify.message import Status
 from tests.simulation.bad_states.of_storage import begin, install, volume_of
-from tests.simulation.replicated.storage import Trouble
+from tests.simulation.bad_states.stage import NAME
+from tests.simulation.replicated.storage import Pool, Trouble
 
 READS = (
     *("status", "pod status", "pod status db-0", "pod list", "explain", "explain db-0", "recover"),
@@ -106,3 +108,19 @@ def test_moves_say_that_nothing_is_copied(stage, operator):
     assert not any(word in told for word in ("proven", "retired", "last pass", "volumes destroy"))
     assert set(stage.codes().values()) <= {INFO}
     assert stage.told == []
+
+
+def test_an_uninstall_that_the_storage_refuses_needs_somebody_at_once(stage):
+    install(stage)
+    refused = []
+
+    def remove(*_arguments):
+        refused.append(True)
+        raise StorageError(Fault.REFUSED, "a clone needs its data")
+
+    stage.patch.setattr(Pool, "remove", remove)
+    stage.type(f"holdfast uninstall --yes-uninstall {NAME}")
+    stage.until(lambda: refused)
+    stage.wait(5.0)
+    (found,) = stage.conditions()
+    assert (found.code, "a clone needs its data" in found.text) == (Code.PLAN_STUCK, True)

@@ -24,6 +24,11 @@ WELL = healthy()
 HOURLY = healthy(snapshots=SnapshotRule("0 * * * *", 2))
 GROWN = made.with_volume(WELL, made.volume(0, size_mb=2000))
 UNASKED = replace(WELL, replicas=Replicas(WELL.replicas.volumes))
+HANGS = made.measured(WELL, epoch=made.EPOCH, hangs_for=45.0)
+
+
+def changed_image(**changes):
+    return made.with_image(WELL, "vol0", replace(made.image(0), **changes))
 
 
 def failing(view, seconds):
@@ -89,6 +94,18 @@ CASES = {
     "errors": (made.measured(WELL, fault="io-error"), Code.VOLUME_IO_ERROR, CRITICAL),
     "unmounted": (made.measured(WELL, fault="vanished"), Code.VOLUME_IO_ERROR, CRITICAL),
     "hanging": (made.measured(WELL, probed_ago=400.0), Code.VOLUME_UNMEASURED, ERROR),
+    "a write hangs": (HANGS, Code.VOLUME_HANGS, ERROR),
+    "it hangs for long": (
+        made.measured(WELL, probed_ago=400.0, epoch=2, hangs_for=400.0), Code.VOLUME_HANGS, ERROR
+    ),
+    "a full pool explains it": (made.with_pool(HANGS, used=1.0), Code.STORAGE_FULL, CRITICAL),
+    "another image": (changed_image(displaced="it is another"), Code.VOLUME_MISSING, CRITICAL),
+    "a feature": (changed_image(flaw="it has a lock"), Code.VOLUME_UNSAFE, WARNING),
+    "a refused removal": (
+        made.with_volume(failing(WELL, 1), made.volume(0, drop=("first",))),
+        Code.VOLUME_CHANGE_FAILS,
+        WARNING,
+    ),
     "failover pending": (made.lost(WELL), Code.AGENT_UNREACHABLE, ERROR),
     "no policy": (made.lost(WELL, Choice.WAIT), Code.AGENT_UNREACHABLE, CRITICAL),
     "asked": (made.lost(WELL, Choice.ASK), Code.DECISION_NEEDED, CRITICAL),
@@ -180,3 +197,21 @@ def test_an_incident_does_not_end_because_the_storage_is_silent(case):
     assert is_unknown(framework(made.away(WELL)), subject)
     assert is_unknown(framework(UNASKED), subject)
     assert not is_unknown(framework(WELL), subject)
+
+
+def test_a_hanging_write_names_the_failover_unless_the_storage_is_away():
+    assert only(HANGS).command == "holdfast pod failover etcd-0 --force"
+    found = {each.code: each for each in conditions(made.away(HANGS))}
+    assert found[Code.VOLUME_HANGS].command == "holdfast volumes list"
+    assert "--renew" in found[Code.STORAGE_UNREACHABLE].text
+
+
+def test_the_hanging_write_of_a_former_executor_is_no_condition():
+    assert not conditions(made.measured(WELL, epoch=made.EPOCH - 1, hangs_for=45.0))
+
+
+def test_a_missing_image_is_sought_in_the_trash_while_its_instance_runs_on():
+    text = only(made.with_image(WELL, "vol0", ImageState(None, None))).text
+    assert "etcd-0 runs, and may still write to its image" in text
+    assert "rbd trash restore" in text
+    assert "it is another" in only(changed_image(displaced="it is another")).text

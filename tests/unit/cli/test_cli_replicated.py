@@ -292,3 +292,39 @@ def test_an_uninstall_that_leaves_images_says_how_to_free_them(run, source):
     result = run("uninstall", "--watch", "--timeout", "30")
     assert result.exit_code == 6
     assert ("`rbd rm`" in result.output, "DESTROY_VOLUMES" in result.output) == (True, False)
+
+
+def test_the_list_shows_the_fault_of_a_volume_in_a_healthy_storage(run, source):
+    view = made.measured(WELL, epoch=made.EPOCH, hangs_for=45.0)
+    source.view = made.with_image(view, "vol1", replace(made.image(1), flaw="it has a lock"))
+    found = rows(run("volumes", "list"))
+    assert found["vol0"].endswith(" hanging")
+    assert found["vol1"].endswith(" unsafe it has a lock")
+    assert found["vol2"].endswith(" healthy")
+
+
+@pytest.mark.parametrize(
+    ("terminal", "arguments", "asks"),
+    [
+        (True, "60GB", True),
+        (True, "60GB --yes", False),
+        (True, "2GB", False),
+        (False, "60GB", False),
+    ],
+)
+def test_only_a_person_is_asked_before_a_growth_beyond_the_pool(
+    run, source, monkeypatch, terminal, arguments, asks
+):
+    monkeypatch.setattr("holdfast_cli.output.is_at_terminal", lambda: terminal)
+    sent = []
+    source.reply = lambda command: sent.append(command) or answered(200)(command)
+    result = run("volumes", "grow", "etcd-0", *arguments.split(), typed="n\n")
+    assert ("has only 9000 MB free" in result.output) == asks
+    assert (result.exit_code, len(sent)) == ((1, 0) if asks else (0, 1))
+
+
+def test_a_shrink_is_refused_without_a_question(run):
+    result = run("volumes", "shrink", "etcd-0", "600", typed="y\n")
+    assert result.exit_code
+    assert "cannot shrink" in result.output
+    assert "Shrink it?" not in result.output

@@ -83,6 +83,7 @@ def test_it_is_a_volume_of_the_pod(agent, executor):
     eventually(lambda: agent.messages, "a report")
     report = decode(agent.messages[0])
     assert list(report.volumes) == ["v-1"]
+    assert (report.volumes["v-1"].epoch, report.volumes["v-1"].hangs_for) == (7, 0)
     assert 200 < report.use["v-1"].disk < 300
 
 
@@ -212,3 +213,15 @@ def test_under_an_image_it_is_mounted_where_a_local_volume_is():
     sandbox, volume = with_sandbox({"volumes": [MOUNT]})["volumes"]
     assert sandbox["container_path"] == SANDBOX_IN_CONTAINER
     assert volume == {**MOUNT, "container_path": f"{SANDBOX_IN_CONTAINER}/data"}
+
+
+def test_a_write_that_hangs_is_news_and_so_is_its_end(xfs, tmp_path, monkeypatch):
+    monkeypatch.setattr(fence_watch, "HANGS_SECONDS", 0.2)
+    folder, reactor, news = xfs.mount(tmp_path / "data"), Reactor(), []
+    watch = FenceWatch(reactor, {}, pytest.fail, lambda: news.append(watch.hangs_for("data")))
+    with ExitStack() as frozen:
+        frozen.enter_context(hanging(folder))
+        watch.start({"data": str(folder)})
+        run_until(reactor, lambda: (news and frozen.close()) or news[1:])
+    assert news[0] >= 0.2
+    assert news[1] == 0

@@ -7,8 +7,8 @@ from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example
 from holdfast.core.conditions.evidence_age import running_since
-from holdfast.core.conditions.storage import is_full
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.replicated.hanging import hangs_since, is_full
 from holdfast.core.replicated.near_copy import nearness_in_words
 from holdfast.core.storage.state import PoolState, why_unfit
 from holdfast.core.view import View
@@ -50,7 +50,9 @@ class ReplicatedBody(TypedDict):
     """By its claim, the host `holder` has the volume attached with that `epoch`; null if none has,
     or if that is not known. `nearest_copy` says where its instance reads from. `growing_to` is the
     size in MB that it is yet to get. `snapshots` is their number. `change_fails` says why the
-    storage does not create, grow, snapshot or destroy it.
+    storage does not create, grow, snapshot or destroy it. `fault` is `hanging` while writes to it
+    hang, `damaged` if it cannot be mounted, `unsafe` if its image has a feature that weakens the
+    fence, and else null.
     """
 
     storage: StorageBody
@@ -60,6 +62,7 @@ class ReplicatedBody(TypedDict):
     growing_to: Annotated[int | None, Example(2000)]
     snapshots: Annotated[int | None, Example(7)]
     change_fails: Annotated[str | None, Example("the pool is full")]
+    fault: Annotated[str | None, Example("hanging")]
 
 
 def storage_bodies(view: View) -> list[StorageBody]:
@@ -108,7 +111,17 @@ def replicated_body(view: View, volume: ReplicatedVolume) -> ReplicatedBody:
         "growing_to": work.growing_to(view, volume),
         "snapshots": len(image.snapshots) if image else None,
         "change_fails": trouble.text if trouble else None,
+        "fault": _fault(view, volume),
     }
+
+
+def _fault(view: View, volume: ReplicatedVolume) -> str | None:
+    pod = view.pods.get(volume.pod) if volume.left is None else None
+    if pod is not None and hangs_since(view.evidence, pod, volume.id) is not None:
+        return "hanging"
+    if work.damage(view, volume):
+        return "damaged"
+    return "unsafe" if (image := view.replicas.image_of(volume)) and image.flaw else None
 
 
 def _holder(view: View, volume: ReplicatedVolume) -> str | None:

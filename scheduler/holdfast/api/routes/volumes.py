@@ -528,7 +528,8 @@ def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState
     if not volume.created:
         return VolumeState.CREATING, waits
     size = growing_to(view, volume)
-    return VolumeState.IN_USE, waits or (f"it grows to {size} MB" if size else None)
+    flaw = image.flaw if (image := known.image_of(volume)) else ""
+    return VolumeState.IN_USE, waits or (f"it grows to {size} MB" if size else flaw or None)
 
 
 def _add_use(view: View, name: str, body: VolumeBody) -> None:

@@ -338,7 +338,8 @@ class Code(StrEnum):
         "storage-refuses",
         CRITICAL,
         "refuses the scheduler",
-        "The data is kept, but no instance starts or fails over.",
+        "The data is kept, but no instance starts or fails over. If its key has changed, the writes"
+        " of those that run can hang.",
     )
     STORAGE_INACTIVE = (
         "storage-inactive",
@@ -381,6 +382,24 @@ class Code(StrEnum):
         CRITICAL,
         "is missing",
         "Its data is out of reach or lost. No task starts on an empty volume in its place.",
+    )
+    VOLUME_HANGS = (
+        "volume-hangs",
+        ERROR,
+        "takes no writes",
+        "What was synced is in the storage. A failover loses the writes that hang.",
+    )
+    VOLUME_DAMAGED = (
+        "volume-damaged",
+        CRITICAL,
+        "cannot be mounted",
+        "The image is kept, and is never formatted. Some or all of its data may be lost.",
+    )
+    VOLUME_UNSAFE = (
+        "volume-unsafe",
+        WARNING,
+        "is not safe",
+        "The data is kept, but a failover may not cut the former agent off for good.",
     )
     CLAIM_DAMAGED = (
         "claim-damaged",

@@ -1,5 +1,6 @@
 """Corrects what conditions say of the data, for instances whose volumes are on no agent."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core.conditions.codes import Code
@@ -25,7 +26,18 @@ _SOME = "Those with replicated volumes keep their data in a failover."
 
 def with_replicated_data(view: View, found: list[Condition]) -> list[Condition]:
     """Return the conditions, each with what it means for the data that its instances have."""
+    damaged = {each.instance: each for each in found if each.code is Code.VOLUME_DAMAGED}
+    found = [_not_started(each, damaged) for each in found] if damaged else found
     return [_corrected(view, each) if each.code in _DATA else each for each in found]
+
+
+def _not_started(found: Condition, damaged: Mapping[str | None, Condition]) -> Condition:
+    """No task has started on a damaged volume, so there is no log."""
+    cause = damaged.get(found.instance)
+    if cause is None or found.code is not Code.INSTANCE_CRASHING:
+        return found
+    text = f"{found.instance} cannot start, because {cause.subject} is damaged"
+    return replace(found, text=text, command=cause.command, other_data=cause.data)
 
 
 def _corrected(view: View, found: Condition) -> Condition:

@@ -1,5 +1,6 @@
 """Conditions of replicated volumes in their storage: images, claims, changes and near copies."""
 
+import shlex
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -12,9 +13,11 @@ from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.changes import SCHEDULED, spec_of
+from holdfast.core.replicated.hanging import hangs_since, is_full
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
 from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
 from holdfast.core.replicated.supply import why_missing
+from holdfast.core.storage.faults import Fault
 from holdfast.core.view import View
 from holdfast.core.work import replicated as work
 from holdfast.service.model import NearReplica
@@ -38,7 +41,15 @@ def of_replicated_volumes(view: View) -> Iterator[Condition]:
             continue
         yield from _failing_change(view, volume)
         if volume.left is None and (pod := view.pods.get(volume.pod)) is not None:
-            for rule in (_other_holder, _not_grown, _late_snapshot, _far):
+            for rule in (
+                _hanging,
+                _damaged,
+                _unsafe,
+                _other_holder,
+                _not_grown,
+                _late_snapshot,
+                _far,
+            ):
                 yield from rule(view, pod, volume)
     yield from _without_record(view)
     yield from _held_back(view)
@@ -63,18 +74,23 @@ def _answers_since(view: View, storage: str) -> float:
 
 def _missing(view: View, volume: ReplicatedVolume, why: str) -> Condition:
     image = view.replicas.image_of(volume)
-    is_gone = image is None or image.size_mb is None
+    is_gone = image is None or image.size_mb is None or bool(image.displaced)
     code, since = Code.VOLUME_MISSING if is_gone else Code.CLAIM_DAMAGED, volume.at
     since = max(since, _answers_since(view, volume.storage))
     if volume.left is not None:
         text = f"{why}. It was retired. To forget it, type `holdfast volumes forget {volume.id}`"
         return replace(_told(code, volume, since, text, LIST), severity=WARNING)
-    then = (
-        "Check that the class still names the same cluster and pool. If the image is lost, use"
-        " `holdfast restore`"
-        if is_gone
-        else "Do not restart it while it runs, and do not delete the image"
-    )
+    then = "Do not restart it while it runs, and do not delete the image"
+    if is_gone:
+        then = (
+            "Look in `rbd trash list POOL`: `rbd trash restore` brings it back. Check that the"
+            " class still names the same cluster and pool. Only if the image is lost, use `holdfast"
+            " restore`"
+        )
+        if image is not None and image.displaced:  # which has the remedy
+            then = "Only if its own image is lost, use `holdfast restore`"
+        if (pod := view.pods.get(volume.pod)) is not None and running_since(pod) is not None:
+            then = f"{pod.name} runs, and may still write to its image: do not stop it. {then}"
     return _told(code, volume, since, f"{why}. {then}", LIST)
 
 
@@ -100,11 +116,55 @@ def _failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]
     what = work.pending_change(view, volume) or "be changed"
     text = f"{_subject(volume)} cannot {what}: {trouble.text}"
     found = _told(Code.VOLUME_CHANGE_FAILS, volume, trouble.since, text, LIST)
-    if view.at - trouble.since < PASSING_SECONDS:
+    is_refused = trouble.fault is Fault.REFUSED and (volume.destroy or bool(volume.drop))
+    if view.at - trouble.since < PASSING_SECONDS and not is_refused:
         found = replace(found, severity=INFO)
     elif volume.left is None and not volume.created:
         found = replace(found, severity=ERROR, other_data="The instance cannot start without it.")
     yield found
+
+
+def _hanging(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    """A pool that takes no writes has a condition of its own, which explains these."""
+    since, pool = hangs_since(view.evidence, pod, volume.id), work.fresh_pool(view, volume.storage)
+    if since is None or (pool is not None and (pool.inactive or is_full(pool))):
+        return
+    host = pod.reservation.hostname if pod.reservation else "its agent"
+    command = f"holdfast pod failover {pod.name} --force"
+    text = f"writes to {_subject(volume)} hang on {host}"
+    if pool is None or view.replicas.why_away(volume.storage):
+        text += f". Repair storage {volume.storage} first. If they still hang, type `{command}`"
+        command = LIST
+    else:
+        text += (
+            f", although storage {volume.storage} answers the scheduler. Its key may have changed,"
+            " or that host does not reach it: `holdfast storage check` there tells. A restart would"
+            " hang, too"
+        )
+    yield _told(Code.VOLUME_HANGS, volume, since, text, command)
+
+
+def _damaged(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    if (found := work.damage(view, volume)) is None:
+        return
+    (failed, why), image = found, view.replicas.image_of(volume)
+    snapshots = (
+        each for each in (image.snapshots if image else ()) if each.name not in volume.drop
+    )
+    ways = ["a backup (`holdfast restore`)", "`xfs_repair`, as the runbook of volume-damaged says"]
+    if newest := max(snapshots, key=lambda each: each.at, default=None):
+        restore = shlex.join(["holdfast", "volumes", "restore", f"{volume.id}@{newest.name}"])
+        age = duration(max(0.0, view.at - newest.at))
+        ways.insert(0, f"its newest snapshot, {age} old (`{restore}`)")
+    text = f"{_subject(volume)} is damaged. Ways out: {'; '.join(ways)}. Its agent says: {why}"
+    command = f"holdfast volumes snapshots {pod.name}" if newest else LIST
+    yield _told(Code.VOLUME_DAMAGED, volume, failed.first, text, command)
+
+
+def _unsafe(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:
+    if (image := view.replicas.image_of(volume)) is not None and image.flaw:
+        text = f"{_subject(volume)} is not safe: {image.flaw}"
+        yield _told(Code.VOLUME_UNSAFE, volume, _answers_since(view, volume.storage), text, LIST)
 
 
 def _other_holder(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Condition]:

@@ -7,6 +7,7 @@ from holdfast.core.conditions.condition import About, Condition, Subject, condit
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.replicated import StorageSeen, Trouble
+from holdfast.core.replicated.hanging import is_full
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.state import PoolState, why_unfit
 from holdfast.core.view import View
@@ -22,6 +23,7 @@ ALMOST_FULL = 0.95
 
 LIST = "holdfast volumes list"
 _ASK_CEPH = "`ceph health detail` tells why"
+_RENEW = "If its monitors have other addresses now, repeat `holdfast storage add` with --renew"
 
 
 def of_storages(view: View) -> Iterator[Condition]:
@@ -47,7 +49,7 @@ def _away(view: View, subject: Subject, trouble: Trouble, pool: PoolState | None
             f" {_ASK_CEPH}"
         )
     else:
-        code, text = Code.STORAGE_UNREACHABLE, f"cannot be used: {trouble.text}"
+        code, text = Code.STORAGE_UNREACHABLE, f"cannot be used: {trouble.text}. {_RENEW}"
     return condition(code, subject, trouble.since, f"{subject} {text}", LIST, severity)
 
 
@@ -92,10 +94,6 @@ def _of_pool(
         yield told(
             Code.STORAGE_FILLING, "filling", text, ERROR if pool.used >= ALMOST_FULL else None
         )
-
-
-def is_full(pool: PoolState) -> bool:
-    return pool.full or pool.used >= 1
 
 
 def _without_volume(view: View, storage: str) -> str:

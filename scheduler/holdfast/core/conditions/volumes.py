@@ -29,6 +29,7 @@ from holdfast.core.instances.data_loss import duration
 from holdfast.core.launch.executor_release import release_of, unmeasured
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.replicated.hanging import hangs_since
 from holdfast.core.view import View
 from holdfast.core.work.replicated import replicated_of
 from holdfast.service.model import VolumeKind
@@ -66,7 +67,8 @@ def of_volumes(view: View) -> Iterator[Condition]:
                 continue
             yield from of_its_use(view, pod, replicated, (name, replicated.path) in proposed)
             known = view.evidence.volumes.get(replicated.id)
-            if not (known and _is_fresh(known, view.at)):
+            hangs = hangs_since(view.evidence, pod, replicated.id) is not None
+            if not (hangs or (known and _is_fresh(known, view.at))):
                 silent += filter(None, [_unmeasured(view, pod, replicated, known)])
         for volume in pod.reservation.volumes if pod.reservation else ():
             known = view.evidence.volumes.get(volume.id)

@@ -14,6 +14,7 @@ from holdfast.core.records.causes import Cause
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.writers import Writer, possible_writers, unreachable_writers, what_to_do
+from holdfast.core.replicated.hanging import why_unstoppable
 from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.reports import no_longer_ready
@@ -27,7 +28,7 @@ class Rule(Enum):
     REACHABLE = auto()  # no unreachable task may write to its external volumes
     RECOVERY = auto()  # its recovery is not paused, so it would start again
     SECRETS = auto()  # the secrets and certificates of its next launch can be had
-    STORAGE = auto()  # its replicated volumes can be attached again
+    STORAGE = auto()  # its replicated volumes take writes, and can be attached again
     ACTIVE = auto()  # its agent is not deactivated, so it would start there again
     BUDGET = auto()  # max-unavailable, as of this moment; the reason names all that are down
     QUEUE = auto()  # max-unavailable, as plans last noted it; the reason has the limit to wait for
@@ -175,8 +176,11 @@ class Gate:
                 new = row.kind is Kind.REPLACE
                 spec = ledger.service.pod(pod.type) if new else ledger.spec_of(pod)
                 return self.shortage.of(spec, (task.name for task in (spec if new else pod).tasks))
-            case Rule.STORAGE if self._starts_again(pod) or request.action is Action.FAILOVER:
+            case Rule.STORAGE if request.action is Action.FAILOVER:
                 return why_unusable(ledger.replicated.now, pod)
+            case Rule.STORAGE if self._starts_again(pod):
+                known = ledger.replicated.now
+                return why_unusable(known, pod) or why_unstoppable(known, ledger.evidence, pod)
             case Rule.STORAGE:
                 return None
             case Rule.ACTIVE:

@@ -67,7 +67,8 @@ class Measured:
     `probe_expires`; its files were `counted`, which is too old at `count_expires`. `disk`, `free`
     and the inodes are those of its file system; 0 if unknown. `short` has the begin of each
     shortage, and `rates` the MB per second of those that are a trend. Files that are
-    `deleted` but still open take so many MB of its use.
+    `deleted` but still open take so many MB of its use. A write to a replicated volume that is
+    mounted with that `epoch` `hangs` since then.
     """
 
     heard: float = 0.0
@@ -81,6 +82,8 @@ class Measured:
     inodes_free: int = 0
     deleted: float = 0.0
     fault: Fault | None = None
+    epoch: int = 0
+    hangs: float | None = None
     history: History = field(default_factory=History)
     short: Mapping[Short, float] = field(default_factory=dict)
     rates: Mapping[Short, float] = field(default_factory=dict)
@@ -150,6 +153,8 @@ def _with_state(known: Measured, state: VolumeState, now: float) -> Measured:
         counted=counted,
         count_expires=now + state.count_due + SILENT_SECONDS,
         deleted=state.deleted,
+        epoch=state.epoch,
+        hangs=now - state.hangs_for if state.hangs_for > 0 else None,
     )
     if state.disk:
         known = replace(

@@ -60,11 +60,15 @@ def attach_error(pod: Pod) -> StorageError | None:
     if not pod.replicated or pod.reservation is None or not all(t.dead for t in pod.tasks):
         return None
     for task in pod.tasks:
-        failed = task.failed
-        refused = failed and failed.kind is FailureKind.NOT_STARTED and failed.at >= task.since
-        if failed and refused and (error := driver_error(failed.text)) is not None:
+        if task.failed and task.failed.at >= task.since and (error := launch_error(task)):
             return error
     return None
+
+
+def launch_error(task: Task) -> StorageError | None:
+    """Return the error of the driver, if the last failure of the task was one."""
+    failed = task.failed
+    return driver_error(failed.text) if failed and failed.kind is FailureKind.NOT_STARTED else None
 
 
 def driver_error(message: str) -> StorageError | None:

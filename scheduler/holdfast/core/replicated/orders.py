@@ -1,6 +1,7 @@
 """Operators' commands for replicated volumes. Each returns the answer, or raises CommandRefused."""
 
 import re
+from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
@@ -261,7 +262,7 @@ def restore(
         returning = [volume, *(each for each in kept if each.id != id_)]
     given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
     ids, local = [each.id for each in returning], _local(ledger, volume.pod)
-    why = why or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} got the data of {ids[0]}", ids[0])
+    why = why or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} got the data of {target}", ids[0])
     _begin_on(ledger, volume.pod, ids, given_up, left, why, new_id, now)
     for each in returning:
         ledger.replicated.put(replace(each, left=None))
@@ -353,4 +354,20 @@ def grow(
     names = ", ".join(each.pod for each in small or waiting)
     if not small:
         return f"volume {path} of {names} no longer waits to grow"
-    return f"volume {path} of {names} grows to {size} MB with its data, without a restart"
+    return (
+        f"volume {path} of {names} grows to {size} MB with its data, without a restart. That cannot"
+        f" be undone: a replicated volume never shrinks{_lack_of_room(ledger, small, size)}"
+    )
+
+
+def _lack_of_room(ledger: Ledger, volumes: list[ReplicatedVolume], size: int) -> str:
+    """Return a sentence for each storage that has less free than its volumes are to have."""
+    told = ""
+    for storage, count in sorted(Counter(each.storage for each in volumes).items()):
+        seen = ledger.replicas.storages.get(storage)
+        if seen is not None and seen.pool is not None and count * size > seen.pool.free_mb:
+            told += (
+                f". WARNING: storage {storage} has only {seen.pool.free_mb} MB free. Once it is"
+                " full, writes to all its volumes hang"
+            )
+    return told

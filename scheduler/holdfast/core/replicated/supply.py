@@ -113,6 +113,9 @@ def why_missing(known: Replicas, volume: ReplicatedVolume) -> str:
     image = known.image_of(volume)
     if image is None or image.usable or not volume.created or volume.destroy:
         return ""
+    if image.displaced:
+        missing = f"volume {volume.id} of {volume.pod} is missing in storage {volume.storage}"
+        return f"{missing}: {image.displaced.replace(' CLASS ', f' {volume.storage} ')}"
     what = "has no claim" if image.size_mb is not None else "does not exist"
     if image.unreadable:
         what = f"has a claim that cannot be read ({image.unreadable})"

@@ -6,8 +6,9 @@ from dataclasses import replace
 from holdfast.core.errors import Conflict
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.plan import Phase, Status, Step
-from holdfast.core.records.replicated import ReplicatedVolume
+from holdfast.core.records.replicated import ReplicatedVolume, Trouble
 from holdfast.core.records.uninstall import Forgotten, Left
+from holdfast.core.storage.faults import Fault
 from holdfast.service.model import Strategy
 
 PHASE = "destroy-replicated-volumes"
@@ -63,19 +64,20 @@ def phases(ledger: Ledger) -> list[Phase]:
 
 
 def blocked(ledger: Ledger, now: float) -> list[str]:
-    """Return what has kept volumes from being destroyed for too long."""
+    """Return what the storage refuses, and what has failed for too long."""
     states = (_state(ledger, volume) for volume in remaining(ledger))
-    return sorted({text for text, since in states if since and now - since >= BLOCKED_SECONDS})
+    return sorted({text for text, trouble in states if trouble and _lasts(trouble, now)})
 
 
-def _state(ledger: Ledger, volume: ReplicatedVolume) -> tuple[str, float | None]:
-    """Return what the volume waits for, and since when if that is a trouble."""
+def _lasts(trouble: Trouble, now: float) -> bool:
+    return trouble.fault is Fault.REFUSED or now - trouble.since >= BLOCKED_SECONDS
+
+
+def _state(ledger: Ledger, volume: ReplicatedVolume) -> tuple[str, Trouble | None]:
+    """Return what the volume waits for, and the trouble if it is one."""
     known = ledger.replicated.now
     seen = known.storages.get(volume.storage)
     trouble = (seen.trouble if seen else None) or known.troubles.get(volume.id)
     if trouble is None:
         return "it is destroyed when its tasks have stopped", None
-    return (
-        f"storage {volume.storage} does not destroy volumes: {trouble.text}. {_WAY_OUT}",
-        trouble.since,
-    )
+    return f"storage {volume.storage} does not destroy volumes: {trouble.text}. {_WAY_OUT}", trouble

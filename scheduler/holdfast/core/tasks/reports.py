@@ -22,7 +22,9 @@ from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_
 from holdfast.core.tasks.readiness import health_check_of
 from holdfast.core.tasks.volume_faults import note_state
 from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast_executor.contract.replicated import mounted_epochs
 from holdfast_executor.contract.report import HEALTH, READINESS, CheckState
+from holdfast_executor.contract.volume_use import VolumeState
 
 
 def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None:
@@ -32,6 +34,8 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
         owner = ledger.index.volumes.get(id_)
         use, state = report.volumes.get(id_), report.states.get(id_)
         if (replicated := ledger.replicated.volumes.get(id_)) and replicated.left is None:
+            if _is_of_former_executor(ledger.pods.get(replicated.pod), id_, state):
+                continue
             size_mb = replicated.size_mb
             known = known.set(id_, measured_after(known.get(id_), size_mb, use, state, now))
             ledger.used = ledger.used if use is None else ledger.used.set(id_, use)
@@ -45,6 +49,13 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
         if use is not None and volume.vanished is None:
             ledger.used = ledger.used.set(id_, use)
     ledger.evidence = replace(ledger.evidence, volumes=known)
+
+
+def _is_of_former_executor(pod: Pod | None, id_: str, state: VolumeState | None) -> bool:
+    """After a failover, one whose write hangs goes on reporting."""
+    if pod is None or state is None:
+        return False
+    return 0 < state.epoch < mounted_epochs(pod.executor or {}).get(id_, 0)
 
 
 def note_checks(ledger: Ledger, tasks: Mapping[str, Mapping[str, CheckState]], now: float) -> None:

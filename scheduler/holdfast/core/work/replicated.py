@@ -1,14 +1,18 @@
 """Tells what a snapshot of the core knows of replicated volumes, and what is under way for them."""
 
+from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.replicated.changes import spec_of
+from holdfast.core.replicated.failover import launch_error
 from holdfast.core.storage.claim import Claim
+from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB, PoolState
 from holdfast.core.view import View
+from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
-from holdfast_executor.contract.replicated import parse_mount_name, replicated_mounts
+from holdfast_executor.contract import replicated as contract
 
 FRESH_SECONDS = 60.0
 """A storage is asked every 20 seconds. An answer that is older than this proves nothing."""
@@ -96,8 +100,27 @@ def claim_of(view: View, volume: ReplicatedVolume) -> Claim | None:
 
 def mounted_epochs(pod: Pod) -> dict[str, int]:
     """Return by volume id the epochs that the last executor of the instance was launched with."""
-    mounts = replicated_mounts(pod.executor or {})
-    return dict(parse_mount_name(each["source"]["docker_volume"]["name"]) for each in mounts)
+    return contract.mounted_epochs(pod.executor or {})
+
+
+def damage(view: View, volume: ReplicatedVolume) -> tuple[LastFailure, str] | None:
+    """Return the last launch of its instance and the driver's words, if that found it damaged.
+
+    This holds during the next try, until an executor has mounted the volume.
+    """
+    pod = view.pods.get(volume.pod) if volume.left is None else None
+    if pod is None or any(task.state is TaskState.RUNNING for task in pod.tasks):
+        return None
+    known = view.evidence.volumes.get(volume.id)
+    for task in pod.tasks:
+        failed, error = task.failed, launch_error(task)
+        if failed is None or error is None or error.fault is not Fault.DAMAGED:
+            continue
+        is_last = task.failures > 0 or failed.at >= task.since
+        is_its = volume.id in error.text or pod.replicated == (volume.id,)
+        if is_last and is_its and (known is None or known.heard <= failed.at):
+            return failed, error.text
+    return None
 
 
 def is_fenced(view: View, pod: Pod) -> bool:

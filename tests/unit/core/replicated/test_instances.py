@@ -4,12 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.events import Verb
+from holdfast.core.events import Verb, VolumesMeasured
 from holdfast.core.last_launch import task_info
 from holdfast.core.records.plan import Status
 from holdfast.core.updates.existing import existing
 from holdfast.rebuild.choices import CannotRebuild
 from holdfast.service.load import loads
+from holdfast_executor.contract.replicated import mounted_epochs
+from holdfast_executor.contract.volume_use import VolumeState
+from tests.simulation.replicated.storage import Pool
 from tests.unit.core.replicated.with_storage import REPLICATED, YAML, WithStorage
 from tests.unit.rebuild.watched import Watched, rebuilt
 
@@ -89,3 +92,34 @@ def test_after_a_rebuild_no_empty_volume_stands_in_for_a_missing_one(world):
 def test_a_rebuild_with_local_volumes_in_the_file_is_refused(world):
     with pytest.raises(CannotRebuild, match="runs with the replicated volume `data`"):
         rebuilt(world, read(YAML))
+
+
+def test_a_growth_says_that_it_is_for_good_and_warns_beyond_the_pool(world):
+    free = world.core.ledger.replicas.storages["fast"].pool.free_mb
+    for size, warns in ((600, False), (free + 1, True)):
+        assert world.order(Verb.VOLUMES_GROW, "node-0", size=size) == 200
+        assert "cannot be undone" in world.answer
+        assert (f"has only {free} MB free" in world.answer) == warns
+
+
+def test_no_restart_begins_in_a_pool_that_is_full_but_not_marked(world, monkeypatch):
+    state = Pool.state
+    monkeypatch.setattr(Pool, "state", lambda pool: replace(state(pool), used=1.0))
+    world.settle(rounds=30)
+    assert world.order(Verb.POD_RESTART, "node-0") == 409
+    assert "storage fast is full" in world.answer
+    assert world.order(Verb.POD_RESTART, "node-0", force=True) == 200
+
+
+def test_no_restart_begins_while_a_write_of_the_present_executor_hangs(world):
+    ((id_, epoch),) = mounted_epochs(world.pod("node-0").executor).items()
+    world.step(VolumesMeasured({}, {id_: VolumeState(epoch=epoch, hangs_for=45.0)}))
+    assert world.order(Verb.POD_RESTART, "node-0") == 409
+    assert "`holdfast pod failover node-0 --force`" in world.answer
+
+    assert world.order(Verb.POD_RESTART, "node-0", force=True) == 200
+    world.until(lambda: mounted_epochs(world.pod("node-0").executor)[id_] > epoch)
+    present = mounted_epochs(world.pod("node-0").executor)[id_]
+    world.step(VolumesMeasured({}, {id_: VolumeState(epoch=present)}))
+    world.step(VolumesMeasured({}, {id_: VolumeState(epoch=epoch, hangs_for=99.0)}))
+    assert world.core.ledger.evidence.volumes[id_].hangs is None
