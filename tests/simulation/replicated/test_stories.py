@@ -53,7 +53,9 @@ def test_without_a_policy_the_instance_waits_for_the_operator():
 def test_nothing_fails_over_in_a_disaster():
     outcome = told(f"{POWER_LOST},40:on/power_lost:901", "pair")
     assert times(outcome, "no automatic failover during a disaster")
-    assert not outcome.counts["failovers"]
+    (over,) = times(outcome, "the disaster is over")  # when the first agent is back
+    assert over > times(outcome, "-- all faults end --")[0]
+    assert all(at >= over for at in times(outcome, " leaves host-"))
 
 
 @pytest.mark.parametrize("moment", ["lost", "failed_over", "launched", "fenced", "mounted"])
