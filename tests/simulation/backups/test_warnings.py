@@ -34,7 +34,7 @@ def play(seed, *story):
 
 
 def compares_no_sizes(patch):
-    patch.setattr(restore_order, "too_small", lambda *_: "")
+    patch.setattr(restore_order, "too_small", lambda *_, **__: "")
 
 
 def takes_the_present_secret_for_that_of_the_backup(patch):

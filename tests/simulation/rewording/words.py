@@ -23,6 +23,8 @@ _NOT_MESSAGE_KEYS = ("attributes", "definition", "executor", "last_status", "wha
 NOT_MESSAGES = {
     "CONTINUE_PLAN": "the name of a command",
     "REPLACE_POD": "the name of a command",
+    "FAIL_OVER": "the name of a command",
+    "_DATA": "texts by the codes of conditions, of which only the codes are compared",
     "_CHECKS": "what the checks of backups have in the place of a plan's name",
     "_FAILED": "the text of the fetcher of Mesos",
     "_NAME": "the pattern for names of variables",

@@ -195,7 +195,7 @@ def test_watch_says_once_that_the_scheduler_is_away_and_goes_on(run, source, mon
 
 
 def test_on_a_short_terminal_the_verdict_stays_in_sight(body, monkeypatch):
-    monkeypatch.setattr(status.shutil, "get_terminal_size", lambda: os.terminal_size((80, 6)))
+    monkeypatch.setattr(status.shutil, "get_terminal_size", lambda **_: os.terminal_size((80, 6)))
     lines = screen(body)
     assert status._top(lines) == [*lines[:4], f"... and {len(lines) - 4} lines more"]
 

@@ -16,7 +16,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.replicated import Left, ReplicatedVolume
-from holdfast.core.replicated.copies import used_later, why_in_doubt
+from holdfast.core.replicated.copies import is_only_a_copy, used_later, why_in_doubt
 from holdfast.core.replicated.supply import new_volume, wanted_size, why_missing, why_unusable
 from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB, why_unfit
 from holdfast.service.model import PodSpec
@@ -100,7 +100,7 @@ def why_lost(ledger: Ledger, move: Move) -> str:
         volume = ledger.replicas.volumes.get(id_)
         if volume is None or volume.destroy or volume.foreign:
             return f"volume {id_}, into which it was copied, was given up"
-        if volume.left is None or volume.left.reason != HALF_COPY:
+        if not is_only_a_copy(volume):
             return f"volume {id_} was used later than the records knew, and is kept"
         if why := why_missing(ledger.replicas, volume):
             return why

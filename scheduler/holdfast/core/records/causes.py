@@ -109,6 +109,7 @@ HALF_COPY = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not fin
 KEPT_TARGET = Cause(
     CauseCode.HALF_COPY,
     "the target of a move that did not finish. It may have OTHER files than the copy: look first",
+    "kept",
 )
 """The same, if it is not known what is on it."""
 

@@ -6,7 +6,7 @@ enters itself in the claim, so a half copy is known as one also without records.
 
 from dataclasses import replace
 
-from holdfast.core.records.causes import HALF_COPY, KEPT_TARGET, CauseCode
+from holdfast.core.records.causes import KEPT_TARGET, CauseCode
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import BEFORE_SWITCH
@@ -18,6 +18,12 @@ from holdfast.service.model import PodSpec
 def is_half_copy(volume: ReplicatedVolume) -> bool:
     """Return whether it was made for a move, and its instance never got it."""
     return volume.left is not None and volume.left.reason.code is CauseCode.HALF_COPY
+
+
+def is_only_a_copy(volume: ReplicatedVolume) -> bool:
+    """Return whether it is a half copy that is known to have no other data."""
+    left = volume.left
+    return is_half_copy(volume) and left is not None and left.reason.subject != KEPT_TARGET.subject
 
 
 def is_target(ledger: Ledger, volume: ReplicatedVolume) -> bool:
@@ -32,8 +38,7 @@ def given_up(ledger: Ledger, volume: ReplicatedVolume) -> ReplicatedVolume:
 
     The storage refuses that if a later launch has had it, as old records may not know.
     """
-    left = volume.left
-    if left is None or left.reason != HALF_COPY or volume.destroy or volume.foreign:
+    if not is_only_a_copy(volume) or volume.destroy or volume.foreign:
         return volume
     if is_target(ledger, volume) or volume.pod in ledger.doubted:
         return volume
@@ -44,7 +49,7 @@ def keep_copies(ledger: Ledger, name: str) -> list[ReplicatedVolume]:
     """Keep and return what a move has copied into, because it may have switched long ago."""
     kept = []
     for volume in ledger.replicated.of_pod(name):
-        if volume.left is not None and volume.left.reason == HALF_COPY and not volume.destroy:
+        if volume.left is not None and is_only_a_copy(volume) and not volume.destroy:
             kept.append(replace(volume, left=replace(volume.left, reason=KEPT_TARGET)))
             ledger.replicated.put(kept[-1])
     return kept

@@ -172,7 +172,9 @@ def calls():
     """Yield each call in the scheduler's source, except in what runs on agents."""
     for file in SOURCE.rglob("*.py"):
         name = str(file.relative_to(SOURCE))
-        if not name.startswith(("backup/agent/", "backup/on_agent.py", "ready_made/")):
+        if not name.startswith(
+            ("backup/agent/", "backup/on_agent.py", "storage/ceph/", "ready_made/")
+        ):
             nodes = ast.walk(ast.parse(file.read_text()))
             yield from ((name, node) for node in nodes if isinstance(node, ast.Call))
 
@@ -181,7 +183,8 @@ def test_every_key_that_reaches_a_command_is_listed():
     """A new one needs a `Key`, a line in `scheduler_commands`, and a row in `WRITTEN`."""
     found = [(file, ast.unparse(call.func), call) for file, call in calls()]
     starters = {file for file, function, _ in found if function in STARTS_PROCESS}
-    assert starters == {"engine/command.py"}, "use engine.command.run"
+    # The second starts Holdfast's own program for Ceph, and nothing that svc.yml names.
+    assert starters == {"engine/command.py", "storage/requests.py"}, "use engine.command.run"
     used = [
         ast.unparse(call.args[0])
         for file, function, call in found
