@@ -26,8 +26,8 @@ TO_REPLICATED = {
     ),
     "the digests differ": (f"20:corrupted:0,{CONVERT}", REMOVED),
     "the target has no driver": (f"20:reserved/no_driver/target:0,{CONVERT}", "could not attach"),
-    "the target is lost": (f"20:copying/removed/target:1,{CONVERT}", STAYS),
-    "the source is lost": (f"20:copying/power_lost:0,{CONVERT}", STAYS),
+    "the target is lost": (f"20:copying/removed/target:1,{CONVERT}", "needs another target"),
+    "the source reboots": (f"20:copying/power_lost:0,{CONVERT}", "db-0 has moved"),
     "the storage hangs": (f"20:sealed/storage_hangs:0,{CONVERT}", "db-0 has moved"),
     "an uninstall": (f"20:copying/uninstall:0,{CONVERT}", REMOVED),
 }

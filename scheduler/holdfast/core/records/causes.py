@@ -106,10 +106,13 @@ MOVING = Cause(CauseCode.MOVING, "it moves to another agent")
 HALF_COPY = Cause(CauseCode.HALF_COPY, "the half copy of a move that did not finish")
 """Why the target of a move is retired."""
 
+KEPT = "kept"
+"""The subject of a half copy that is not destroyed by itself."""
+
 KEPT_TARGET = Cause(
     CauseCode.HALF_COPY,
     "the target of a move that did not finish. It may have OTHER files than the copy: look first",
-    "kept",
+    KEPT,
 )
 """The same, if it is not known what is on it."""
 

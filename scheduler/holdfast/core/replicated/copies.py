@@ -6,7 +6,7 @@ enters itself in the claim, so a half copy is known as one also without records.
 
 from dataclasses import replace
 
-from holdfast.core.records.causes import KEPT_TARGET, CauseCode
+from holdfast.core.records.causes import KEPT, KEPT_TARGET, CauseCode
 from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import BEFORE_SWITCH
@@ -23,7 +23,7 @@ def is_half_copy(volume: ReplicatedVolume) -> bool:
 def is_only_a_copy(volume: ReplicatedVolume) -> bool:
     """Return whether it is a half copy that is known to have no other data."""
     left = volume.left
-    return is_half_copy(volume) and left is not None and left.reason.subject != KEPT_TARGET.subject
+    return is_half_copy(volume) and left is not None and left.reason.subject != KEPT
 
 
 def is_target(ledger: Ledger, volume: ReplicatedVolume) -> bool:
