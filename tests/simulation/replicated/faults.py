@@ -359,6 +359,8 @@ def plan(seed: int) -> list[Fault]:
         kinds += chance.choices(list(on), list(on.values()), k=chance.choice((1, 3, 6, 10)))
         kinds += some(SELDOM, 0, 0, 1, 2) + some(("kill", "crash"), 0, 0, 1)
     for kind in kinds:
+        if kind == "image_deleted" and seed % 2:
+            kind = "image_replaced"
         if chance.random() < 0.4:
             kind = f"{chance.choice(list(Moment))}/{kind}"
         elif kind in OF_HOSTS and chance.random() < 0.5:

@@ -5,6 +5,7 @@ from dataclasses import replace
 from holdfast.core.storage import manage
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Owner, image_name
+from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import change_claim, fence
 from tests.simulation.replicated.storage import Cluster, Content, Image, Pool
 from tests.simulation.world import NEIGHBOUR
@@ -24,7 +25,11 @@ def take_over(cluster: Cluster, id_: str, service: str) -> None:
     pool, image = Pool(cluster), image_name(service, id_)
     manage.change(pool, service, ask.Adopt(id_, NEIGHBOUR))
     claim = change_claim(pool, image, lambda c: replace(c, epoch=c.epoch + 1, launch="of another"))
-    fence(pool, image, claim.clients)
+    try:
+        fence(pool, image, claim.clients)
+    except StorageError as error:  # a short entry stands in its way, so it has not used the volume
+        if error.fault is not Fault.NOT_FENCED:
+            raise
 
 
 def import_older(cluster: Cluster, name: str) -> None:
