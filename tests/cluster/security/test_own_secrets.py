@@ -19,7 +19,9 @@ GIVEN |= {"state_key_file", "env_file", "notify", "backup_repositories"}
 """Options that the scheduler here is given with a secret."""
 
 ONLY_READ = {"agent_auth_file", "api_tls_key", "zookeeper_key", "tls_ca_key", "zookeeper_auth_file"}
-"""Options that name a file whose content goes to TLS, or to ZooKeeper as a login in an address."""
+ONLY_READ |= {"storage"}
+"""Options that name a file whose content goes to TLS, to ZooKeeper as a login in an address, or to
+Ceph's library."""
 
 NO_SECRET = {
     "allow_command",
