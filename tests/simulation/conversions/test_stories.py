@@ -3,7 +3,7 @@
 import pytest
 
 from tests.simulation.conversions.run import story
-from tests.simulation.moves.test_stories import STAYS, assert_ends_well
+from tests.simulation.moves.test_stories import assert_ends_well
 from tests.simulation.moves.transfer import Moment
 from tests.simulation.run import CONVERSIONS, report, run, shrink
 
