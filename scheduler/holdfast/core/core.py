@@ -262,7 +262,7 @@ class Core:
             move_waits=self._moves.waits,
             evacuations=dict(ledger.evacuations),
             home_region=self._home_region,
-            replicas=ledger.replicated.now,
+            replicas=ledger.replicas,
         )
         if self._uninstall.begun:
             plan, blocked = self._uninstall.plan(now), self._uninstall.blocked(now)

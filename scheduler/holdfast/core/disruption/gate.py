@@ -177,9 +177,9 @@ class Gate:
                 spec = ledger.service.pod(pod.type) if new else ledger.spec_of(pod)
                 return self.shortage.of(spec, (task.name for task in (spec if new else pod).tasks))
             case Rule.STORAGE if request.action is Action.FAILOVER:
-                return why_unusable(ledger.replicated.now, pod)
+                return why_unusable(ledger.replicas, pod)
             case Rule.STORAGE if self._starts_again(pod):
-                known = ledger.replicated.now
+                known = ledger.replicas
                 return why_unusable(known, pod) or why_unstoppable(known, ledger.evidence, pod)
             case Rule.STORAGE:
                 return None

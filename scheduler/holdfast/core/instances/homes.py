@@ -57,5 +57,6 @@ def former_replicated(volumes: Iterable[ReplicatedVolume], name: str) -> Replica
         if each.pod == name and each.left is not None and not each.left.interim
         if each.left.reason.code is CauseCode.FROM_BACKUP
     ]
-    last = [each for at, _, each in sorted(had) if at == max(had)[0]]
+    latest = max((at for at, _, _ in had), default=None)
+    last = [each for at, _, each in sorted(had) if at == latest]
     return last[0] if last and not any(each.destroy for each in last) else None

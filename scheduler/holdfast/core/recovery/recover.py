@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
-from holdfast.core.instances.replace import replace_pod
+from holdfast.core.instances.replace import ORDERED, replace_pod
 from holdfast.core.plans.derive import RECOVERY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
@@ -43,7 +43,7 @@ def recover(
             ledger.put_orders(replace(orders, interrupted=False, phases=frozenset()))
             texts.append(f"{RECOVERY} was resumed")
         elif action.order == FAIL_OVER:
-            texts.append(fail_over(ledger, action.target, "ordered by an operator", new_id, now))
+            texts.append(fail_over(ledger, action.target, ORDERED.text, new_id, now))
         elif action.growth is not None:
             growth = action.growth
             texts.append(grow_volumes(ledger, growth.pod, growth.path, growth.size_mb, now))

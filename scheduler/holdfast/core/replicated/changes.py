@@ -50,7 +50,7 @@ def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> 
     pod = ledger.pods.get(volume.pod)
     if not volume.used and volume.created and pod is not None and volume.id in pod.mounted:
         volume = replace(volume, used=any(t.state is TaskState.RUNNING for t in pod.tasks))
-    spec, image = spec_of(ledger.service, volume), ledger.replicated.now.image_of(volume)
+    spec, image = spec_of(ledger.service, volume), ledger.replicas.image_of(volume)
     if spec is None or spec.snapshots is None or image is None or not volume.used:
         return volume
     if any(name.startswith(SCHEDULED) for name in volume.take):
@@ -67,7 +67,7 @@ def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> 
 
 def next_change(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ask.Change | None:
     """Return None while the volume is as it should be, or nothing can be done for it."""
-    framework_id, image = ledger.framework_id, ledger.replicated.now.image_of(volume)
+    framework_id, image = ledger.framework_id, ledger.replicas.image_of(volume)
     if volume.destroy:
         waits = _may_be_in_use(ledger, volume, now) or _cloned(ledger, volume)
         return None if waits else ask.Remove(volume.id, volume.epoch)

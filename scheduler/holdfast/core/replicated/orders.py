@@ -36,23 +36,24 @@ IGNORED = Cause(CauseCode.OTHER, "it is from another installation with this name
 def is_replicated(ledger: Ledger, target: str) -> bool:
     """Return whether it names a replicated volume, or a snapshot of one as `ID@NAME`."""
     id_ = target.partition("@")[0]
-    return id_ in ledger.replicated.volumes or id_ in ledger.replicated.now.foreign()
+    return id_ in ledger.replicated.volumes or id_ in ledger.replicas.foreign()
 
 
 def _named(ledger: Ledger, id_: str, now: float) -> ReplicatedVolume:
     """Return the record of a volume; for one of another installation the one that it would get."""
     if id_ in ledger.replicated.volumes:
         return ledger.replicated.volumes[id_]
-    if id_ not in ledger.replicated.now.foreign():
+    foreign = ledger.replicas.foreign()
+    if id_ not in foreign:
         raise NotFound(f"there is no replicated volume {id_}; `holdfast volumes list` shows all")
-    storage, image = ledger.replicated.now.foreign()[id_]
+    storage, image = foreign[id_]
     volume = found_volume(storage, id_, image, now)
     assert volume.left is not None
     return replace(volume, foreign=True, left=replace(volume.left, reason=IGNORED))
 
 
 def _image(ledger: Ledger, volume: ReplicatedVolume) -> ImageState:
-    known = ledger.replicated.now
+    known = ledger.replicas
     if why := known.why_away(volume.storage) or why_missing(known, volume):
         raise Conflict(f"{why}. {_UNCHANGED}")
     image = known.image_of(volume)
@@ -93,7 +94,7 @@ def destroy(ledger: Ledger, target: str, owner: str | None, now: float) -> str:
     elif owner is not None:
         raise Conflict(f"{id_} belongs to {ledger.service.name} itself. {_UNCHANGED}")
     ledger.replicated.put(replace(volume, destroy=True))
-    away = ledger.replicated.now.why_away(volume.storage)
+    away = ledger.replicas.why_away(volume.storage)
     return f"volume {id_} will be destroyed with its snapshots{away and f'. For now, {away}'}"
 
 

@@ -15,6 +15,7 @@ from holdfast.core.replicated.adoption import take_in
 from holdfast.core.replicated.changes import after_change, brought_up_to_date, next_change
 from holdfast.core.replicated.copies import why_in_doubt
 from holdfast.core.replicated.failover import FailedAttaches
+from holdfast.core.replicated.hanging import is_full
 from holdfast.core.replicated.supply import supply
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.faults import Fault
@@ -244,7 +245,7 @@ def _began(pool: PoolState, before: StorageSeen, now: float) -> Map[str, float]:
     states = {
         "degraded": pool.degraded > 0,
         "unfit": bool(why_unfit(pool)),
-        "full": pool.full or pool.used >= 1,
+        "full": is_full(pool),
         "filling": pool.used >= (EMPTIED if "filling" in before.began else FILLING),
     }
     return Map({state: before.began.get(state, now) for state, holds in states.items() if holds})

@@ -130,7 +130,7 @@ def _order(
     ledger: Ledger, name: str, wanted: ReplicatedVolumeSpec, new_id: Callable[[], str], now: float
 ) -> str | None:
     """Store the record of a new volume; the runner has it created."""
-    known = ledger.replicated.now
+    known = ledger.replicas
     pool = known.storages[wanted.storage].pool
     if pool is not None and (why := why_unfit(pool)):
         return f"storage {wanted.storage} is refused, because {why}"

@@ -75,7 +75,7 @@ def _lasts(trouble: Trouble, now: float) -> bool:
 
 def _state(ledger: Ledger, volume: ReplicatedVolume) -> tuple[str, Trouble | None]:
     """Return what the volume waits for, and the trouble if it is one."""
-    known = ledger.replicated.now
+    known = ledger.replicas
     seen = known.storages.get(volume.storage)
     trouble = (seen.trouble if seen else None) or known.troubles.get(volume.id)
     if trouble is None:
