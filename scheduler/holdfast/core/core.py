@@ -605,5 +605,7 @@ class Core:
             needs.add(f"{self._inspections.answers} agents have answered what they support")
         if self._evaluator.unexpected.looks_again(now):
             needs.add("a second look at what is left behind")
-        self._demand.update(needs, bool(ledger.retired or ledger.intents), now)
+        moving = filter(None, map(ledger.pods.get, ledger.moves))
+        urgent = bool(self._countdown.needs) or any(pod.replicated for pod in moving)
+        self._demand.update(needs, bool(ledger.retired or ledger.intents), now, urgent)
         self._quotas.ask(waits or bool(self._headroom.waiting), now)

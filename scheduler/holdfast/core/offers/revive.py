@@ -11,6 +11,10 @@ TOKENS = 5
 REFILL_SECONDS = 5.0
 """A burst of revives is free; then one every five seconds, to spare the allocator."""
 
+URGENT_REFILL_SECONDS = 1.0
+"""A failover or a move of replicated volumes takes a second or two, and several revives. They come
+from a second supply, so that neither sweeps nor the former failover hold it up."""
+
 UNHEARD_SECONDS = 10.0
 """SUPPRESS is repeated after that time when offers came in spite of it: they may have been on
 their way, or a late REVIVE may have undone it."""
@@ -26,6 +30,22 @@ SWEEP_PERIOD = 900.0
 """How long, and how often, offers are let in to look for what is left behind."""
 
 
+class _Tokens:
+    """Allows a burst of revives, and then one every `seconds`."""
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds, self._left, self._filled = seconds, float(TOKENS), 0.0
+
+    def take(self, now: float) -> bool:
+        elapsed = max(0.0, now - self._filled)
+        self._left = min(float(TOKENS), self._left + elapsed / self._seconds)
+        self._filled = now
+        if self._left < 1.0:
+            return False
+        self._left -= 1.0
+        return True
+
+
 class Demand:
     """Remembers what offers were last asked for."""
 
@@ -39,8 +59,9 @@ class Demand:
         self._changed: dict[str, None] = {}
         self._fresh: set[str] = set()
         self._others: set[str] = set()
-        self._tokens = float(TOKENS)
-        self._filled = 0.0
+        self._urgent: set[str] = set()
+        self._tokens = _Tokens(REFILL_SECONDS)
+        self._urgent_tokens = _Tokens(URGENT_REFILL_SECONDS)
         self._told = 0.0
         self._offered = 0.0
         self._patience = AGAIN_SECONDS
@@ -72,8 +93,12 @@ class Demand:
         """Whether a pod instance waits for an offer."""
         return len(self._needs) > len(self._others)
 
-    def need(self, who: str, key: str | None) -> None:
+    def need(self, who: str, key: str | None, urgent: bool = False) -> None:
         """What `who` waits for an offer for; None when it does not, or no more."""
+        if urgent and key is not None:
+            self._urgent.add(who)
+        else:
+            self._urgent.discard(who)
         if self._needs.get(who) == key:
             return
         if key is None:
@@ -86,12 +111,13 @@ class Demand:
         else:
             self._fresh.discard(who)
 
-    def update(self, others: Collection[str], left: bool, now: float) -> None:
+    def update(self, others: Collection[str], left: bool, now: float, urgent: bool = False) -> None:
         """Tell the master whether offers are wanted, if it does not know.
 
         `others` are the keys of everything besides pod instances that needs an offer, `left` is
         whether anything was left behind. A new key revives even when not suppressed: offers
-        declined earlier are filtered, and one of them may be what it needs.
+        declined earlier are filtered, and one of them may be what it needs. With `urgent`, one of
+        the others is for a failover or a move of replicated volumes.
         """
         if left and now >= self._next_sweep:
             self.sweep(now)
@@ -113,7 +139,7 @@ class Demand:
         silent = now - max(self._told, self._offered) > self._patience
         if not fresh and not self.suppressed and not silent:
             self._accept()
-        elif not self._take(now):
+        elif not self._take(urgent or bool(self._urgent), now):
             self._out.count("revives.throttles")
         else:
             again = min(MOST_AGAIN_SECONDS, self._patience * 2)
@@ -133,14 +159,8 @@ class Demand:
         self._changed.clear()
         self._fresh.clear()
 
-    def _take(self, now: float) -> bool:
-        elapsed = max(0.0, now - self._filled)
-        self._tokens = min(float(TOKENS), self._tokens + elapsed / REFILL_SECONDS)
-        self._filled = now
-        if self._tokens < 1.0:
-            return False
-        self._tokens -= 1.0
-        return True
+    def _take(self, urgent: bool, now: float) -> bool:
+        return (urgent and self._urgent_tokens.take(now)) or self._tokens.take(now)
 
 
 def subscribed_roles(known: StoredService) -> tuple[str, ...]:

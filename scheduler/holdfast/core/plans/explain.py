@@ -299,7 +299,8 @@ class Waits:
             record = self._ledger.pods.get(name)
             attempt = max((t.launched for t in record.tasks), default=0.0) if record else 0.0
             need = f"{name} {','.join(tasks)} @{attempt}: {outcome.reason.text}"
-        self._demand.need(name, need)
+        attaches = outcome.wanted is not None and bool(outcome.wanted.spec.replicated_volumes)
+        self._demand.need(name, need, urgent=attaches)
 
     def refused(self, refusals: Mapping[str, Mapping[str, str]]) -> None:
         """Take in, by instance, the first refusal of each of these agents by hostname.
