@@ -11,7 +11,7 @@ import pytest
 
 from holdfast.api.routes.metrics import CONDITION
 from holdfast.api.routes.pod_bodies import PodState
-from holdfast.api.routes.volumes import VolumeState
+from holdfast.api.routes.volume_bodies import VolumeState
 from holdfast.core.conditions.codes import INFO, Code
 from holdfast.daemon.main import main as scheduler
 from holdfast_cli.main import main

@@ -19,7 +19,8 @@ from holdfast.api.routes.explain import ExplainedBody, ExplanationsBody
 from holdfast.api.routes.health import HealthBody
 from holdfast.api.routes.pod_bodies import PodsBody, PodState, TaskInfoBody, pod_state
 from holdfast.api.routes.pods import CommandBody
-from holdfast.api.routes.volumes import QuarantinedBody, VolumeBody
+from holdfast.api.routes.volume_bodies import VolumeBody
+from holdfast.api.routes.volumes import QuarantinedBody
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb

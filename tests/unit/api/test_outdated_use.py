@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from holdfast.api.routes.volumes import FRESH_SECONDS, used_as_of
+from holdfast.api.routes.volume_bodies import FRESH_SECONDS, used_as_of
 
 
 @pytest.mark.parametrize(("age", "as_of"), [(1.0, None), (FRESH_SECONDS + 1.0, 100.0)])

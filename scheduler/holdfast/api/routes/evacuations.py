@@ -15,7 +15,8 @@ from holdfast.api.routes.maintenance import AnyHost, HostName, run_in_all, stora
 from holdfast.api.routes.move_bodies import MoveBody, move_bodies
 from holdfast.api.routes.move_parameters import Settings
 from holdfast.api.routes.orphans import Users
-from holdfast.api.routes.volumes import VolumeState, volumes_body
+from holdfast.api.routes.volume_bodies import VolumeState
+from holdfast.api.routes.volumes import volumes_body
 from holdfast.core import events as ev
 from holdfast.core.view import View
 from holdfast.core.work.evacuations import emptying

@@ -16,7 +16,8 @@ from holdfast.api.context import Current
 from holdfast.api.dcos.codahale import MetricsBody, metrics_body, plan_status
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state
 from holdfast.api.routes.storage_bodies import StorageHealth, storage_bodies
-from holdfast.api.routes.volumes import VolumeState, volumes_body
+from holdfast.api.routes.volume_bodies import VolumeState
+from holdfast.api.routes.volumes import volumes_body
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.summary import Verdict, of_service, verdict

@@ -24,13 +24,9 @@ from holdfast.api.answers import (
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.drain_order import told_of
 from holdfast.api.routes.hosts import reservations
-from holdfast.api.routes.volumes import (
-    HALF,
-    VolumeState,
-    made_for_restore,
-    owned,
-    replicated_volumes,
-)
+from holdfast.api.routes.replicated_volumes import replicated_volumes
+from holdfast.api.routes.volume_bodies import HALF, VolumeState
+from holdfast.api.routes.volumes import made_for_restore, owned
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
 from holdfast.core import events as ev
 from holdfast.core.offers.unexpected_resources import reservation_name

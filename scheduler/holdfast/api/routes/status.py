@@ -19,7 +19,7 @@ from holdfast.api.routes.connect import client_names
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
 from holdfast.api.routes.storage_bodies import StorageBody, storage_bodies
-from holdfast.api.routes.volumes import used_as_of
+from holdfast.api.routes.volume_bodies import used_as_of
 from holdfast.api.routes.work import WorkBody, work_in_progress
 from holdfast.api.server.parameters import between
 from holdfast.core.backups.faults import last_made

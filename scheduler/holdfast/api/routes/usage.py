@@ -10,7 +10,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes import pod_bodies
-from holdfast.api.routes.volumes import InodesBody, inodes_body, used_as_of
+from holdfast.api.routes.volume_bodies import InodesBody, inodes_body, used_as_of
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.view import View
 from holdfast.core.work.replicated import volumes_of

@@ -4,8 +4,6 @@ import asyncio
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
-from enum import StrEnum
 from typing import Annotated, NotRequired
 
 import structlog
@@ -24,31 +22,23 @@ from holdfast.api.answers import (
     said,
 )
 from holdfast.api.context import Context, Current
-from holdfast.api.routes.storage_bodies import ReplicatedBody, replicated_body
+from holdfast.api.routes.replicated_volumes import replicated_volumes
+from holdfast.api.routes.volume_bodies import HALF, VolumeBody, VolumeState, add_use
 from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import events as ev
 from holdfast.core.commands.restore import gives_up
-from holdfast.core.evidence.volumes import Short
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.half_restored import RESTORE_LABEL, is_half_restored
-from holdfast.core.records.moves import BEFORE_SWITCH, MovePhase
+from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Retired
-from holdfast.core.records.replicated import ReplicatedVolume
-from holdfast.core.replicated.adoption import found_volume
-from holdfast.core.replicated.copies import is_half_copy
-from holdfast.core.replicated.supply import why_missing
 from holdfast.core.view import View
 from holdfast.core.work.moves import source_left
-from holdfast.core.work.replicated import claim_of, growing_to, pending_change
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.instance_names import type_and_index
 from holdfast_executor.contract.volume_use import VANISHED
 
 router = new_router("volumes")
-
-FRESH_SECONDS = 150.0
-"""Volumes are measured once a minute. An older use is shown with its age."""
 
 log = structlog.get_logger("holdfast")
 
@@ -57,66 +47,6 @@ class OwnerBody(TypedDict, total=False):
     """The owner of a resource, from its labels."""
 
     owner: str
-
-
-class InodesBody(TypedDict):
-    """The inodes of a file system. They are `short` if that is a condition."""
-
-    total: Annotated[int, Example(3276800)]
-    free: Annotated[int, Example(3100000)]
-    short: Annotated[bool, Example(False)]
-
-
-class MeasuredBody(TypedDict):
-    """When the files of a volume were counted (`at`), and when its executor should report again
-    (`due`), in seconds since the epoch. `fault` is `read-only`, `denied`, `io-error`, `vanished`,
-    `no-space` or null."""
-
-    at: Annotated[float | None, Example(1700000000.0)]
-    due: Annotated[float, Example(1700000060.0)]
-    fault: Annotated[str | None, Example("read-only")]
-
-
-class DiskBody(TypedDict):
-    """The file system that a volume is on, in MB. `free` is left for all volumes on it. Each
-    file needs one of its `inodes`; they are null if there is no limit, or it is not known."""
-
-    size: Annotated[float, Example(51200.0)]
-    free: Annotated[float, Example(20480.0)]
-    inodes: InodesBody | None
-
-
-class VolumeBody(TypedDict):
-    """`size` and `used` are in MB. `used` and `disk` are as last measured by the executor, null if
-    that is not known. Only some agents prevent that more than `size` is used. `since` (seconds
-    since the epoch) and `age` (seconds) belong to its state. `owner` is present if another service
-    owns it, according to its labels. `together` has the instances that left their data with this
-    one, and return only together. `half_restored` is present if it has only a part of a backup.
-    `used_as_of` is present if `used` is outdated: when it was measured. `half_copy` is present if a
-    move has not finished copying to it. `gives_up` says which writes are lost if its instance
-    returns to a volume that it has moved from. A `replicated` volume is on no agent: `agent` is
-    that of its instance while it is in use, and else empty. Its `owner` is the id of a framework.
-    """
-
-    id: Annotated[str, Example("e19fd42d8f5b49b0")]
-    state: Annotated[str, Example("retired")]
-    pod: Annotated[str | None, Example("hello-0")]
-    agent: Annotated[str, Example("10.0.0.7")]
-    path: Annotated[str | None, Example("data")]
-    size: Annotated[float, Example(512.0)]
-    used: Annotated[float | None, Example(470.0)]
-    disk: DiskBody | None
-    measured: NotRequired[MeasuredBody]
-    used_as_of: NotRequired[float]
-    reason: Annotated[str | None, Example("replaced by the operator")]
-    since: Annotated[float | None, Example(1700000000.0)]
-    age: Annotated[float | None, Example(3600.0)]
-    owner: NotRequired[str]
-    together: NotRequired[list[str]]
-    half_restored: NotRequired[bool]
-    half_copy: NotRequired[bool]
-    gives_up: NotRequired[str]
-    replicated: NotRequired[ReplicatedBody]
 
 
 class QuarantinedBody(TypedDict):
@@ -144,9 +74,6 @@ class RetiredBody(TypedDict):
     reason: Annotated[str, Example("replaced by the operator")]
     since: Annotated[float, Example(1700000000.0)]
 
-
-HALF = "half restored"
-OF_ANOTHER = "it is from another installation with this name"
 
 MAX_MB = 10**9
 
@@ -389,24 +316,6 @@ async def refuse_held(context: Context, volume_id: str) -> None:
             )
 
 
-class VolumeState(StrEnum):
-    """The state of a volume; the last is set only by an operator's command.
-
-    QUARANTINED: created by this service, but not in the records. FOREIGN: created by others.
-    MOVE_TARGET: an instance is being copied to it. Only a replicated volume is CREATING, or MISSING
-    in its storage.
-    """
-
-    CREATING = "creating"
-    IN_USE = "in-use"
-    MOVE_TARGET = "move-target"
-    RETIRED = "retired"
-    QUARANTINED = "quarantined"
-    FOREIGN = "foreign"
-    MISSING = "missing"
-    TO_BE_DESTROYED = "to-be-destroyed"
-
-
 def volumes_body(view: View, now: float) -> list[VolumeBody]:
     """Return volumes in use first, then kept ones. `now` is in seconds since the epoch."""
     return list(_volumes(view, now))
@@ -458,94 +367,6 @@ def _volumes(view: View, now: float) -> Iterator[VolumeBody]:
             yield _ordered(view, body, now)
 
 
-def replicated_volumes(view: View, now: float) -> Iterator[VolumeBody]:
-    """Yield the replicated volumes: those of instances first, those of other installations last."""
-    known = view.replicas
-    for volume in sorted(known.volumes.values(), key=_replicated_order):
-        yield _replicated(view, volume, now)
-    for id_, (storage, image) in sorted(known.foreign().items()):
-        body = _replicated(view, replace(found_volume(storage, id_, image, now), foreign=True), now)
-        yield {**body, "reason": OF_ANOTHER, "since": None, "age": None}
-
-
-def _replicated_order(volume: ReplicatedVolume) -> tuple[object, ...]:
-    return volume.left is not None, *type_and_index(volume.pod), volume.path, volume.epoch
-
-
-def _replicated(view: View, volume: ReplicatedVolume, now: float) -> VolumeBody:
-    left, (state, reason) = volume.left, _replicated_state(view, volume)
-    pod = view.pods.get(volume.pod) if left is None else None
-    since = left.at or now if left else None if volume.created else volume.at
-    body: VolumeBody = {
-        "id": volume.id,
-        "state": state.value,
-        "pod": volume.pod,
-        "agent": pod.reservation.hostname if pod and pod.reservation else "",
-        "path": volume.path,
-        "size": float(volume.size_mb),
-        "used": None,
-        "disk": None,
-        "reason": reason,
-        "since": since,
-        "age": None if since is None else max(0.0, now - since),
-        "replicated": replicated_body(view, volume),
-    }
-    if state is not VolumeState.MISSING:
-        _add_use(view, volume.pod, body)
-    if is_half_copy(volume):
-        body["half_copy"] = True
-    elif (left and left.partial) or (pod and is_half_restored(pod)):
-        body["half_restored"] = True
-    if left and left.reason.code is CauseCode.MOVED:
-        body["gives_up"] = f"This gives up all that {volume.pod} has written since its conversion"
-    if volume.group is not None and len(together := view.replicas.left_with(volume)) > 1:
-        body["together"] = list(together)
-    if volume.foreign and (claim := claim_of(view, volume)) is not None:
-        body["owner"] = claim.owner.framework_id
-    return body
-
-
-def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState, str | None]:
-    """Return its state, and the reason for that or what it waits for."""
-    known, left = view.replicas, volume.left
-    trouble, change = known.troubles.get(volume.id), pending_change(view, volume)
-    why = known.why_away(volume.storage) or (trouble.text if trouble else "")
-    waits = f"it cannot {change}: {why}" if change and why else None
-    if volume.destroy:
-        return VolumeState.TO_BE_DESTROYED, waits or (left.reason.text if left else None)
-    if volume.foreign and left is None:
-        return VolumeState.FOREIGN, waits or f"{volume.pod} takes it over"
-    if volume.foreign:
-        return VolumeState.FOREIGN, "it was forgotten, and stays in its storage"
-    if missing := why_missing(known, volume):
-        return VolumeState.MISSING, missing
-    move = view.moves.get(volume.pod)
-    if left and move and move.phase in BEFORE_SWITCH and volume.id in move.images:
-        return VolumeState.MOVE_TARGET, waits or f"{volume.pod} is being copied to it"
-    if left is not None:
-        half = left.partial and not is_half_copy(volume)
-        return VolumeState.RETIRED, f"{HALF}; {left.reason}" if half else left.reason.text
-    if not volume.created:
-        return VolumeState.CREATING, waits
-    size = growing_to(view, volume)
-    flaw = image.flaw if (image := known.image_of(volume)) else ""
-    return VolumeState.IN_USE, waits or (f"it grows to {size} MB" if size else flaw or None)
-
-
-def _add_use(view: View, name: str, body: VolumeBody) -> None:
-    """Add the last measurement of a volume of that instance."""
-    id_ = body["id"]
-    use, known = view.used.get(id_), view.evidence.volumes.get(id_)
-    if use is not None:
-        body["used"] = use.used
-        body["disk"] = {"size": use.disk, "free": use.free, "inodes": inodes_body(view, id_)}
-    if known is not None:
-        fault = known.fault.kind if known.fault else None
-        body["measured"] = {"at": known.counted, "due": known.next_report, "fault": fault}
-    if (as_of := used_as_of(view, name, id_)) is not None:
-        body["used_as_of"] = as_of
-
-
 def _why(view: View, left: Retired) -> str:
     """Return why the volumes are retired, and whether a move may still need them."""
     move = view.moves.get(left.pod)
@@ -579,7 +400,7 @@ def _held(
             "since": since,
             "age": None if since is None else now - since,
         }
-        _add_use(view, pod.name, body)
+        add_use(view, pod.name, body)
         if volume.vanished is not None:
             known = view.evidence.volumes.get(volume.id)
             at, due = (known.counted, known.next_report) if known else (None, now)
@@ -588,25 +409,6 @@ def _held(
             body["half_restored"] = True
             body["reason"] = f"{HALF}; {reason}" if reason else HALF
         yield _ordered(view, body, now)
-
-
-def used_as_of(view: View, name: str, id_: str) -> float | None:
-    """Return when the use of a volume of that instance was measured, if it is outdated: a
-    measurement is missing, or its agent is away."""
-    known = view.evidence.volumes.get(id_)
-    if known is None or known.counted is None or id_ not in view.used:
-        return None
-    tasks = view.pods[name].tasks if name in view.pods else ()  # it may have been removed
-    is_away = name in view.link.silent or any(task.uncertain for task in tasks)
-    return known.counted if is_away or view.at - known.counted > FRESH_SECONDS else None
-
-
-def inodes_body(view: View, id_: str) -> InodesBody | None:
-    """Return the inodes of the file system of a volume."""
-    known = view.evidence.volumes.get(id_)
-    if known is None or not known.inodes:
-        return None
-    return {"total": known.inodes, "free": known.inodes_free, "short": Short.INODES in known.short}
 
 
 def _ordered(view: View, body: VolumeBody, now: float) -> VolumeBody:

@@ -1,0 +1,129 @@
+"""What the API tells of a volume, be it local or replicated."""
+
+from enum import StrEnum
+from typing import Annotated, NotRequired
+
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import (
+    Example,
+)
+from holdfast.api.routes.storage_bodies import ReplicatedBody
+from holdfast.core.evidence.volumes import Short
+from holdfast.core.view import View
+
+HALF = "half restored"
+
+FRESH_SECONDS = 150.0
+"""Volumes are measured once a minute. An older use is shown with its age."""
+
+
+class InodesBody(TypedDict):
+    """The inodes of a file system. They are `short` if that is a condition."""
+
+    total: Annotated[int, Example(3276800)]
+    free: Annotated[int, Example(3100000)]
+    short: Annotated[bool, Example(False)]
+
+
+class MeasuredBody(TypedDict):
+    """When the files of a volume were counted (`at`), and when its executor should report again
+    (`due`), in seconds since the epoch. `fault` is `read-only`, `denied`, `io-error`, `vanished`,
+    `no-space` or null."""
+
+    at: Annotated[float | None, Example(1700000000.0)]
+    due: Annotated[float, Example(1700000060.0)]
+    fault: Annotated[str | None, Example("read-only")]
+
+
+class DiskBody(TypedDict):
+    """The file system that a volume is on, in MB. `free` is left for all volumes on it. Each
+    file needs one of its `inodes`; they are null if there is no limit, or it is not known."""
+
+    size: Annotated[float, Example(51200.0)]
+    free: Annotated[float, Example(20480.0)]
+    inodes: InodesBody | None
+
+
+class VolumeBody(TypedDict):
+    """`size` and `used` are in MB. `used` and `disk` are as last measured by the executor, null if
+    that is not known. Only some agents prevent that more than `size` is used. `since` (seconds
+    since the epoch) and `age` (seconds) belong to its state. `owner` is present if another service
+    owns it, according to its labels. `together` has the instances that left their data with this
+    one, and return only together. `half_restored` is present if it has only a part of a backup.
+    `used_as_of` is present if `used` is outdated: when it was measured. `half_copy` is present if a
+    move has not finished copying to it. `gives_up` says which writes are lost if its instance
+    returns to a volume that it has moved from. A `replicated` volume is on no agent: `agent` is
+    that of its instance while it is in use, and else empty. Its `owner` is the id of a framework.
+    """
+
+    id: Annotated[str, Example("e19fd42d8f5b49b0")]
+    state: Annotated[str, Example("retired")]
+    pod: Annotated[str | None, Example("hello-0")]
+    agent: Annotated[str, Example("10.0.0.7")]
+    path: Annotated[str | None, Example("data")]
+    size: Annotated[float, Example(512.0)]
+    used: Annotated[float | None, Example(470.0)]
+    disk: DiskBody | None
+    measured: NotRequired[MeasuredBody]
+    used_as_of: NotRequired[float]
+    reason: Annotated[str | None, Example("replaced by the operator")]
+    since: Annotated[float | None, Example(1700000000.0)]
+    age: Annotated[float | None, Example(3600.0)]
+    owner: NotRequired[str]
+    together: NotRequired[list[str]]
+    half_restored: NotRequired[bool]
+    half_copy: NotRequired[bool]
+    gives_up: NotRequired[str]
+    replicated: NotRequired[ReplicatedBody]
+
+
+class VolumeState(StrEnum):
+    """The state of a volume; the last is set only by an operator's command.
+
+    QUARANTINED: created by this service, but not in the records. FOREIGN: created by others.
+    MOVE_TARGET: an instance is being copied to it. Only a replicated volume is CREATING, or MISSING
+    in its storage.
+    """
+
+    CREATING = "creating"
+    IN_USE = "in-use"
+    MOVE_TARGET = "move-target"
+    RETIRED = "retired"
+    QUARANTINED = "quarantined"
+    FOREIGN = "foreign"
+    MISSING = "missing"
+    TO_BE_DESTROYED = "to-be-destroyed"
+
+
+def add_use(view: View, name: str, body: VolumeBody) -> None:
+    """Add the last measurement of a volume of that instance."""
+    id_ = body["id"]
+    use, known = view.used.get(id_), view.evidence.volumes.get(id_)
+    if use is not None:
+        body["used"] = use.used
+        body["disk"] = {"size": use.disk, "free": use.free, "inodes": inodes_body(view, id_)}
+    if known is not None:
+        fault = known.fault.kind if known.fault else None
+        body["measured"] = {"at": known.counted, "due": known.next_report, "fault": fault}
+    if (as_of := used_as_of(view, name, id_)) is not None:
+        body["used_as_of"] = as_of
+
+
+def used_as_of(view: View, name: str, id_: str) -> float | None:
+    """Return when the use of a volume of that instance was measured, if it is outdated: a
+    measurement is missing, or its agent is away."""
+    known = view.evidence.volumes.get(id_)
+    if known is None or known.counted is None or id_ not in view.used:
+        return None
+    tasks = view.pods[name].tasks if name in view.pods else ()  # it may have been removed
+    is_away = name in view.link.silent or any(task.uncertain for task in tasks)
+    return known.counted if is_away or view.at - known.counted > FRESH_SECONDS else None
+
+
+def inodes_body(view: View, id_: str) -> InodesBody | None:
+    """Return the inodes of the file system of a volume."""
+    known = view.evidence.volumes.get(id_)
+    if known is None or not known.inodes:
+        return None
+    return {"total": known.inodes, "free": known.inodes_free, "short": Short.INODES in known.short}
