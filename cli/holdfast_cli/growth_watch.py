@@ -11,10 +11,19 @@ Volume = Mapping[str, Any]
 
 def replicated_volumes(api: Connection, name: str, path: str | None) -> list[Volume]:
     """Return the replicated volumes in use that an id, an instance or a pod type names."""
+    return [each for each in _in_use(api, name, path) if "replicated" in each]
+
+
+def has_local(api: Connection, name: str, path: str | None) -> bool:
+    """Return whether it names a local volume, as a pod type does that is partly converted."""
+    return any("replicated" not in each for each in _in_use(api, name, path))
+
+
+def _in_use(api: Connection, name: str, path: str | None) -> list[Volume]:
     return [
         each
         for each in api.get("volumes").data
-        if "replicated" in each and each["state"] in ("in-use", "creating", "missing")
+        if each["state"] in ("in-use", "creating", "missing")
         if name in (each["id"], each["pod"], each["pod"].rpartition("-")[0])
         if path in (None, each["path"])
     ]

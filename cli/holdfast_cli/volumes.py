@@ -292,13 +292,13 @@ def grow_volume(
         output.may_ask(True)
         output.confirm(lack, f"Grow to {size} MB?", "--yes")
     watched.show_answer(api.post("volumes", name, "grow", query=_size(size, path)), as_json, watch)
-    if watch:
-        it = (
-            growth_watch.growth(api, before, size)
-            if before
-            else watched.plan(api, watched.RECOVERY)
-        )
-        watched.follow(it, timeout, as_json, ordered=True)
+    if not watch:
+        return
+    restarts = not before or growth_watch.has_local(api, name, path)
+    if before:
+        watched.follow(growth_watch.growth(api, before, size), timeout, as_json, ordered=True)
+    if restarts:
+        watched.follow(watched.plan(api, watched.RECOVERY), timeout, as_json, ordered=True)
 
 
 def _lack_of_room(found: list[growth_watch.Volume], size: int) -> str:

@@ -31,6 +31,7 @@ from holdfast.core.records.writers import (
     unfenced_volumes,
 )
 from holdfast.core.replicated import uninstall as replicated
+from holdfast.core.replicated.hanging import is_stuck
 from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.mesos.messages import Offer, TaskState, TaskStatus
 from holdfast.service.model import Strategy
@@ -397,6 +398,7 @@ class Uninstall:
             if host in unseen
             or now - self._heard.get(host, began) >= patience
             or self._mounted_on(host)
+            or self._stuck_on(host, now)
         ]
 
     def _host(self, held: HeldReservation) -> str:
@@ -432,6 +434,11 @@ class Uninstall:
         if now - heard < SILENT_SECONDS and not unseen:
             if mounted := self._mounted_on(host):
                 return f"{mounted}. {after_unmount(host, forget_command(host))}"
+            if stuck := self._stuck_on(host, now):
+                return (
+                    f"{stuck} on {host} was killed, and does not end. Its writes may hang. Restart"
+                    f" that machine, or forget it with {forget_command(host)}"
+                )
             return f"it waits until {host} offers it, which happens when nothing uses it any more"
         since = datetime.fromtimestamp(heard, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
         at_least = "" if host in self._heard else "at least "
@@ -443,6 +450,12 @@ class Uninstall:
                 f" stopped (turn {host} off, or cut it off from the storage). Only then {give_up}"
             )
         return f"{silent}. Bring it back, {give_up}"
+
+    def _stuck_on(self, host: str, now: float) -> str:
+        """Return an instance whose tasks on the host do not end; empty without one."""
+        began = now if self._began is None else self._began
+        there = (r for r in self._ledger.retired.values() if r.reservation.hostname == host)
+        return min((r.pod for r in there if is_stuck(self._ledger, r, began, now)), default="")
 
     def _mounted_on(self, host: str) -> str:
         """Return the unmounts on the host that failed or are overdue; empty while others go on."""

@@ -5,6 +5,8 @@ from dataclasses import dataclass, replace
 
 RIGHT_FILE = "Give the svc.yml that was deployed last, with its variables"
 
+NOT_CONVERTED = "As long as an instance has a replicated volume, it must say `type: REPLICATED`"
+
 
 class CannotRebuild(Exception):
     """Something cannot be told for sure. The text says what, and has the remedy."""

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from holdfast.core.records.pods import NEVER_STARTED
-from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
+from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster, SeenExecutor, SeenTask
 from holdfast.rebuild.holdings import Holding
 from holdfast.rebuild.instances import Instance
@@ -177,10 +177,18 @@ class Evidence:
         )
 
     def _refuse_lacking(self, chosen: Holding) -> None:
-        """At its next start the instance would get an empty volume, next to its data."""
+        """At its next start the instance would get an empty volume, next to its data. If it has
+        no local volume at all, that may be in a storage, of which Mesos tells nothing."""
         asked = {volume.path for volume in self.spec.volumes}
         lacking = asked - chosen.paths
         others = {path for each in self.holdings for path in each.paths} - (asked & chosen.paths)
+        if lacking and not chosen.paths and not self._runs:
+            raise self._undecided(
+                f"this svc.yml asks for the local volume {_quoted(lacking)}, but its reservation on"
+                f" {chosen.agent.hostname} has none. It may have been converted, and any local"
+                f" volume of it is older then. {RIGHT_FILE}. {NOT_CONVERTED}. If it has none, and a"
+                f" new EMPTY volume is right, add {chosen.option}"
+            )
         if lacking and others:
             why = (
                 f"this svc.yml asks for the volume {_quoted(lacking)}, which its reservation on"

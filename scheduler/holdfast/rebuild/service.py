@@ -16,8 +16,8 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor, Reservation, Retired
 from holdfast.core.records.step_status import planned_tasks
-from holdfast.core.replicated.supply import is_rebuilt
-from holdfast.rebuild.choices import RIGHT_FILE, CannotRebuild, Choices, Undecided
+from holdfast.core.replicated.lost_restores import is_rebuilt
+from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.configs import Definition, add_configs, definition_of
 from holdfast.rebuild.holdings import Holding, holdings_of, is_half_copy, left_behind
@@ -331,7 +331,7 @@ def _refuse_other_kind(spec: PodSpec, instance: Instance) -> None:
     if lacking := sorted(mounted - {volume.path for volume in spec.replicated_volumes}):
         raise CannotRebuild(
             f"{instance.name} runs with the replicated volume `{lacking[0]}`, which this svc.yml"
-            f" lacks. {RIGHT_FILE}"
+            f" lacks. {RIGHT_FILE}. {NOT_CONVERTED}"
         )
 
 

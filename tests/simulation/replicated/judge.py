@@ -145,7 +145,7 @@ class StorageJudge(Judge, Watch):
         writers, name = self._writers.setdefault(client.image, []), client.image.name
         if client not in writers:
             for other in writers:
-                blocked = client.cluster.blocked_for(other.address) >= LEAST_BLOCK_SECONDS
+                blocked = client.cluster.refuses_for(other.address) >= LEAST_BLOCK_SECONDS
                 if not other.closed and not blocked:
                     text = f"{client.address} takes {name}, and {other.address} is not blocked"
                     self.violate("FENCE", text)

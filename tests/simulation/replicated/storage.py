@@ -1,11 +1,13 @@
 """A simulated storage cluster with one pool. `pool_contract.py` compares it with Ceph."""
 
+import functools
 import itertools
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
 
-from holdfast.core.storage.claim import Claim, decode
+from holdfast.core.storage import claim as claims
+from holdfast.core.storage.claim import Claim
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.identity import is_another, why_displaced
 from holdfast.core.storage.state import HostCopy, ImageState, PoolState, Snapshot
@@ -15,6 +17,12 @@ COPIES = {"host-1": "zone-1", "host-2": "zone-2", "store": "zone-far"}
 """Each of these hosts has a whole copy. So the agents of zone-0 have none near them."""
 
 CEPHS_OWN_SECONDS = 3600.0
+
+OLD_MAP_SECONDS = 60.0
+"""For so long a primary OSD may not know of a block, unless `after_fence` tells it. Clients that
+read from replicas do not."""
+
+decode = functools.lru_cache(256)(claims.decode)
 
 
 class Trouble(StrEnum):
@@ -75,6 +83,8 @@ class Cluster:
         self.ids = (f"id{number}" for number in itertools.count(1))
         self.claims: dict[str, tuple[bytes, int]] = {}
         self.blocklist: dict[str, float] = {}
+        self.old_maps: dict[str, float] = {}
+        """By blocked address, the virtual time until which an OSD still takes its writes."""
         self.clients: dict[str, Client] = {}
         self.troubles: dict[Trouble, float] = {}
         self.lost_zones: dict[str, float] = {}
@@ -103,10 +113,16 @@ class Cluster:
     def blocked_for(self, address: str) -> float:
         return max(0.0, self.blocklist.get(address, 0.0) - self.now)
 
+    def refuses_for(self, address: str) -> float:
+        """As `blocked_for`, but 0 while an OSD has a map without the block."""
+        is_known = self._clock.now >= self.old_maps.get(address, 0.0)
+        return self.blocked_for(address) if is_known else 0.0
+
     def blocklist_add(self, address: str, seconds: float) -> None:
         """As in Ceph, this reports no error and changes nothing if there is an entry."""
         if not self.blocked_for(address):
             self.blocklist[address] = self.now + seconds
+            self.old_maps[address] = self._clock.now + OLD_MAP_SECONDS
 
     def remove_short_entries(self) -> None:
         """An operator does so, since a fence cannot prolong them."""
@@ -135,7 +151,7 @@ class Client:
         if not cluster.is_active or cluster.has(Trouble.FULL):
             return Write.WAITS
         is_gone = cluster.images.get(self.image.name) is not self.image
-        if is_gone or cluster.blocked_for(self.address):
+        if is_gone or cluster.refuses_for(self.address):
             return Write.REFUSED
         cluster.watch.writing(self)
         self.image.content.writes += writes
@@ -213,7 +229,9 @@ class Pool:
         return self._monitors().blocked_for(address)
 
     def after_fence(self, image: str, addresses: Sequence[str]) -> None:
-        self._disks()
+        cluster = self._disks()
+        for address in addresses:
+            cluster.old_maps.pop(address, None)
 
     def state(self) -> PoolState:
         cluster = self._monitors()

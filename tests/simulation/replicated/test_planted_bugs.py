@@ -9,6 +9,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.recovery import decision, policy
 from holdfast.core.replicated import changes, near_copy, runner, supply, uninstall
 from holdfast.core.storage import attach, fence
+from tests.simulation.replicated.storage import Pool
 from tests.simulation.replicated.stories import POWER_LOST, story
 from tests.simulation.run import report
 
@@ -19,6 +20,10 @@ def mounts_without_a_fence(patch):
 
 def trusts_a_short_block(patch):
     patch.setattr(fence, "LEAST_BLOCK_SECONDS", 0.0)
+
+
+def leaves_an_osd_its_old_map(patch):
+    patch.setattr(Pool, "after_fence", lambda *arguments: None)
 
 
 def enters_a_later_claim(patch):
@@ -137,6 +142,7 @@ PLANTED = [
     (mounts_without_a_fence, "FENCE", FROZEN, "near"),
     (trusts_a_short_block, "FENCE", f"39:on/short_block:900,{FROZEN}", "near"),
     (blocks_for_an_hour, "FENCE", FROZEN, "near"),
+    (leaves_an_osd_its_old_map, "FENCE", FROZEN, "near"),
     (enters_a_later_claim, "FENCE", f"{STALLED},{LATER}", "near"),
     (lifts_the_block, "ONE", f"{FROZEN},{LATER}", "near"),
     (formats_again, "FORMAT", POWER_LOST, "near"),

@@ -26,6 +26,11 @@ MENDED = {
     633: "the nearest agent has come back, and is asked again what it supports",
     796: "a task restarts while its former executor is still ending",
     988: "a volume that was never prepared is restored beside one with data",
+    100326: "an instance returns to a volume after a restart of the plan deploy",
+    100688: "an agent is lost between two steps of the first deployment",
+    101012: "an instance moves while its volume is being attached",
+    101059: "old records have a move of an instance that continues with a later volume",
+    101387: "the event stream falls silent while a new master owes an answer",
 }
 
 

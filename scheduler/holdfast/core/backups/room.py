@@ -16,8 +16,8 @@ from holdfast.core.records.index import Peers
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Reservation
 from holdfast.core.records.replicated import Replicas
+from holdfast.core.replicated.supply import why_no_new_volume
 from holdfast.core.repository.manifest import FILES
-from holdfast.core.storage.state import why_unfit
 from holdfast.mesos.room import Room
 from holdfast.service.backup_fit import MB
 from holdfast.service.model import PodSpec, VolumeKind
@@ -80,17 +80,10 @@ def must_fit_storage(known: Replicas, spec: PodSpec, length: int) -> None:
 
     A full pool stops all of its services. Which volume gets how much is not known.
     """
-    storages, free = sorted({volume.storage for volume in spec.replicated_volumes}), 0.0
-    for storage in storages:
-        if why := known.why_away(storage):
-            raise CannotRestore(f"{why}. Repeat the command later. {FORCE}")
-        pool = known.storages[storage].pool
-        assert pool is not None
-        if why := why_unfit(pool):
-            raise CannotRestore(
-                f"storage {storage} gets no new volume, because {why}. Mend that first. {FORCE}"
-            )
-        free += 0 if pool.full else pool.free_mb
+    if why := why_no_new_volume(known, spec):
+        raise CannotRestore(f"{why}. Repeat the command when that is mended. {FORCE}")
+    storages = sorted({volume.storage for volume in spec.replicated_volumes})
+    free = sum(pool.free_mb for each in storages if (pool := known.storages[each].pool))
     if length > free * MB:
         raise CannotRestore(
             f"the present volumes are kept, so the data needs {length / MB:.0f} MB again, and"

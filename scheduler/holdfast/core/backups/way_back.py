@@ -1,11 +1,11 @@
 """Tells that a restore fails or takes long, and the commands that lead out of it."""
 
-from collections.abc import Collection
 from dataclasses import dataclass
 
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.instances.homes import former_data, former_replicated
 from holdfast.core.records.failures import FailureKind
+from holdfast.core.records.groups import why_too_few
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.replicated.supply import why_missing
@@ -125,7 +125,9 @@ def _former_volume(view: View, pod: Pod, spec: PodSpec) -> str:
     names = {each.pod for each in group}
     whole = not any(v.id in view.intents for each in group for v in each.reservation.volumes)
     whole = whole and not any(is_half_restored(each.former) for each in group)
-    return left.reservation.volumes[0].id if whole and _are_enough(names, spec) else ""
+    return (
+        left.reservation.volumes[0].id if whole and not why_too_few(spec, names, pod.name) else ""
+    )
 
 
 def _former_replicated(view: View, pod: Pod, spec: PodSpec) -> str:
@@ -138,10 +140,4 @@ def _former_replicated(view: View, pod: Pod, spec: PodSpec) -> str:
         each.destroy or why_missing(known, each) or (each.left and each.left.partial)
         for each in group.values()
     )
-    return volume.id if whole and _are_enough(group, spec) else ""
-
-
-def _are_enough(names: Collection[str], spec: PodSpec) -> bool:
-    """Return whether these instances can return to their former data without the others."""
-    alone = spec.min_serving_copies is None or spec.count == 1
-    return alone or (len(names) > 1 and f"{spec.type}-0" in names)
+    return volume.id if whole and not why_too_few(spec, group, pod.name) else ""

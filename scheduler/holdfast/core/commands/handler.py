@@ -61,6 +61,8 @@ DENIED = {
     " the same, repeat the command with --force",
     Rule.STORAGE: "{name} was left as it is, because it could not start again: {why}. To go on all"
     " the same, repeat the command with --force",
+    Rule.STOPPABLE: "{name} was left as it is: {why}. To go on all the same, repeat the command"
+    " with --force",
     Rule.BUDGET: "{why}. Nothing was changed. Wait until it is up, or repeat the command with"
     " --force",
     Rule.READY: "{why}. Nothing was changed. `holdfast status` tells why. Repair or restart that"
@@ -363,7 +365,9 @@ class CommandHandler:
         change = ordered_change(self._ledger, command)
         stopped = stopped_by(self._ledger, change) if change.pause else ()
         if change.changed:
-            skip = FORCE_SKIPS if isinstance(command, ev.PausePod) and command.force else ()
+            skip: Container[Rule] = (Rule.STORAGE,)  # what is resumed does not serve anyway
+            if isinstance(command, ev.PausePod):
+                skip = FORCE_SKIPS if command.force else ()
             self._pass_gate(Action.PAUSE, name, now, skip=skip, tasks=stopped)
         if stopped:
             self._gate.checks.done(name)

@@ -68,6 +68,8 @@ def of_instances(view: View) -> list[Condition]:
     """Return the conditions of single instances, and of a disaster."""
     names = {*view.upkeep.down, *view.starting, *view.paused, *view.verdicts, *view.failing}
     names.update(name for name, pod in view.pods.items() if _is_suspect(pod))
+    if view.away:
+        names.update(name for name, pod in view.pods.items() if _lost_host(view, pod))
     found: list[Condition] = []
     for of_type in wanted(view.service, names).values():
         found += filter(None, (_Instance(view, name).condition() for name in of_type))
@@ -84,6 +86,14 @@ def _is_suspect(pod: Pod) -> bool:
         task.failed or task.failures or not (task.running or task.state is TaskState.FINISHED)
         for task in pod.tasks
     )
+
+
+def _lost_host(view: View, pod: Pod) -> str:
+    """Return the host of the instance if Mesos has lost it; else ""."""
+    held = pod.reservation
+    if held is None or held.agent_id not in view.away or pod.name in view.link.silent:
+        return ""
+    return held.hostname
 
 
 def too_many_down(view: View, found: Collection[Condition]) -> Iterator[Condition]:
@@ -148,6 +158,7 @@ class _Instance:
             or self._crashes()
             or self._does_not_start()
             or self._down()
+            or self._lost_between_steps()
             or self._unstable()
             or self._lacks_task()
         )
@@ -344,15 +355,24 @@ class _Instance:
         if lasts >= STALLED_SECONDS + (max(graces, default=0) if pod.stopping else 0):
             text = f"{name} has been down for {duration(lasts)}{self._waits()}"
             return self._made(Code.INSTANCE_DOWN, text, self._explain)
-        held = pod.reservation
-        if held is not None and held.agent_id in view.away and name not in view.link.silent:
-            # It had no task there, so no status tells of the loss.
-            text = f"{name} is down: Mesos has lost its agent {held.hostname}"
+        if host := _lost_host(view, pod):  # it had no task there, so no status tells of the loss
+            text = f"{name} is down: Mesos has lost its agent {host}"
             return self._made(Code.INSTANCE_DOWN, text, self._explain)
         if not _has_served(pod):
             return None
         text = f"{name} is being {_doing(pod)}{self._waits()}"
         return self._made(Code.INSTANCE_RESTARTING, text, "")
+
+    def _lost_between_steps(self) -> Condition | None:
+        """Its tasks have finished, so it is not down. But the next ones cannot start."""
+        view, name, pod = self._view, self._name, self._pod
+        if pod is None or pod.has_live_tasks or not (host := _lost_host(view, pod)):
+            return None
+        if pod.deployed is not None and name not in view.starting:
+            return None
+        text = f"{name} cannot start: Mesos has lost its agent {host}"
+        command = f"holdfast pod failover {name}" if pod.replicated else self._explain
+        return self._made(Code.INSTANCE_DOWN, text, command)
 
     def _unstable(self) -> Condition | None:
         """Return the condition of an instance that serves, and has a task that does not last."""

@@ -17,6 +17,7 @@ from holdfast.core.replicated.hanging import hangs_since, is_full
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
 from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
 from holdfast.core.replicated.supply import why_missing
+from holdfast.core.storage.claim import RESTORES
 from holdfast.core.storage.faults import Fault
 from holdfast.core.view import View
 from holdfast.core.work import replicated as work
@@ -173,7 +174,8 @@ def _other_holder(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Co
     if claim is None or running is None:
         return
     epoch = work.mounted_epochs(pod).get(volume.id)
-    if epoch is None or (claim.epoch, claim.launch) == (epoch, pod.executor_id):
+    launch = claim.launch.removeprefix(RESTORES)
+    if epoch is None or (claim.epoch, launch) == (epoch, pod.executor_id):
         return
     since = max(running, _answers_since(view, volume.storage))
     if claim.epoch > epoch:

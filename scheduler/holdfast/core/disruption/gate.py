@@ -29,6 +29,7 @@ class Rule(Enum):
     RECOVERY = auto()  # its recovery is not paused, so it would start again
     SECRETS = auto()  # the secrets and certificates of its next launch can be had
     STORAGE = auto()  # its replicated volumes take writes, and can be attached again
+    STOPPABLE = auto()  # they take writes; whether they can be attached does not matter
     ACTIVE = auto()  # its agent is not deactivated, so it would start there again
     BUDGET = auto()  # max-unavailable, as of this moment; the reason names all that are down
     QUEUE = auto()  # max-unavailable, as plans last noted it; the reason has the limit to wait for
@@ -46,7 +47,7 @@ AT_ONCE = (Rule.BUDGET, Rule.READY)
 IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
 CAN_RESTART = (*CAN_START, Rule.STORAGE, Rule.ACTIVE)
 PLANNED = (Rule.SECRETS, Rule.STORAGE, Rule.ACTIVE, *IN_TURN)
-FORCE_SKIPS = frozenset({Rule.STORAGE, Rule.ACTIVE, *AT_ONCE, Rule.CHECK})
+FORCE_SKIPS = frozenset({Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE, *AT_ONCE, Rule.CHECK})
 
 
 class Row:
@@ -73,8 +74,8 @@ class Action(Enum):
     DECOMMISSION_STEP = Row(Kind.DECOMMISSION, Rule.SECRETS, Rule.CHECK)
     DECOMMISSION = Row(Kind.DECOMMISSION, Rule.CHECK)
     # Maintenance of a host: by `maintenance start`, and by Mesos' schedule.
-    CORDON = Row(Kind.MAINTENANCE, *IN_TURN, Rule.CHECK)
-    INVERSE_OFFER = Row(Kind.MAINTENANCE, *AT_ONCE, Rule.CHECK, urgent=True)
+    CORDON = Row(Kind.MAINTENANCE, Rule.STOPPABLE, *IN_TURN, Rule.CHECK)
+    INVERSE_OFFER = Row(Kind.MAINTENANCE, Rule.STOPPABLE, *AT_ONCE, Rule.CHECK, urgent=True)
     # The stop for the last pass of a move.
     MOVE = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.CHECK)
     # Timers. For POLICY, recovery/decision.py has counted max-unavailable when it set the deadline.
@@ -83,9 +84,9 @@ class Action(Enum):
     DELAYED_REPLACE = Row(Kind.REPLACE, Rule.REACHABLE, *CAN_START, Rule.CHECK)
     # Commands. RESTORE_ALL stops a whole type on purpose; RECOVER is for what has failed.
     RESTART = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.CHECK, urgent=True)
-    PAUSE = Row(Kind.PAUSE, *CAN_START, Rule.CHECK, urgent=True)
-    REPLACE = Row(Kind.REPLACE, *CAN_START, *AT_ONCE, Rule.CHECK, urgent=True)
-    RESTORE = Row(Kind.REPLACE, *CAN_START, *AT_ONCE, Rule.CHECK, urgent=True)
+    PAUSE = Row(Kind.PAUSE, *CAN_START, Rule.STORAGE, Rule.CHECK, urgent=True)
+    REPLACE = Row(Kind.REPLACE, *CAN_START, Rule.STOPPABLE, *AT_ONCE, Rule.CHECK, urgent=True)
+    RESTORE = Row(Kind.REPLACE, *CAN_START, Rule.STOPPABLE, *AT_ONCE, Rule.CHECK, urgent=True)
     RESTORE_ALL = Row(Kind.REPLACE, *CAN_START)
     RECOVER = Row(Kind.REPLACE, *CAN_START)
     # By a timer or a command. The instance is down, and loses nothing.
@@ -181,7 +182,9 @@ class Gate:
             case Rule.STORAGE if self._starts_again(pod):
                 known = ledger.replicas
                 return why_unusable(known, pod) or why_unstoppable(known, ledger.evidence, pod)
-            case Rule.STORAGE:
+            case Rule.STOPPABLE if pod.has_live_tasks:
+                return why_unstoppable(ledger.replicas, ledger.evidence, pod)
+            case Rule.STORAGE | Rule.STOPPABLE:
                 return None
             case Rule.ACTIVE:
                 return deactivated(pod, self.deactivated)

@@ -3,6 +3,7 @@
 from immutables import Map
 
 from holdfast.core.instances.pod_plans import replace_steps
+from holdfast.core.instances.replace import CREATE
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import NEVER_STARTED, Pod, Task
 from holdfast.core.records.step_status import (
@@ -20,8 +21,8 @@ PATIENCE_SECONDS = 300.0
 
 def is_down(ledger: Ledger, pod: Pod) -> bool:
     """Return whether a wanted instance that was launched does not serve now."""
-    if not pod.tasks:
-        return pod.deployed is not None or pod.replaced is not None
+    if not pod.tasks:  # `deployed` does not outlast a restart of the plan, or lost records
+        return pod.deployed is not None or pod.replaced is not None or pod.hook != CREATE
     if _is_being_filled(ledger, pod) or _has_yet_to_take_over(ledger, pod):
         return True
     planned = any_plan_tasks(ledger.service, pod.type, pod.index)

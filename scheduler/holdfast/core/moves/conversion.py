@@ -17,8 +17,14 @@ from holdfast.core.records.moves import Move
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.replicated import Left, ReplicatedVolume
 from holdfast.core.replicated.copies import is_only_a_copy, used_later, why_in_doubt
-from holdfast.core.replicated.supply import new_volume, wanted_size, why_missing, why_unusable
-from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB, why_unfit
+from holdfast.core.replicated.supply import (
+    new_volume,
+    wanted_size,
+    why_missing,
+    why_no_new_volume,
+    why_unusable,
+)
+from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB
 from holdfast.service.model import PodSpec
 from holdfast.service.volume_kinds import LOCAL, storages_of, with_local_volumes
 
@@ -37,7 +43,7 @@ def is_needed(ledger: Ledger, pod: Pod, storage: str) -> bool:
             f"{pod.name} cannot move: volume {id_} may have newer data. Nothing was changed."
             f" `holdfast explain {pod.name}` and `holdfast volumes list` tell more"
         )
-    if why := _why_away(ledger, spec) or why_unusable(ledger.replicas, pod) or "":
+    if why := why_no_new_volume(ledger.replicas, spec) or why_unusable(ledger.replicas, pod) or "":
         raise Conflict(f"{pod.name} cannot move: {why}. Nothing was changed")
     return True
 
@@ -57,17 +63,6 @@ def _why_not_asked(ledger: Ledger, pod: Pod, storage: str) -> str:
     has, paths = sorted(has_storages(pod, ledger.replicas)), sorted(spec.volume_paths)
     if has != paths:
         return f"it has the volumes {', '.join(has)}, but svc.yml asks for {', '.join(paths)}"
-    return ""
-
-
-def _why_away(ledger: Ledger, spec: PodSpec) -> str:
-    """Return why the storage that `spec` asks for takes no new volume now."""
-    for storage in sorted({volume.storage for volume in spec.replicated_volumes}):
-        if why := ledger.replicas.why_away(storage):
-            return why
-        pool = ledger.replicas.storages[storage].pool
-        if pool is not None and (why := "it is full" if pool.full else why_unfit(pool)):
-            return f"storage {storage} takes no new volume, because {why}"
     return ""
 
 
@@ -122,7 +117,7 @@ def prepare(ledger: Ledger, move: Move, pod: Pod, new_id: Callable[[], str], now
     """Order the replicated volumes to copy into. Return what is waited for; "" if nothing."""
     spec = ledger.service.pod(pod.type)
     if move.storage and spec.replicated_volumes and not move.images:
-        if why := _why_away(ledger, spec):
+        if why := why_no_new_volume(ledger.replicas, spec):
             return why
         ids = []
         for wanted in spec.replicated_volumes:

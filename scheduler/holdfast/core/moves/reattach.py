@@ -6,17 +6,16 @@ Nothing is copied. The agent of the target attaches the volumes, and fences the 
 from collections.abc import Callable, Container
 from dataclasses import replace
 
-from holdfast.core.disruption.gate import Action, Gate, StopRequest
+from holdfast.core.disruption.gate import Gate
 from holdfast.core.moves import switch as switching
 from holdfast.core.moves.obstacles import busy, obstacle
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.sessions import Failure
+from holdfast.core.moves.stop import stop_for
 from holdfast.core.moves.target import unusable
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.actions import Stop
 from holdfast.core.plans.stopping import TaskStopper
-from holdfast.core.records.causes import MOVING
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import Move, MovePhase, MoveWait
 from holdfast.core.records.pods import Pod
@@ -72,17 +71,12 @@ class Reattach:
             return Failure(text, of_target=True, final=True)
         if why := obstacle(pod) or why_unusable(self._ledger.replicas, pod):
             return MoveWait(why, blocked=True)
-        live = tuple(task.name for task in pod.tasks if task.live)
-        if not live:
+        if not pod.has_live_tasks:
             self._switch(replace(move, offline=True), now)
             return None
         if why := busy(self._ledger, pod):
             return MoveWait(why)
-        if denial := self._gate.denial(StopRequest(Action.MOVE, pod, live, MOVING), now):
-            return MoveWait(denial.reason.text, blocked=True)
-        self._ledger.put_move(replace(move.entering(MovePhase.STOPPED, now), stopped_at=now))
-        self._stopper.stop(pod, Stop(live, MOVING))
-        return None
+        return stop_for(move, self._ledger, self._gate, self._stopper, now)
 
     def _switch(self, move: Move, now: float) -> None:
         switching.switch(self._ledger, replace(move, disposable=False), self._new_id, now)

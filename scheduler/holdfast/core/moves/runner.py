@@ -3,7 +3,7 @@
 from collections.abc import Callable, Container
 from dataclasses import replace
 
-from holdfast.core.disruption.gate import Action, Gate, StopRequest
+from holdfast.core.disruption.gate import Gate
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.instances.replace import what_is_kept
 from holdfast.core.moves import conversion
@@ -18,6 +18,7 @@ from holdfast.core.moves.obstacles import (
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.reattach import Reattach
 from holdfast.core.moves.sessions import Failure, failure_of, not_from_the_future
+from holdfast.core.moves.stop import stop_for
 from holdfast.core.moves.target import outgrown, unusable
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.outbox import Outbox
@@ -253,13 +254,7 @@ class MoveRunner:
         why = obstacle(pod) or busy(self._ledger, pod)
         if why := why or conversion.waits_for(self._ledger, move, pod):
             return MoveWait(why)
-        live = tuple(task.name for task in pod.tasks if task.live)
-        if denial := self._gate.denial(StopRequest(Action.MOVE, pod, live, MOVING), now):
-            return MoveWait(denial.reason.text, blocked=True)
-        stopped = move.entering(MovePhase.STOPPED, now)
-        self._ledger.put_move(replace(stopped, stopped_at=now, offline=False))
-        self._stopper.stop(pod, Stop(live, MOVING))
-        return None
+        return stop_for(move, self._ledger, self._gate, self._stopper, now)
 
     def _wait_for_sender(self, move: Move, pod: Pod, now: float) -> MoveWait | None:
         assert move.session is not None

@@ -41,7 +41,7 @@ def target_spec(ledger: Sizes, pod: Pod, same_host: bool = False) -> PodSpec:
     """
     assert pod.reservation is not None
     wanted = with_kept_kind(ledger.service.pod(pod.type), pod, ledger.replicas)
-    launched = ledger.spec_of(pod)
+    launched = ledger.spec_of(pod) if pod.tasks else wanted
     pairs = zip(amounts(wanted, USUAL_SHARE), amounts(launched, USUAL_SHARE), strict=True)
     spec = wanted if all(new >= old for new, old in pairs) else launched
     asked = {volume.path: volume for volume in ledger.sized(wanted, pod.name).volumes}

@@ -385,7 +385,7 @@ class PlanCoordinator:
             self._held.add(rank, pod.name, pod.type, denial.reason.most)
         elif denial.rule is Rule.WRITERS:
             self._for_writers.add(pod.name)
-        elif denial.rule is Rule.STORAGE:
+        elif denial.rule in (Rule.STORAGE, Rule.STOPPABLE):
             self._storage.waiting.add(pod.name)
         elif denial.rule is Rule.READY:
             self._for_ready.add(pod.name)

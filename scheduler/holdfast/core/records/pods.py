@@ -14,6 +14,7 @@ from immutables import Map
 from holdfast.codec import OMIT_EMPTY, OMIT_NONE, SortedSet
 from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.failures import LastFailure
+from holdfast.core.records.groups import Group, group_of
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import ANY_ROLE, PodSpec, ServiceSpec, VolumeKind, VolumeSpec
 from holdfast_executor.contract.replicated import replicated_ids
@@ -377,6 +378,7 @@ class Pod:
     replace_at: float | None = None
     moved: Origin | None = None
     replicated: tuple[str, ...] = ()
+    _mounted: tuple[str, ...] | None = field(default=None, init=False, repr=False, compare=False)
 
     @property
     def name(self) -> str:
@@ -389,7 +391,11 @@ class Pod:
     @property
     def mounted(self) -> Collection[str]:
         """The ids of the replicated volumes that its last executor was launched with."""
-        return replicated_ids(self.executor or {}).values()
+        ids = self._mounted
+        if ids is None:
+            ids = tuple(replicated_ids(self.executor or {}).values())
+            object.__setattr__(self, "_mounted", ids)
+        return ids
 
     @property
     def source(self) -> BackupSource | None:
@@ -467,14 +473,8 @@ class Retired:
         return self.former.tasks
 
     @property
-    def group(self) -> tuple[str, CauseCode, str, float] | None:
-        """The same for all instances that left their data at once to get other data together.
-
-        One alone cannot return: it would join the others, and they would overwrite its data.
-        """
-        if self.reason.code in (CauseCode.FROM_BACKUP, CauseCode.ALL_RETURNED):
-            return self.former.type, self.reason.code, self.reason.subject, self.at
-        return None
+    def group(self) -> Group | None:
+        return group_of(self.former.type, self.reason, self.at)
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,7 @@ from immutables import Map
 
 from holdfast.codec import Codec
 from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.groups import Group, group_of
 from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.pods import Pod
 from holdfast.core.storage.faults import Fault
@@ -77,12 +78,9 @@ class ReplicatedVolume:
         return self.left is not None and self.left.reason.code is FOUND.code
 
     @property
-    def group(self) -> tuple[str, CauseCode, str, float] | None:
-        """As `Retired.group`."""
+    def group(self) -> Group | None:
         left = self.left
-        if left is None or left.reason.code not in (CauseCode.FROM_BACKUP, CauseCode.ALL_RETURNED):
-            return None
-        return type_of(self.pod), left.reason.code, left.reason.subject, left.at
+        return group_of(type_of(self.pod), left.reason, left.at) if left else None
 
 
 @dataclass(frozen=True, slots=True)

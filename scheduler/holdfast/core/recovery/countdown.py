@@ -34,7 +34,9 @@ class Countdown:
         self.needs = [f"the failover of {name}" for name in soon]
         self.keeps_offers = any(left[name] <= KEEP_SECONDS for name in soon)
         lost = [each.pod for each in failed if each.cause is not FailureCause.DOWN]
-        for pod_type in sorted(set(map(type_of, (*lost, *soon)))):
-            for pool in pools(offers).values():
+        types = sorted(set(map(type_of, (*lost, *soon))))
+        agents = list(pools(offers).values()) if types else []
+        for pod_type in types:
+            for pool in agents:
                 self._inspections.refusal(self._ledger.service.pod(pod_type), pool, now)
         return [offer.agent_id for offer in offers] if soon else ()

@@ -33,6 +33,10 @@ SETTLE_SECONDS = 60.0
 """After a subscription, how long agents may take to offer what they have: an instance that is down
 on record may only wait for that."""
 
+HEARD_SECONDS = 15.0
+"""That Mesos tells nothing of a task counts only if offers still came so shortly before the
+deadline. Else the event stream may be broken."""
+
 BY_POLICY = Cause(CauseCode.POLICY_REPLACE, "replaced by policy")
 
 _ACTIONS = {Choice.REPLACE: Action.POLICY, Choice.FAILOVER: Action.FAILOVER}
@@ -103,7 +107,7 @@ class RecoveryPolicy:
                     for each in self._verdicts.values()
                     if each.choice in _ACTIONS
                     and self._earliest(each, subscribed) <= now
-                    and self._is_known(each.pod, unanswered)
+                    and self._is_known(each, unanswered)
                     and self._may_stop(_ACTIONS[each.choice], each.pod, BY_POLICY, now)
                 ),
                 None,
@@ -136,10 +140,12 @@ class RecoveryPolicy:
                 replaced.append(name)
         return replaced
 
-    def _is_known(self, name: str, unanswered: Callable[[str], bool]) -> bool:
+    def _is_known(self, due: RecoveryDecision, unanswered: Callable[[str], bool]) -> bool:
         """Return whether Mesos has answered for its tasks, or is not going to."""
-        pod = self._ledger.pods[name]
-        return pod.has_live_tasks or not any(unanswered(task.id) for task in pod.tasks)
+        pod = self._ledger.pods[due.pod]
+        if pod.has_live_tasks:
+            return self._unreachable.last_offer >= (due.deadline or 0.0) - HEARD_SECONDS
+        return not any(unanswered(task.id) for task in pod.tasks)
 
     def _earliest(self, due: RecoveryDecision, subscribed: float) -> float:
         deadline = due.deadline or 0.0

@@ -6,12 +6,13 @@ from typing import Any
 
 from holdfast.core.placement.difference import Placement
 from holdfast.core.records.causes import CauseCode
+from holdfast.core.records.half_restored import is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import NEVER_STARTED, Pod, Reservation
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.near_copy import host_of, zone_of
 from holdfast.core.storage.attachment import Attachment
-from holdfast.core.storage.claim import image_name
+from holdfast.core.storage.claim import RESTORES, image_name
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec
 from holdfast_executor.contract.replicated import DRIVER
@@ -30,6 +31,7 @@ def mounts_for(
     asked = [volume for volume in volumes if volume.path in spec.volume_paths]
     lingers = _may_linger(pod, placement)
     busy = [v.id for v in asked if lingers or _is_being_unmounted(ledger, pod, v.id)]
+    launch = RESTORES + launch if is_half_restored(pod) else launch
     return mounts_of(ledger, pod.name, asked, placement.reservation, launch, busy)
 
 

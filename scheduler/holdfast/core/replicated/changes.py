@@ -13,6 +13,7 @@ from holdfast.core.replicated.copies import (
     runs_locally,
     was_just_copied,
 )
+from holdfast.core.replicated.hanging import is_stuck
 from holdfast.core.replicated.supply import OLDER, wanted_size
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Owner
@@ -122,10 +123,13 @@ def _cloned(ledger: Ledger, volume: ReplicatedVolume) -> set[str]:
 
 
 def _may_be_in_use(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
-    """A task in reach is stopped and unmounted first. The removal cuts off any other one."""
+    """A task in reach is stopped and unmounted first. The removal cuts off any other one, and one
+    that hangs."""
     if was_just_copied(ledger, volume, PATIENCE_SECONDS, now):
         return True
-    formers = (ledger.retired[id_].former for id_ in ledger.index.left_by(volume.pod))
+    places = (ledger.retired[id_] for id_ in ledger.index.left_by(volume.pod))
+    since = ledger.replicas.storages[volume.storage].since
+    formers = (left.former for left in places if not is_stuck(ledger, left, since, now))
     return any(
         task.live or (task.dead and 0 <= now - task.since < PATIENCE_SECONDS)
         for pod in formers

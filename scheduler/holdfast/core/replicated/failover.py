@@ -14,7 +14,7 @@ from holdfast.core.storage.faults import Fault, StorageError, error_in
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import task_id
 
-_OF_THE_VOLUME = (Fault.STALE, Fault.MISSING, Fault.DAMAGED)
+_OF_THE_VOLUME = (Fault.STALE, Fault.MISSING, Fault.DAMAGED, Fault.REPLAYING)
 """Another agent would fail in the same way."""
 
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 from holdfast.core.errors import Conflict, Invalid, NotFound
 from holdfast.core.instances.replace import CREATE, origin_of, replace_pod
 from holdfast.core.records.causes import Cause, CauseCode
+from holdfast.core.records.groups import returns_alone, why_too_few
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.replicated import Left, ReplicatedVolume
@@ -213,20 +214,9 @@ def together(ledger: Ledger, target: str) -> dict[str, str]:
         return {}
     spec, left = ledger.service.pod(type_of(volume.pod)), ledger.replicas.left_with(volume)
     ids = {name: each.id for name, each in left.items() if ledger.rank(name) is not None}
-    if spec.count == 1 or spec.min_serving_copies is None:
-        return {}
-    kept = f"{_UNCHANGED}, and the volume is kept. Restore a backup instead"
-    if len(ids) == 1:
-        raise Conflict(
-            f"no other instance has its data of that time any more. Alone, {volume.pod} would join"
-            f" the others, and they would overwrite the volume. {kept}"
-        )
-    if (first := f"{spec.type}-0") not in ids:
-        raise Conflict(
-            f"the volume that {first} left with {volume.pod} was destroyed, and the instances"
-            f" return to former data only together. {kept}"
-        )
-    return ids
+    if why := why_too_few(spec, ids, volume.pod):
+        raise Conflict(f"{why}. {_UNCHANGED}, and the volume is kept. Restore a backup instead")
+    return {} if returns_alone(spec) else ids
 
 
 def restore_all(

@@ -16,6 +16,7 @@ from holdfast.core.replicated.changes import after_change, brought_up_to_date, n
 from holdfast.core.replicated.copies import why_in_doubt
 from holdfast.core.replicated.failover import FailedAttaches
 from holdfast.core.replicated.hanging import is_full
+from holdfast.core.replicated.lost_restores import hold_back
 from holdfast.core.replicated.supply import supply
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.faults import Fault
@@ -177,7 +178,7 @@ class StorageRunner:
         storage, state = asked.storage, event.state
         before = seen = self._records.now.storages.get(storage, StorageSeen())
         self._failed_at = {name: at for name, at in self._failed_at.items() if at > asked.at}
-        if not isinstance(state, StorageState) or state.images is None or state.pool.full:
+        if not isinstance(state, StorageState) or state.images is None or is_full(state.pool):
             self._records.unfit.clear()  # no agent could have attached a volume
         if isinstance(state, StorageState):
             seen = replace(seen, pool=state.pool, at=now, began=_began(state.pool, seen, now))
@@ -200,6 +201,8 @@ class StorageRunner:
         for id_, image in sorted(fresh.items()):
             if told := take_in(self._ledger, storage, id_, image, now):
                 self._out.log(told, warning=True)
+        for told in hold_back(self._ledger):
+            self._out.log(told, warning=True)
 
     def _changed(self, storage: str, made: ask.Change, image: ImageState, now: float) -> None:
         id_, seen = made.volume_id, self._records.now.storages[storage]

@@ -11,6 +11,8 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.replicated.copies import is_half_copy, left_local
+from holdfast.core.replicated.hanging import is_full
+from holdfast.core.replicated.lost_restores import is_rebuilt, was_being_filled, why_undecided
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import why_unfit
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
@@ -43,6 +45,13 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
         own = volume_at(ledger, name, wanted.path)
         if why := known.why_away(own.storage if own else wanted.storage):
             return why
+        later = _found_later(ledger, name, wanted.path, own)
+        if later is not None and was_being_filled(known, later):
+            return (
+                f"the records know nothing of a restore into volume {later.id}, which may be empty."
+                f" If that had ended, `holdfast volumes restore {later.id}` continues with it."
+                f" `holdfast volumes forget {later.id}` leaves it alone"
+            )
     if pod is None:
         return None
     empty = f"To start it EMPTY, type `holdfast pod replace {name} --yes-empty {name}`"
@@ -54,6 +63,8 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
                 f" `holdfast volumes restore {id_}` takes it back. {empty}"
             )
         return f"{_WITHOUT_RECORD.format(id_)}. {empty}"
+    if is_rebuilt(pod) and (why := why_undecided(ledger, name)):
+        return f"{why}. {empty}"
     if is_rebuilt(pod) and (local := left_local(ledger, name)):
         found = (_found_later(ledger, name, each.path, None) for each in spec.replicated_volumes)
         ids = (*local, *[each.id for each in found if each is not None and each.used][:1])
@@ -66,11 +77,6 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
                 _foreign(known, name, wanted.path) or f"its records were lost, and {lacks}. {empty}"
             )
     return None
-
-
-def is_rebuilt(pod: Pod) -> bool:
-    """Return whether `--rebuild` has made the record, and only the claims name its volumes."""
-    return not (pod.replicated or pod.tasks or pod.hook or pod.replaced)
 
 
 def has_lost_storage(ledger: Ledger, wanted: Requirement) -> bool:
@@ -99,13 +105,24 @@ def why_unusable(known: Replicas, pod: Pod | None) -> str | None:
             return _WITHOUT_RECORD.format(id_)
         if why := known.why_away(volume.storage) or why_missing(known, volume):
             return why
-        if (pool := known.storages[volume.storage].pool) is not None and pool.full:
+        if (pool := known.storages[volume.storage].pool) is not None and is_full(pool):
             return f"storage {volume.storage} is full, so no volume can be attached"
         if not volume.created or volume.foreign:
             trouble, made = known.troubles.get(id_), "taken over" if volume.foreign else "created"
             state = f"cannot be {made}: {trouble.text}" if trouble else f"is being {made}"
             return f"its volume {volume.path} in storage {volume.storage} {state}"
     return None
+
+
+def why_no_new_volume(known: Replicas, spec: PodSpec) -> str:
+    """Return why a storage that `spec` asks for takes no new volume now; "" if all do."""
+    for storage in sorted({volume.storage for volume in spec.replicated_volumes}):
+        if why := known.why_away(storage):
+            return why
+        pool = known.storages[storage].pool
+        if pool is not None and (why := "it is full" if is_full(pool) else why_unfit(pool)):
+            return f"storage {storage} takes no new volume, because {why}"
+    return ""
 
 
 def why_missing(known: Replicas, volume: ReplicatedVolume) -> str:

@@ -11,7 +11,7 @@ simulation lets other things happen there.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Iterator
+from typing import Generator, Iterator
 
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.claim import Claim
@@ -47,12 +47,11 @@ def attach(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
 
 def _take_over(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
     image = wanted.image
-    yield from _await_release(wanted, pool)
     found = pool.image_id(image)
     require_image(pool.read_claim(image)[0], wanted, found)
     former = change_claim(pool, image, lambda claim: with_epoch(claim, wanted, host.name)).clients
     yield 0
-    fence(pool, image, former)
+    fence(pool, image, (yield from _await_release(wanted, pool, former)))
     yield 0
     address = host.map(wanted)
     yield 0
@@ -68,12 +67,17 @@ def _take_over(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
     host.mount(wanted)
 
 
-def _await_release(wanted: Attachment, pool: Pool) -> Iterator[float]:
+def _await_release(
+    wanted: Attachment, pool: Pool, former: tuple[str, ...]
+) -> Generator[float, None, tuple[str, ...]]:
+    """Return the former clients that do not leave in time. The new epoch lets no other one in."""
     for _ in range(int(wanted.patience / LOOK_SECONDS)):
-        claim, _version = existing_claim(pool, wanted.image)
-        if not claim.clients or claim.epoch >= wanted.epoch:
-            return
+        if not former:
+            break
         yield LOOK_SECONDS
+        claim = require_own(existing_claim(pool, wanted.image)[0], wanted)
+        former = tuple(each for each in former if each in claim.clients)
+    return former
 
 
 def with_epoch(claim: Claim, wanted: Attachment, host: str) -> Claim:

@@ -11,6 +11,9 @@ FORMAT = 1
 RECEIVES = "receiver."
 """What the `launch` of a claim begins with while only a move has written to the volume."""
 
+RESTORES = "restore."
+"""The same while the volume was last mounted to be filled from a backup."""
+
 
 @dataclass(frozen=True)
 class Owner:
@@ -47,6 +50,10 @@ class Claim:
     @property
     def is_half_copy(self) -> bool:
         return self.launch.startswith(RECEIVES)
+
+    @property
+    def is_for_restore(self) -> bool:
+        return self.launch.startswith(RESTORES)
 
     def to_json(self) -> dict[str, Any]:
         return {"format": FORMAT, **asdict(self), "clients": list(self.clients)}

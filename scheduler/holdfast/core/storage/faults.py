@@ -25,6 +25,8 @@ class Fault(str, Enum):
     """The image, its claim or a snapshot does not exist."""
     DAMAGED = "damaged"
     """The claim cannot be read, or the file system cannot be mounted."""
+    REPLAYING = "replaying"
+    """The agent continues a slow mount by itself. Another agent would have to begin anew."""
 
 
 class StorageError(Exception):

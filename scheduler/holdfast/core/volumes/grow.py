@@ -1,5 +1,6 @@
 """Has volumes grow where they are, by an operator's order."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict
@@ -18,8 +19,24 @@ def grow_volumes(ledger: Ledger, target: str, path: str, size_mb: int, now: floa
     `target` is the id of a volume, a pod instance, or a pod type for all of its instances. The size
     holds for those that are replaced or added later, too.
     """
-    if volumes := replicated.resized(ledger, target, path):
-        return replicated.grow(ledger, target, volumes, size_mb, now)
+    volumes = replicated.resized(ledger, target, path)
+    if not volumes:
+        return _grow_local(ledger, target, path, size_mb, now)
+    path, told = volumes[0].path, []
+    local = {name: volume.size_mb for name, volume in held_by(ledger, target, path).items()}
+    if _would_change(ledger, local, path, size_mb):  # of a type that is partly converted
+        told.append(_grow_local(ledger, target, path, size_mb, now))
+    if not told or _would_change(ledger, {v.pod: v.size_mb for v in volumes}, path, size_mb):
+        told.append(replicated.grow(ledger, target, volumes, size_mb, now))
+    return ". The ".join(told)
+
+
+def _would_change(ledger: Ledger, sizes: Mapping[str, float], path: str, size_mb: int) -> bool:
+    """Return whether one of the volumes, by instance, is smaller than that or waits to grow."""
+    return any(has < max(size_mb, ledger.ordered_size(name, path)) for name, has in sizes.items())
+
+
+def _grow_local(ledger: Ledger, target: str, path: str, size_mb: int, now: float) -> str:
     owner, path = find_volumes(ledger, target, path)
     held = held_by(ledger, owner, path)
     small = [name for name, volume in held.items() if volume.size_mb < size_mb]

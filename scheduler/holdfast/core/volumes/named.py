@@ -5,6 +5,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Volume
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import VolumeKind, VolumeSpec
+from holdfast.service.volume_kinds import as_local
 
 
 def find_volumes(ledger: Ledger, target: str, path: str) -> tuple[str, str]:
@@ -46,9 +47,11 @@ def find_volumes(ledger: Ledger, target: str, path: str) -> tuple[str, str]:
 
 
 def specs_of(ledger: Ledger, owner: str) -> tuple[VolumeSpec, ...]:
-    """Return the volumes that svc.yml has for a pod instance or type."""
+    """Return the volumes that svc.yml has for a pod instance or type, as local ones: an instance
+    that is not converted yet has those."""
     types = {spec.type: spec for spec in ledger.service.pods}
-    return types[owner if owner in types else type_of(owner)].volumes
+    spec = types[owner if owner in types else type_of(owner)]
+    return spec.volumes or as_local(spec, ()).volumes
 
 
 def held_by(ledger: Ledger, owner: str, path: str) -> dict[str, Volume]:

@@ -228,7 +228,7 @@ def test_what_does_not_fit_is_refused_before_anything_stops():
     world.cluster.troubles[storage.Trouble.UNFIT] = 1e9
     world.settle(25)
     assert restore_backup(world, files(1), force=False) == 409
-    assert "storage fast gets no new volume" in world.answer
+    assert "storage fast takes no new volume" in world.answer
     assert not world.killed
 
 

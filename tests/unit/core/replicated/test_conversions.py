@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.errors import Conflict, Outcome
-from holdfast.core.events import MovePod
+from holdfast.core.events import MovePod, Verb
 from holdfast.core.last_launch import task_info
 from holdfast.core.moves.orders import move_pod
 from holdfast.core.records.moves import Move, MovePhase, move_from_json, move_to_json
@@ -69,3 +69,25 @@ def test_a_record_requires_what_release_0_10_0_does_not_know(changes, requires):
     assert record[REQUIRES] == requires
     assert {"storage", "images"} & record.keys() == changes.keys() - {"phase"}
     assert move_from_json(record) == move
+
+
+@pytest.mark.parametrize("first", [YAML, REPLICATED], ids=["to replicated", "to local"])
+def test_all_instances_of_a_type_grow_that_is_partly_converted(first):
+    world = deployed(first, REPLICATED if first is YAML else YAML)
+    world.replace("node-0")
+
+    def sizes():
+        ledger = world.core.ledger
+        replicated = (v.size_mb for v in ledger.replicas.volumes.values() if v.left is None)
+        return [*replicated], [v.size_mb for name in ledger.pods for v in world.volumes(name)]
+
+    assert world.order(Verb.VOLUMES_GROW, "node", size=600) == 200
+    assert all(f"of node-{index} grows to 600 MB" in world.answer for index in (0, 1))
+    world.until(lambda: sizes() == ([600], [600]))
+    assert world.order(Verb.VOLUMES_GROW, "node", size=600) == 409
+
+
+def test_an_instance_that_is_not_converted_yet_grows():
+    world = deployed(YAML, REPLICATED)
+    assert world.order(Verb.VOLUMES_GROW, "node-0", size=600) == 200, world.answer
+    world.until(lambda: world.volumes("node-0")[0].size_mb == 600)
