@@ -31,6 +31,7 @@ MENDED = {
     101012: "an instance moves while its volume is being attached",
     101059: "old records have a move of an instance that continues with a later volume",
     101387: "the event stream falls silent while a new master owes an answer",
+    101598: "a late answer shows a volume that is missing by now",
 }
 
 

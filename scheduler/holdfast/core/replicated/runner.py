@@ -17,7 +17,7 @@ from holdfast.core.replicated.copies import why_in_doubt
 from holdfast.core.replicated.failover import FailedAttaches
 from holdfast.core.replicated.hanging import is_full
 from holdfast.core.replicated.lost_restores import hold_back
-from holdfast.core.replicated.supply import supply
+from holdfast.core.replicated.supply import supply, why_missing
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.state import ImageState, PoolState, StorageState, why_unfit
@@ -206,14 +206,15 @@ class StorageRunner:
 
     def _changed(self, storage: str, made: ask.Change, image: ImageState, now: float) -> None:
         id_, seen = made.volume_id, self._records.now.storages[storage]
-        for other in self._asked.values():
-            other.outdated.add(id_)
-        self._records.note_storage(
-            storage, replace(seen, images=(seen.images or Map()).set(id_, image))
-        )
+        volume = self._records.volumes.get(id_)
+        # The answer may be older than the inspection that has found the volume missing.
+        if volume is None or not why_missing(self._records.now, volume):
+            for other in self._asked.values():
+                other.outdated.add(id_)
+            images = (seen.images or Map()).set(id_, image)
+            self._records.note_storage(storage, replace(seen, images=images))
         self._records.note_trouble(id_, None)
         self._retry_at.pop(id_, None)
-        volume = self._records.volumes.get(id_)
         if volume is None:
             return
         if isinstance(made, ask.Remove) and image.size_mb is None:
