@@ -8,6 +8,8 @@ from tests.simulation.moves.transfer import Moment
 from tests.simulation.run import CONVERSIONS, report, run, shrink
 
 CONVERT = "35:convert:0"
+SLOWLY = "35:convert:10"
+"""With a limit, the first pass is not the last before the stop."""
 TO_ANOTHER_CLASS = "35:convert:4"
 PROVEN = "the copy is proven equal"
 REMOVED = "destroyed volume"
@@ -26,8 +28,8 @@ TO_REPLICATED = {
     ),
     "the digests differ": (f"20:corrupted:0,{CONVERT}", REMOVED),
     "the target has no driver": (f"20:reserved/no_driver/target:0,{CONVERT}", "could not attach"),
-    "the target is lost": (f"20:copying/removed/target:1,{CONVERT}", "needs another target"),
-    "the source reboots": (f"20:copying/power_lost:0,{CONVERT}", "db-0 has moved"),
+    "the target is lost": (f"20:copying/removed/target:1,{SLOWLY}", "needs another target"),
+    "the source reboots": (f"20:copying/power_lost:0,{SLOWLY}", "db-0 has moved"),
     "the storage hangs": (f"20:sealed/storage_hangs:0,{CONVERT}", "db-0 has moved"),
     "an uninstall": (f"20:copying/uninstall:0,{CONVERT}", REMOVED),
 }

@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.events import Verb, VolumesMeasured
-from holdfast.core.instances.availability import is_down
 from holdfast.core.last_launch import task_info
 from holdfast.core.records.plan import Status
 from holdfast.core.updates.existing import existing
@@ -100,13 +99,6 @@ def test_a_rebuild_gives_a_stopped_instance_no_empty_local_volume(world):
         world.stop(name)
     with pytest.raises(CannotRebuild, match=r"node-0: .* may have been converted.*REPLICATED"):
         rebuilt(world, read(YAML))
-
-
-def test_a_rebuilt_instance_that_has_not_started_counts_as_down(world):
-    world.stop("node-1")
-    rebuilt(world, read())
-    assert not world.pod("node-1").tasks
-    assert is_down(world.core.ledger, world.pod("node-1"))
 
 
 def test_a_growth_says_that_it_is_for_good_and_warns_beyond_the_pool(world):

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.events import Verb
+from holdfast.core.instances.availability import is_down
 from holdfast.core.records.plan import Status
 from holdfast.core.replicated import runner, supply
 from holdfast.core.storage.claim import decode, image_name
@@ -118,3 +119,12 @@ def test_the_others_do_not_start_on_their_former_data_beside_a_restored_one(runs
     assert not world.settle(30).launched
     assert any(f"`holdfast volumes restore {former}`" in each for each in world.warnings)
     assert not world.core.ledger.replicas.volumes[former].is_found
+
+
+def test_a_rebuilt_instance_that_has_not_started_counts_as_down():
+    spec = model(svc_yml())
+    world = deployed(spec)
+    world.stop("db-0")
+    rebuilt(world, spec)
+    assert not world.pod("db-0").tasks
+    assert is_down(world.core.ledger, world.pod("db-0"))
