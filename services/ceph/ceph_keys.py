@@ -30,7 +30,8 @@ def key_of(name: str) -> str:
 
 
 def keyring(name: str, key: str, **rights: str) -> str:
-    lines = (f'caps {daemon} = "{right}"\n' for daemon, right in rights.items())
+    escaped = {daemon: right.replace('"', '\\"') for daemon, right in rights.items()}
+    lines = (f'caps {daemon} = "{right}"\n' for daemon, right in escaped.items())
     return f"[{name}]\nkey = {key}\n{''.join(lines)}"
 
 

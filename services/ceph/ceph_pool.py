@@ -2,19 +2,22 @@
 
 Usage: python3 ceph_pool.py setup
 
-It can be repeated. A pool that is complete stays as the operator has changed it.
+It can be repeated. A pool that is complete, and the rights of its user, stay as the operator has
+changed them.
 It needs Python 3.8 or later and nothing else.
 """
 
+import errno
 import os
 import subprocess
+from typing import Dict
 
 import ceph_keys
 import ceph_node
 import ceph_places
 import instance
-from ceph_client import Cluster
-from ceph_keys import CLIENT
+from ceph_client import Cluster, Refused
+from ceph_keys import ADMIN, CLIENT
 from ceph_places import COPIES, POOL, ROOT, RULES
 
 RIGHTS = {"mon": "profile rbd", "osd": f"profile rbd pool={POOL}", "mgr": "allow r"}
@@ -27,8 +30,11 @@ PROBE_SECONDS = 60
 def prepare(ceph: Cluster) -> str:
     """Create what is missing. Return why it must wait."""
     expiry = "mon_osd_blocklist_default_expire"
-    ceph.monitor("config set", who="mon", name=expiry, value=str(BLOCK_SECONDS))
-    ceph.monitor("auth import", ceph_keys.keyring(CLIENT, ceph_keys.key_of(CLIENT), **RIGHTS))
+    if float(ceph.monitor("config get", who="mon", key=expiry)) < BLOCK_SECONDS:
+        ceph.monitor("config set", who="mon", name=expiry, value=str(BLOCK_SECONDS))
+        instance.say(f"has set {expiry} to {BLOCK_SECONDS}, as a frozen client may wake late")
+    rights = {**RIGHTS, **present_rights(ceph)}
+    ceph.monitor("auth import", ceph_keys.keyring(CLIENT, ceph_keys.key_of(CLIENT), **rights))
     pools = {each["pool_name"]: each for each in ceph.monitor("osd dump")["pools"]}
     if POOL in pools and "rbd" in pools[POOL]["application_metadata"]:
         return ""
@@ -39,6 +45,16 @@ def prepare(ceph: Cluster) -> str:
         ceph.monitor("osd crush rule create-replicated", name=name, root=ROOT, type=kind)
     create_pool(ceph, ceph_places.best_domain(tree))
     return ""
+
+
+def present_rights(ceph: Cluster) -> Dict[str, str]:
+    try:
+        (user,) = ceph.monitor("auth get", entity=CLIENT)
+    except Refused as refused:
+        if refused.code != errno.ENOENT:
+            raise
+        return {}
+    return dict(user["caps"])
 
 
 def create_pool(ceph: Cluster, kind: str) -> None:
@@ -63,10 +79,10 @@ def why_unusable(ceph: Cluster) -> str:
     groups = ceph.manager("pg ls-by-pool", poolstr=POOL).get("pg_stats", ())
     if sum("active" in each["state"].split("+") for each in groups) < pool["pg_num"]:
         return f"Not all placement groups of the pool {POOL} are active."
-    variables = ceph_keys.variables_of(CLIENT)
+    of_admin, variables = map(ceph_keys.variables_of, (ADMIN, CLIENT))
     try:
         subprocess.run(
-            ("rbd", "pool", "init", POOL), env=variables, check=True, timeout=PROBE_SECONDS
+            ("rbd", "pool", "init", POOL), env=of_admin, check=True, timeout=PROBE_SECONDS
         )
         for words in (("put", "setup-probe", "/dev/null"), ("rm", "setup-probe")):
             command = ("rados", "--pool", POOL, *words)

@@ -6,6 +6,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -156,6 +157,26 @@ def test_the_pool_has_a_copy_in_each_zone_and_its_user_few_rights(service: Servi
         with pytest.raises(subprocess.CalledProcessError) as refused:
             client(service, "ceph", *forbidden)
         assert refused.value.returncode == 13  # EACCES
+
+
+@pytest.mark.slow
+def test_a_repeated_setup_keeps_the_rights_that_the_operator_has_given(service: Service) -> None:
+    def rights():
+        return ceph(service, "auth", "get", "client.holdfast")[0]["caps"]
+
+    def give(wanted):
+        ceph(service, "auth", "caps", "client.holdfast", *chain.from_iterable(wanted.items()))
+
+    before = rights()
+    more = before | {
+        "osd": f"{before['osd']}, profile rbd pool=second",
+        "mon": f'{before["mon"]}, allow command "osd df"',
+    }
+    give(more)
+    holdfast(service.url, "plan", "start", "setup", "--watch")
+    assert rights() == more
+    assert "error" not in holdfast(service.url, "logs", "mon-0", "setup")
+    give(before)
 
 
 @pytest.mark.slow
