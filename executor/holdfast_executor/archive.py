@@ -31,7 +31,7 @@ def build(destination: Path) -> Path:
         if source != Path(__file__):
             name = source.relative_to(package.parent).as_posix()
             entries[name] = source.read_bytes()
-            entries[f"{name}c"] = _compiled(name, entries[name])
+            entries[f"{name}c"] = compiled(name, entries[name])
     destination.mkdir(parents=True, exist_ok=True)
     path = destination / ARCHIVE_NAME
     partial = destination / f".{ARCHIVE_NAME}.{os.getpid()}"
@@ -53,7 +53,7 @@ def digest(path: Path) -> str:
     return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
-def _compiled(name: str, source: bytes) -> bytes:
+def compiled(name: str, source: bytes) -> bytes:
     """Return byte code in the unchecked hash-based format of PEP 552, which contains no time.
 
     Version 2 of marshal writes no references, whose number depends on other objects in memory.

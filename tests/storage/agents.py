@@ -80,13 +80,13 @@ class Agent:
         return self.call("install", CLASS, *files, *more).stdout
 
     def mount(self, volume):
-        done = self._mount(volume)
+        done = self.try_mount(volume)
         assert (done.returncode, done.stderr) == (0, ""), done.stderr
         return Path(done.stdout.strip())
 
     def refusal(self, volume):
         """Return the error of a mount that must fail, and must leave nothing behind."""
-        done = self._mount(volume)
+        done = self.try_mount(volume)
         assert (done.returncode, done.stdout, done.stderr.count("\n")) == (1, "", 0), done
         assert not (self.folder / "run" / volume.name).exists()
         return error_in(done.stderr)
@@ -114,7 +114,7 @@ class Agent:
         storage.detach_loop_devices(self.folder)
         leftovers.remove_directory(self.folder)
 
-    def _mount(self, volume):
+    def try_mount(self, volume):
         options = (f"--volumeopts={key}={value}" for key, value in volume.options().items())
         return self.call(
             "mount", "--volumedriver=holdfast-rbd", f"--volumename={volume.name}", *options

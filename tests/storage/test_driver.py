@@ -4,6 +4,7 @@ import json
 import os
 import pwd
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -14,7 +15,7 @@ from dataclasses import replace
 import pytest
 
 from holdfast.core.storage import requests as ask
-from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.core.storage.faults import Fault, StorageError, error_in
 from holdfast_playground import processes
 from tests.cluster.running_service import wait_until
 from tests.heavy import ROOT
@@ -300,6 +301,65 @@ def test_a_client_that_was_killed_stays_in_the_claim(pool, agents):
     assert pool.image(volume).claim.clients == clients
     assert (here.mount(next_launch(volume)) / "log").read_text() == "old\n"
     assert clients[0] in pool.blocked()
+
+
+def begin_slow_replay(agent, volume, folder):
+    """Have a mount run out of its time, with a client that is frozen. Return the process id."""
+    pid_file = agent.folder / "run" / volume.name / "client.pid"
+    folder.mkdir()
+    (folder / "mount").write_text(
+        f'#!/bin/sh\nrm $0\nkill -STOP $(cat {pid_file})\nexec {shutil.which("mount")} "$@"\n'
+    )
+    (folder / "mount").chmod(0o755)
+    agent.variables["PATH"] = f"{folder}:{agent.variables['PATH']}"
+    done = agent.try_mount(volume)
+    assert error_in(done.stderr).fault is Fault.REPLAYING, done
+    agent.unmount(volume)  # as Mesos does after a failed launch
+    return int(pid_file.read_text())
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_a_replay_that_outlasts_its_mount_is_finished(pool, agents, tmp_path):
+    here, there = agents
+    first = pool.create()
+    write(here.mount(first) / "log", "old\n")
+    second = next_launch(first)
+    client = begin_slow_replay(there, second, tmp_path / "slow")
+    claim, blocked = pool.image(first).claim, pool.blocked()
+
+    third = next_launch(second)
+    assert there.refusal(third).fault is Fault.REPLAYING
+    assert (pool.image(first).claim, len(claim.clients)) == (claim, 1)
+
+    os.kill(client, signal.SIGCONT)
+    wait_until("it has unmounted", lambda: not there.leftovers())
+    assert (pool.image(first).claim.clients, pool.blocked()) == ((), blocked)
+    pool.ceph.run("rbd", "export", f"{first.pool}/{first.image}", tmp_path / "copy")
+    log = subprocess.check_output(["xfs_logprint", "-t", tmp_path / "copy"], text=True)
+    assert "<CLEAN>" in log
+    assert (there.mount(next_launch(third)) / "log").read_text() == "old\n"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_another_agent_fences_a_replay(pool, agents, tmp_path):
+    here, there = agents
+    first = pool.create()
+    write(here.mount(first) / "log", "old\n")
+    second = next_launch(first)
+    client = begin_slow_replay(there, second, tmp_path / "slow")
+    (address,) = pool.image(first).claim.clients
+
+    third = next_launch(second)
+    write(here.mount(third) / "log", "new\n")
+    claim = pool.image(first).claim
+    os.kill(client, signal.SIGCONT)
+    wait_until("it has ended", lambda: not there.leftovers())
+    assert address in pool.blocked()
+    assert pool.image(first).claim == claim
+    here.unmount(third)
+    assert (there.mount(next_launch(third)) / "log").read_text() == "old\nnew\n"
 
 
 def test_without_ceph_nothing_is_mounted_and_an_unmount_ends(pool, agents):

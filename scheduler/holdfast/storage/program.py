@@ -11,6 +11,7 @@ from pathlib import Path
 
 import holdfast_executor.contract
 from holdfast import __version__
+from holdfast_executor.archive import compiled
 
 PYTHON = "/usr/bin/python3"
 
@@ -34,12 +35,16 @@ def sources() -> dict[str, bytes]:
 
 @cache
 def content() -> bytes:
-    """Return the program. The same sources give the same bytes."""
+    """Return the program. The same sources and the same Python give the same bytes.
+
+    An agent with the same minor version of Python uses the byte code, and so starts faster.
+    """
     stream = io.BytesIO()
     stream.write(f"#!{PYTHON} -I\n".encode())
     with zipfile.ZipFile(stream, "w") as archive:
         for name, source in sorted(sources().items()):
             archive.writestr(zipfile.ZipInfo(name, _TIMESTAMP), source)
+            archive.writestr(zipfile.ZipInfo(f"{name}c", _TIMESTAMP), compiled(name, source))
     return stream.getvalue()
 
 

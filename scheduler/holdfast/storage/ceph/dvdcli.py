@@ -14,8 +14,8 @@ from typing import NoReturn, Sequence
 from holdfast.core.storage.attach import attach, leave_claim
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.storage.ceph import monitors, mounts, options
-from holdfast.storage.ceph.host import AgentHost, Folder
+from holdfast.storage.ceph import monitors, mounts, options, replay
+from holdfast.storage.ceph.host import REPLAYS, AgentHost, Folder
 from holdfast.storage.ceph.limited import within
 from holdfast.storage.ceph.places import log, own_file
 from holdfast_executor.contract.replicated import DRIVER
@@ -61,7 +61,10 @@ def mount(wanted: Attachment) -> Path:
         for seconds in attach(wanted, pool, AgentHost(folder, pool)):
             time.sleep(seconds)
 
+    replay.await_earlier(wanted.volume_id)
     with folder.locked(MOUNT_SECONDS):
+        if folder.replay.pid() is not None:  # the call that had the lock has just begun it
+            raise replay.unfinished()
         is_new = not mounts.is_mounted(folder.mount_point)
         if not is_new and folder.wanted().launch != wanted.launch:
             raise StorageError(Fault.STALE, f"another launch has mounted {wanted.name} here")
@@ -72,6 +75,9 @@ def mount(wanted: Attachment) -> Path:
             within(left, "mount the volume", steps, lambda: folder.read("busy") if is_new else "")
         except StorageError as error:
             log(f"{wanted.name}: not mounted: {error.fault.value}: {error.text}")
+            if is_new and error.fault is Fault.UNREACHABLE and folder.read("busy") == REPLAYS:
+                folder.continue_replay()
+                raise replay.unfinished() from error
             if is_new:
                 if (address := folder.release()) is not None:
                     log(f"{wanted.name}: {_leave(folder, address, LATE_LEAVE_SECONDS)}")
@@ -89,6 +95,9 @@ def unmount(name: str) -> None:
     folder = Folder(name)
     with folder.locked(UNMOUNT_LOCK_SECONDS):
         if not folder.path.exists():
+            return
+        if folder.replay.pid() not in (None, os.getpid()):
+            log(f"{name}: it is unmounted when XFS has replayed its log")
             return
         address = folder.release()
         outcome = "the next launch blocks its client, which did not end cleanly"

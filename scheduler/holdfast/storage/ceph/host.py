@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import fcntl
 import json
+import math
 import os
 import shutil
 import signal
@@ -30,10 +31,7 @@ if TYPE_CHECKING:
 # `nouuid`: a clone has the id of its origin, and a fenced mount may still exist on this machine.
 MOUNT_OPTIONS = "nouuid,nosuid,nodev"
 
-_REPLAYS = (
-    "it was attached, but `mount` did not end in time: XFS replays its log, or Ceph is slow or"
-    " full. It is tried again. Look at `ceph status`, and at `dmesg` on the agent"
-)
+REPLAYS = "it was attached, but `mount` did not end in time"
 _HANDS_OVER = "its files are still being given to their new user. The next try continues that"
 
 
@@ -55,6 +53,7 @@ class Folder:
         self.name, self.path = name, places.run_folder() / name
         self.mount_point = self.path / "mount"
         self.watcher = Daemon(self.path / "watcher.pid")
+        self.replay = Daemon(self.path / "replay.pid")
 
     @contextmanager
     def locked(self, seconds: float) -> Iterator[None]:
@@ -151,11 +150,17 @@ class Folder:
 
     def start_watcher(self) -> None:
         """Start the process that lets the file system follow its image, unless it runs."""
-        if self.watcher.pid() is not None:
-            return
-        command = as_daemon(places.own_file(), "holdfast-watch", self.watcher.pid_file)
+        if self.watcher.pid() is None:
+            self._start("holdfast-watch", self.watcher)
+
+    def continue_replay(self) -> None:
+        """Start the process that finishes the interrupted `mount`, and then unmounts."""
+        self._start("holdfast-replay", self.replay)
+
+    def _start(self, job: str, daemon: Daemon) -> None:
+        command = as_daemon(places.own_file(), job, daemon.pid_file)
         with tempfile.TemporaryFile() as output:
-            self.write(self.watcher.pid_file.name, str(start(command, output, apart=True).pid))
+            self.write(daemon.pid_file.name, str(start(command, output, apart=True).pid))
 
 
 class AgentHost:
@@ -187,13 +192,18 @@ class AgentHost:
         user = ownership.user_named(attachment.owner)
         point.mkdir(exist_ok=True)
         self._done("attach")
-        self._folder.write("busy", _REPLAYS)
+        self._folder.write("busy", REPLAYS)
         options = f"{MOUNT_OPTIONS},discard"  # XFS sends them after a commit, and does not wait
         if isinstance(self._folder.client(), KernelClient):
             options += ",_netdev"  # at a shutdown, systemd unmounts it before it stops the network
         try:
-            run("mount", "-t", "xfs", "-o", options, device, point, fault=Fault.DAMAGED)
+            run(
+                *("mount", "-t", "xfs", "-o", options, device, point),
+                fault=Fault.DAMAGED,
+                seconds=math.inf,  # the whole call has a limit, and then the replay continues
+            )
         except StorageError as error:
+            self._folder.write("busy", "")
             raise self._why_not_mounted(attachment, error) from error
         self._folder.client().mounted()
         try:

@@ -12,6 +12,7 @@ from holdfast.core.storage.faults import StorageError
 _JOBS = {
     "holdfast-request": "serve",
     "holdfast-watch": "watcher",
+    "holdfast-replay": "replay_keeper",
     "holdfast-backup": "backup_copy",
     "install": "install",
     "check": "check",

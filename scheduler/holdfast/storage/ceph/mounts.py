@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import errno
+import math
 import os
 import re
 import tempfile
 import time
 from pathlib import Path
+from typing import Callable
 
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph.processes import POLL_SECONDS, start, wait
@@ -47,25 +49,38 @@ def unmount(path: Path, device: str | None) -> bool:
     """Write what the file system has cached, and end it. Return whether that was done in time."""
     with tempfile.TemporaryFile() as output:
         process = start(["sh", "-c", _UNMOUNT, "sh", path], output)
+    if while_busy(device, lambda: process.poll() is not None, STALLED_SECONDS, MOST_SECONDS):
+        return True
+    process.kill()
+    return False
+
+
+def while_busy(
+    device: str | None,
+    has_ended: Callable[[], bool],
+    stalled: float,
+    most: float = math.inf,
+    every: float = POLL_SECONDS,
+) -> bool:
+    """Wait for the end. Return False when the device completes no request for `stalled` seconds."""
     began = progress_at = time.monotonic()
     done = _completed(device)
-    while process.poll() is None:
+    while not has_ended():
         now = time.monotonic()
         if (latest := _completed(device)) != done:
             done, progress_at = latest, now
-        if now - progress_at > STALLED_SECONDS or now - began > MOST_SECONDS:
-            process.kill()
+        if now - progress_at > stalled or now - began > most:
             return False
-        time.sleep(POLL_SECONDS)
+        time.sleep(every)
     return True
 
 
 def becomes_free(device: str) -> bool:
     """Return whether no file system is left on the device, in any mount namespace."""
-    return wait(lambda: _is_free(device), FREE_SECONDS)
+    return wait(lambda: is_free(device), FREE_SECONDS)
 
 
-def _is_free(device: str) -> bool:
+def is_free(device: str) -> bool:
     try:
         os.close(os.open(device, os.O_RDONLY | os.O_EXCL))
     except OSError as error:

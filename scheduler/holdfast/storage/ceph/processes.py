@@ -73,11 +73,12 @@ def last_words(text: str, most: int = 250) -> str:
 
 def wait(reached: Callable[[], object], seconds: float) -> bool:
     """Return whether `reached` became true in time."""
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
     while not reached():
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - began
+        if waited > seconds:
             return False
-        time.sleep(POLL_SECONDS)
+        time.sleep(min(POLL_SECONDS, 0.001 + waited / 20))  # most tools end in a few milliseconds
     return True
 
 
