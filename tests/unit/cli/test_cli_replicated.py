@@ -192,6 +192,18 @@ def test_a_growth_is_not_complete_until_the_file_system_is_measured_larger(run, 
         assert result.exit_code == code, result.output
 
 
+@pytest.mark.parametrize(
+    ("name", "plans"), [("etcd-0", ["growth"]), ("etcd", ["growth", "recovery"])]
+)
+def test_the_growth_of_local_instances_is_watched_too(run, source, monkeypatch, name, plans):
+    followed = []
+    monkeypatch.setattr("holdfast_cli.watched.follow", lambda it, *_, **__: followed.append(it))
+    source.view = replace(WELL, pods={**WELL.pods, "etcd-1": all_well().pods["etcd-1"]})
+    source.reply = answered(200)
+    assert run("volumes", "grow", name, "1050", "--watch").exit_code == 0
+    assert [each.name for each in followed] == plans
+
+
 def test_uninstall_lists_what_it_destroys_and_what_it_keeps(run):
     lost, _, kept = run("uninstall", typed="no\n").output.partition("These volumes are kept")
     assert "vol0  1000 MB of etcd-0 in storage fast, with 1 snapshot\n" in lost
