@@ -10,6 +10,7 @@ from functools import partial
 
 from holdfast.core import events as ev
 from holdfast.core.storage.claim import image_name
+from holdfast_executor.contract.replicated import replicated_ids
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.simulation.faults import KINDS, Fault, switched_on
 from tests.simulation.machine_faults import MACHINES
@@ -147,11 +148,38 @@ def image_deleted(world: StorageWorld, pick: int) -> None:
     _deleted(world, pick, world.cluster.images)
 
 
+def file_system_damaged(world: StorageWorld, pick: int) -> None:
+    """Its executor ends, and no later one can mount it."""
+    if (id_ := _in_use(world, pick)) is None:
+        return
+    world.cluster.images[image_name(world.spec.name, id_)].content.formatted = False
+    world.damaged.add(id_)
+    _troubled(world)
+    for agent in world.agents:
+        for executor in list(agent.executors.values()):
+            if id_ in replicated_ids(executor.info).values():
+                agent.end_executor(executor)
+
+
 def image_replaced(world: StorageWorld, pick: int) -> None:
     if (id_ := _in_use(world, pick)) is not None and id_ not in world.damaged:
-        others.import_older(world.cluster, image_name(world.spec.name, id_))
+        own = world.cluster.images[image_name(world.spec.name, id_)]
+        others.import_older(world.cluster, own.name)
         world.damaged.add(id_)
         _troubled(world)
+        _bring_back_to_destroy(world, id_, own.id)
+
+
+def _bring_back_to_destroy(world: StorageWorld, id_: str, image_id: str) -> None:
+    """The other image is never destroyed. The operator types the commands that the refusal has."""
+    known = world.newest.view.replicas
+    volume, trouble = known.volumes.get(id_), known.troubles.get(id_)
+    if volume and volume.destroy and trouble and f"trash restore pool/{image_id}`" in trouble.text:
+        world.log(f"operator: rbd rename, and rbd trash restore pool/{image_id}")
+        own = world.cluster.trash.pop(image_id)
+        world.cluster.images[own.name] = own
+    else:
+        world.clock.quietly(60.0, lambda: _bring_back_to_destroy(world, id_, image_id))
 
 
 def claim_deleted(world: StorageWorld, pick: int) -> None:
@@ -289,6 +317,9 @@ ORDERS = _named(
 }
 OWN = OF_MACHINES | OF_STORAGE | ORDERS | _named(old_records, rebuild, image_replaced)
 
+OF_STORIES = _named(file_system_damaged)
+"""No seed draws these."""
+
 OF_HOSTS = {*MACHINES, *OF_MACHINES, "host_closed", "drain", "schedule", "hog"}
 """These choose a machine by their `pick`, and most others an instance."""
 
@@ -335,7 +366,7 @@ def _happen(world: StorageWorld, kind: str, pick: int) -> None:
     if kind == "schedule":
         world.judge.scheduled.add(_agent(world, pick).hostname)
     world.judge.failovers.calm &= kind in ("old_records", "rebuild")
-    (OWN.get(kind) or KINDS[kind])(world, pick)
+    (OWN.get(kind) or OF_STORIES.get(kind) or KINDS[kind])(world, pick)
 
 
 def plan(seed: int) -> list[Fault]:

@@ -211,6 +211,8 @@ class StorageJudge(Judge, Watch):
 
     def taking(self, image: Image, snapshot: str) -> None:
         self.counts["snapshots"] += 1
+        if snapshot.startswith("auto-") and not image.content.formatted:
+            self.violate("GOOD", f"the schedule takes {snapshot} of {image.name}, which is damaged")
         self._taken.setdefault(image, []).append(snapshot)
 
     def dropping(self, image: Image, snapshot: str) -> None:

@@ -107,6 +107,10 @@ def takes_no_snapshots(patch):
     patch.setattr(changes, "next_time", lambda *arguments: float("inf"))
 
 
+def takes_snapshots_of_damage(patch):
+    patch.setattr(changes, "is_known_good", lambda *arguments: True)
+
+
 def _decides(patch, change):
     decided = decision._with_replicas
     patch.setattr(decision, "_with_replicas", lambda name, *more: decided(name, *change(*more)))
@@ -156,6 +160,7 @@ PLANTED = [
     (destroys_what_is_left, "KEPT", REPLACED, "near"),
     (thins_out_all_snapshots, "KEPT", "40:snapshot:0,400:snapshot:1", "single"),
     (takes_no_snapshots, "SNAPSHOTS", POWER_LOST, "single"),
+    (takes_snapshots_of_damage, "GOOD", f"60:file_system_damaged:0,{LATER}", "single"),
     (does_not_wait, "EARLY", POWER_LOST, "single"),
     (ignores_the_disaster, "EARLY", f"{POWER_LOST},40:on/power_lost:901", "pair"),
     (prefers_distance, "NEAR", POWER_LOST, "near"),

@@ -32,6 +32,7 @@ MENDED = {
     101059: "old records have a move of an instance that continues with a later volume",
     101387: "the event stream falls silent while a new master owes an answer",
     101598: "a late answer shows a volume that is missing by now",
+    106225: "a volume is to be destroyed, and another image has its name",
 }
 
 

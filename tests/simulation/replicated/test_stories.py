@@ -2,6 +2,8 @@
 
 import pytest
 
+from holdfast.core.conditions.codes import Code
+from tests.simulation.replicated.condition_judge import StorageConditionJudge
 from tests.simulation.replicated.driver import Moment
 from tests.simulation.replicated.stories import POWER_LOST, story
 from tests.simulation.run import report
@@ -140,3 +142,20 @@ def test_old_records_do_not_bring_back_former_data():
 def test_an_uninstall_destroys_the_volumes_also_of_a_lost_machine():
     outcome = told("35:pod_replace_named:0,60:on/frozen:900,150:uninstall:0")
     assert outcome.counts["destroyed"] == 2
+
+
+def test_the_snapshots_from_before_a_damage_are_kept_and_recommended(monkeypatch):
+    judged, texts = StorageConditionJudge._judge, []
+
+    def judge(*arguments):
+        found = judged(*arguments)
+        texts.extend(each.text for each in found if each.code is Code.VOLUME_DAMAGED)
+        return found
+
+    monkeypatch.setattr(StorageConditionJudge, "_judge", judge)
+    outcome = told("200:file_system_damaged:0,230:snapshot:0,600:grow:1", "single")
+    scheduled = [at for at in times(outcome, "name='auto-") if at < 600]
+    assert len(scheduled) == 2
+    assert max(scheduled) < 200 < times(outcome, "name='manual-")[0]
+    assert texts
+    assert all("@auto-20231114-221600`" in text for text in texts)

@@ -149,16 +149,21 @@ def _damaged(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Conditi
     if (found := work.damage(view, volume)) is None:
         return
     (failed, why), image = found, view.replicas.image_of(volume)
-    snapshots = (
-        each for each in (image.snapshots if image else ()) if each.name not in volume.drop
-    )
+    kept = [each for each in (image.snapshots if image else ()) if each.name not in volume.drop]
+    # The schedule takes one only of a volume that works. So did one of which its executor told.
+    good = [each.at for each in kept if each.name.startswith(SCHEDULED) and each.at < failed.first]
+    if (known := view.evidence.volumes.get(volume.id)) is not None:
+        good.append(known.fault.since if known.fault else known.heard)
+    snapshots = (each for each in kept if good and each.at <= max(good))
     ways = ["a backup (`holdfast restore`)", "`xfs_repair`, as the runbook of volume-damaged says"]
     if newest := max(snapshots, key=lambda each: each.at, default=None):
         restore = shlex.join(["holdfast", "volumes", "restore", f"{volume.id}@{newest.name}"])
         age = duration(max(0.0, view.at - newest.at))
-        ways.insert(0, f"its newest snapshot, {age} old (`{restore}`)")
+        ways.insert(0, f"its newest snapshot from when it worked, {age} old (`{restore}`)")
+    elif kept:
+        ways.insert(0, "a snapshot, though none is known to be from before the damage")
     text = f"{_subject(volume)} is damaged. Ways out: {'; '.join(ways)}. Its agent says: {why}"
-    command = f"holdfast volumes snapshots {pod.name}" if newest else LIST
+    command = f"holdfast volumes snapshots {pod.name}" if kept else LIST
     yield _told(Code.VOLUME_DAMAGED, volume, failed.first, text, command)
 
 
@@ -223,6 +228,8 @@ def _late_snapshot(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[C
     if view.at - due >= LATE_SECONDS:
         trouble = view.replicas.troubles.get(volume.id)
         why = view.replicas.why_away(volume.storage) or (trouble.text if trouble else "")
+        if not why and pod.name in view.upkeep.down:
+            why = f"none is taken or removed until {pod.name} is ready"
         text = f"the scheduled snapshot of {_subject(volume)} is {duration(view.at - due)} late"
         text, command = (
             ": ".join(filter(None, (text, why))),

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.attachments import PATIENCE_SECONDS
@@ -23,9 +24,13 @@ from holdfast.service.instance_names import type_of
 from holdfast.service.model import ReplicatedVolumeSpec, ServiceSpec
 from holdfast.service.schedule import next_time
 from holdfast.service.volume_kinds import as_replicated
+from holdfast_executor.contract.volume_use import NO_SPACE
 
 SCHEDULED = "auto-"
 """What the names of scheduled snapshots begin with. No other snapshot is removed by `keep`."""
+
+STEADY_SECONDS = 45.0
+"""A task that has failed before shows only after so long that it works on its data."""
 
 
 def spec_of(service: ServiceSpec, volume: ReplicatedVolume) -> ReplicatedVolumeSpec | None:
@@ -40,6 +45,18 @@ def stamp(now: float) -> str:
     return f"{datetime.fromtimestamp(now, UTC):%Y%m%d-%H%M%S}"
 
 
+def is_known_good(ledger: Ledger, volume: ReplicatedVolume, now: float) -> bool:
+    """Return whether its instance is ready on it. Else a snapshot may be of damage, and must not
+    take the place of a good one."""
+    pod, known = ledger.pods.get(volume.pod), ledger.evidence.volumes.get(volume.id)
+    if pod is None or volume.id not in pod.mounted or is_down(ledger, pod) or is_recent(pod):
+        return False
+    if known is not None and known.fault is not None and known.fault.kind != NO_SPACE:
+        return False
+    running = (task for task in pod.tasks if task.running)
+    return any(not task.failures or abs(now - task.since) >= STEADY_SECONDS for task in running)
+
+
 def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ReplicatedVolume:
     """Return the record with what follows from its instance and from its schedule."""
     if is_half_copy(volume):
@@ -47,7 +64,10 @@ def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> 
     if volume.left is not None and volume.is_found and runs_locally(ledger, volume.pod):
         return replace(volume, left=replace(volume.left, reason=OLDER))
     if volume.left is not None:
-        return volume if volume.left.at else replace(volume, left=replace(volume.left, at=now))
+        by_order = tuple(name for name in volume.take if not name.startswith(SCHEDULED))
+        if volume.left.at and by_order == volume.take:
+            return volume
+        return replace(volume, take=by_order, left=replace(volume.left, at=volume.left.at or now))
     pod = ledger.pods.get(volume.pod)
     if not volume.used and volume.created and pod is not None and volume.id in pod.mounted:
         volume = replace(volume, used=any(t.state is TaskState.RUNNING for t in pod.tasks))
@@ -59,6 +79,8 @@ def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> 
     last = max(volume.scheduled, volume.at)
     if last > now:  # a clock was ahead
         return replace(volume, scheduled=now, at=min(volume.at, now))
+    if not is_known_good(ledger, volume, now):
+        return volume
     if now >= next_time(spec.snapshots.schedule, last):
         return replace(volume, take=(*volume.take, SCHEDULED + stamp(now)), scheduled=now)
     taken = [each.name for each in sorted(image.snapshots, key=lambda each: (each.at, each.name))]
@@ -82,10 +104,12 @@ def next_change(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ask.Cha
         return None
     if volume.foreign or image.claim.owner.framework_id != framework_id:
         return ask.Adopt(volume.id, framework_id)
-    return _upkeep(ledger, volume, image)
+    return _upkeep(ledger, volume, image, now)
 
 
-def _upkeep(ledger: Ledger, volume: ReplicatedVolume, image: ImageState) -> ask.Change | None:
+def _upkeep(
+    ledger: Ledger, volume: ReplicatedVolume, image: ImageState, now: float
+) -> ask.Change | None:
     spec = spec_of(ledger.service, volume)
     if spec is not None and (size := wanted_size(ledger, volume.pod, spec)) > volume.size_mb:
         return ask.Grow(volume.id, size)
@@ -94,8 +118,9 @@ def _upkeep(ledger: Ledger, volume: ReplicatedVolume, image: ImageState) -> ask.
         # Before a new one is taken, for which a full pool has no room.
         at = next((each.at for each in image.snapshots if each.name == name), 0.0)
         return ask.RemoveSnapshot(volume.id, name, at)
-    if volume.take:
-        return ask.TakeSnapshot(volume.id, volume.take[0])
+    for name in volume.take:
+        if not name.startswith(SCHEDULED) or is_known_good(ledger, volume, now):
+            return ask.TakeSnapshot(volume.id, name)
     return ask.Flatten(volume.id) if image.has_parent else None
 
 

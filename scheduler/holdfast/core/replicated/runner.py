@@ -235,9 +235,8 @@ class StorageRunner:
         volume, before = self._records.volumes.get(id_), self._records.now.troubles.get(id_)
         if volume is None:
             return
-        trouble = Trouble(
-            event.fault or Fault.UNREACHABLE, event.text, before.since if before else now
-        )
+        text = event.text.replace(" CLASS ", f" {volume.storage} ")
+        trouble = Trouble(event.fault or Fault.UNREACHABLE, text, before.since if before else now)
         self._records.note_trouble(id_, trouble)
         self._retry_at[id_] = now + AGAIN_SECONDS
         self._inspect_at.clear()
