@@ -3,6 +3,7 @@
 import mmap
 import os
 import time
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -12,36 +13,63 @@ from benchmarks.rig import Failed
 BLOCK = 4 << 20
 BLOCKS = 48
 MEGABYTES = BLOCK * BLOCKS / 1e6
-COMMITS = 200
+PARTS = 4
+COMMITS = 25
 
 
 class Speed(NamedTuple):
-    """MB a second, and the seconds of the median commit."""
+    """For each turn: MB a second, and the seconds of the median commit."""
 
-    write: float
-    read: float
-    commit: float
-
-
-def speed_of(folder: Path) -> Speed:
-    return Speed(write(folder / "large"), read(folder / "large"), commit(folder / "log"))
+    write: list[float]
+    read: list[float]
+    commit: list[float]
 
 
-def write(file: Path) -> float:
+def speeds_of(folders: Sequence[Path], turns: int) -> list[Speed]:
+    """Measure the folders in short turns, so that a slow moment of the machine hits all of them.
+
+    Their order is reversed in every other turn. One more turn comes first, and does not count.
+    """
+    found = {folder: Speed([], [], []) for folder in folders}
+    for folder in folders:
+        write(folder / "large")  # the turns overwrite it, and allocate nothing
+
+    def in_turns() -> Iterator[tuple[Path, range]]:
+        for number in range(turns + 1):
+            yield from ((folder, _part(number)) for folder in folders[:: -1 if number % 2 else 1])
+
+    for folder, blocks in in_turns():
+        found[folder].write.append(write(folder / "large", blocks))
+    for folder, blocks in in_turns():
+        found[folder].read.append(read(folder / "large", blocks))
+    for folder, _ in in_turns():
+        found[folder].commit.append(commit(folder / "log"))
+    return [Speed(*(values[1:] for values in speed)) for speed in found.values()]
+
+
+def _part(number: int) -> range:
+    """Return the blocks for one short measurement. Those in a row go through the whole file."""
+    first = number % PARTS * BLOCKS // PARTS
+    return range(first, first + BLOCKS // PARTS)
+
+
+def write(file: Path, blocks: range = range(BLOCKS)) -> float:
     """Write or overwrite the file past the page cache, and return the MB a second."""
     with open(file, "r+b", 0, opener=_direct) as stream, mmap.mmap(-1, BLOCK) as block:
         block.write(os.urandom(BLOCK))
+        stream.seek(blocks.start * BLOCK)
         began = time.monotonic()
-        done = sum(stream.write(block) for _ in range(BLOCKS))
+        done = sum(stream.write(block) for _ in blocks)
         os.fsync(stream.fileno())
-        return _rate(file, done, began)
+        return _rate(file, done, blocks, began)
 
 
-def read(file: Path) -> float:
+def read(file: Path, blocks: range = range(BLOCKS)) -> float:
     """Read the file past the page cache, and return the MB a second."""
     with open(file, "rb", 0, opener=_direct) as stream, mmap.mmap(-1, BLOCK) as block:
+        stream.seek(blocks.start * BLOCK)
         began = time.monotonic()
-        return _rate(file, sum(stream.readinto(block) for _ in range(BLOCKS)), began)
+        return _rate(file, sum(stream.readinto(block) for _ in blocks), blocks, began)
 
 
 def commit(file: Path) -> float:
@@ -60,7 +88,7 @@ def _direct(path: str, flags: int) -> int:
     return os.open(path, flags | os.O_DIRECT | os.O_CREAT, 0o600)
 
 
-def _rate(file: Path, done: int, began: float) -> float:
-    if done != BLOCK * BLOCKS:
-        raise Failed(f"{file}: only {done} of {BLOCK * BLOCKS} bytes")
-    return MEGABYTES / (time.monotonic() - began)
+def _rate(file: Path, done: int, blocks: range, began: float) -> float:
+    if done != BLOCK * len(blocks):
+        raise Failed(f"{file}: only {done} of {BLOCK * len(blocks)} bytes")
+    return done / 1e6 / (time.monotonic() - began)

@@ -9,9 +9,11 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
+from datetime import datetime
 from functools import partial
+from math import log, sqrt
 from pathlib import Path
-from statistics import median
+from statistics import harmonic_mean, median, stdev
 from typing import Any, NamedTuple
 
 import click
@@ -30,6 +32,8 @@ from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.spec import Agent
 
 ROUNDS = 7
+TURNS = 10
+"""Measurements of throughput for each round."""
 LONGER = 1.3
 """So much longer than by hand may a failover take."""
 SHARE = 0.95
@@ -37,6 +41,8 @@ SHARE = 0.95
 SIZE_MB = 1024
 WRITES = 100
 """Before each failover, so that the file system has a log to replay."""
+LOCAL_OFFSET = 2
+"""Is added to the ports of the Redis on a local volume, and of its scheduler."""
 WITH_OSD = (1, 2, 3)
 SPEC = ClusterSpec(
     agents=5,
@@ -54,10 +60,11 @@ READERS = {
 
 
 class Times(NamedTuple):
-    """The seconds of one round: a failover, the part of the driver in it, and the steps by hand."""
+    """The seconds of one round: a failover, its driver, its `mount`, and the steps by hand."""
 
     failover: float
     driver: float
+    mount: float
     fence: float
     attach: float
     start: float
@@ -91,12 +98,13 @@ class Bench:
         failover = time.monotonic() - began
         _wait(lambda: self._instance()["state"] == "running", "the instance runs")
         agent = self._agent()
-        log = self._cluster.layout.agent_attachments(agent.number) / "driver.log"
-        driver = float(re.findall(r"mounted \S+ in ([\d.]+) s", log.read_text())[-1])
+        told = (self._cluster.layout.agent_attachments(agent.number) / "driver.log").read_text()
+        driver = float(re.findall(r"mounted \S+ in ([\d.]+) s", told)[-1])
+        mount = float(re.findall(r", mount ([\d.]+) s", told)[-1])
         by_hand = self._failover_by_hand(former, agent)
         self._cluster.agent_start(former.number)
         self._cluster.wait_for_agents([former.number])
-        return Times(failover, driver, *by_hand)
+        return Times(failover, driver, mount, *by_hand)
 
     def _failover_by_hand(self, former: Agent, agent: Agent) -> tuple[float, float, float]:
         count = _write([former.ip], rbd_by_hand.PORT, WRITES)
@@ -110,19 +118,21 @@ class Bench:
         _continue([agent.ip], rbd_by_hand.PORT, count)
         return fenced - began, attached - fenced, time.monotonic() - attached
 
-    def speeds(self, rounds: int) -> list[list[Speed]]:
-        """Return the rounds of Holdfast's mount, of the one by hand, and of a local folder."""
+    def starts(self, folder: Path, rounds: int) -> list[float]:
+        """Return the seconds from the launch to the first write of a Redis on a local volume."""
+        local = self._cluster, folder, "local", {"type": "ROOT"}, rig.PORT + LOCAL_OFFSET
+        with _deployed(*local) as (url, output):
+            ips = [each.ip for each in self._cluster.agents]
+            return [_start(url, output, ips) for _ in range(rounds)]
+
+    def speeds(self, turns: int) -> list[Speed]:
+        """Return those of Holdfast's mount, of the one by hand, and of a local folder."""
         local = self._agent().work_dir / "local"
         local.mkdir()
-        folders = [self._mount_point(), self._by_hand.mount_point, local]
-        for folder in folders:
-            disk_speed.write(folder / "cold")
-            disk_speed.write(folder / "large")  # the rounds overwrite it, and allocate nothing
-        found: dict[Path, list[Speed]] = {folder: [] for folder in folders}
-        for number in range(rounds):
-            for folder in folders[:: -1 if number % 2 else 1]:
-                found[folder].append(disk_speed.speed_of(folder))
-        return list(found.values())
+        disk_speed.write(self._mount_point() / "cold")
+        disk_speed.write(self._by_hand.mount_point / "cold")
+        images = [self._mount_point(), self._by_hand.mount_point]
+        return [*disk_speed.speeds_of(images, turns), *disk_speed.speeds_of([local], turns)]
 
     def read_shares(self) -> list[Row]:
         """Return which part of a file the first OSD sends. `speeds` has written that file."""
@@ -171,6 +181,19 @@ class Bench:
         return answer.json()
 
 
+def _start(url: str, output: Path, ips: Sequence[str]) -> float:
+    """Restart the instance. Neither its stop nor the wait for an offer counts."""
+
+    def launches() -> list[str]:
+        return re.findall(r"(?m)^(\S+) .*starting db-0 on", output.read_text())
+
+    count, before = _write(ips, PORT + LOCAL_OFFSET, WRITES), len(launches())
+    requests.post(f"{url}/v1/pod/db-0/restart", timeout=30).raise_for_status()
+    _wait(lambda: len(launches()) > before, "the launch")
+    _continue(ips, PORT + LOCAL_OFFSET, count)
+    return time.time() - datetime.fromisoformat(launches()[-1]).timestamp()
+
+
 def _write(ips: Sequence[str], port: int, count: int) -> int:
     """Write as soon as one of the addresses answers. Return the position of the last write."""
     with closing(RedisStore(ips, port)) as store:
@@ -197,72 +220,86 @@ def _wait(found: Callable[[], bool], what: str) -> None:
 
 
 @contextmanager
+def _deployed(
+    cluster: Cluster, folder: Path, name: str, volume: dict[str, Any], port: int, *options: str
+) -> Iterator[tuple[str, Path]]:
+    """Run Redis on that volume. Yield the URL and the log of its scheduler, which has `port`."""
+    redis = f"exec {rbd_by_hand.REDIS} --bind $MESOS_CONTAINER_IP --port {PORT + port - rig.PORT}"
+    pod = {
+        "count": 1,
+        "min-ready-secs": 0,
+        "volume": {"path": "data", "size": SIZE_MB, **volume},
+        "tasks": {"server": {"goal": "RUNNING", "cmd": redis, "cpus": 1, "memory": 256}},
+    }
+    settings = {"zookeeper": cluster.zookeeper_address, "user": "root"}
+    file, output = folder / f"{name}.yml", folder / f"{name}.log"
+    file.write_text(json.dumps({"name": name, "scheduler": settings, "pods": {"db": pod}}))
+    host = cluster.zookeeper_address.split(":")[0]
+    command = [*rig.SCHEDULER_COMMAND, str(file), f"--host={host}", f"--port={port}", *options]
+    with rig.process_of(command, output) as scheduler:
+        alive = partial(rig.check_alive, scheduler, output)
+        rig.wait(lambda: "the service is deployed" in output.read_text(), "the deployment", alive)
+        yield f"http://{host}:{port}", output
+
+
+@contextmanager
 def bench_in(folder: Path) -> Iterator[Bench]:
     """Yield the bench once both servers run."""
     with rig.cluster_of(folder, SPEC) as cluster:
         ceph = Ceph.beside(cluster, WITH_OSD)
         ceph.up()
-        redis = f"exec {rbd_by_hand.REDIS} --bind $MESOS_CONTAINER_IP"
-        pod = {
-            "count": 1,
-            "min-ready-secs": 0,
-            "volume": {"path": "data", "type": "REPLICATED", "size": SIZE_MB, "storage": "ceph"},
-            "tasks": {"server": {"goal": "RUNNING", "cmd": redis, "cpus": 1, "memory": 256}},
-        }
-        settings = {"zookeeper": cluster.zookeeper_address, "user": "root"}
-        definition = {"name": "bench", "scheduler": settings, "pods": {"db": pod}}
-        (folder / "svc.yml").write_text(json.dumps(definition))
-        host, log = cluster.zookeeper_address.split(":")[0], folder / "scheduler.log"
-        options = f"--host={host}", f"--port={rig.PORT}", f"--storage={ceph.add_class(cluster)}"
-        command = [*rig.SCHEDULER_COMMAND, str(folder / "svc.yml"), *options]
+        volume, storage = {"type": "REPLICATED", "storage": "ceph"}, ceph.add_class(cluster)
         by_hand = ByHand(ceph, folder / "by-hand")
-        with rig.process_of(command, log) as scheduler:
-            alive = partial(rig.check_alive, scheduler, log)
-            rig.wait(lambda: "the service is deployed" in log.read_text(), "the deployment", alive)
+        with _deployed(cluster, folder, "bench", volume, rig.PORT, f"--storage={storage}") as found:
             try:
-                bench = Bench(cluster, ceph, by_hand, f"http://{host}:{rig.PORT}")
+                bench = Bench(cluster, ceph, by_hand, found[0])
                 bench.prepare()
                 yield bench
             finally:
                 by_hand.lose_power()
 
 
-def failover_rows(rounds: Sequence[Times]) -> list[Row]:
+def failover_rows(rounds: Sequence[Times], starts: Sequence[float]) -> list[Row]:
+    """`starts` are those of a container. By hand the server is a bare process."""
     times = Times(*map(median, zip(*rounds, strict=True)))
     by_hand = median(each.by_hand for each in rounds)
+    in_container = median(each.fence + each.attach for each in rounds) + median(starts)
     return [
         Row("**failover** by hand: fence", times.fence, "s"),
         Row("attach", times.attach, "s"),
-        Row("start, until the first write", times.start, "s"),
+        Row("start of a bare process, until the first write", times.start, "s"),
         Row("all by hand", by_hand, "s"),
+        Row("start through Mesos on a local volume, until the first write", median(starts), "s"),
+        Row("fence and attach by hand, and that start", in_container, "s"),
         Row("by Holdfast, from the decision to the first write", times.failover, "s"),
         Row("of that, fence and attach by the driver", times.driver, "s"),
+        Row("of that, the mount with the replay of the log", times.mount, "s"),
         Row("times as long as by hand", times.failover / by_hand, "", LONGER),
+        Row("times as long as by hand with a start through Mesos", times.failover / in_container),
     ]
 
 
-def speed_rows(ours: list[Speed], by_hand: list[Speed], local: list[Speed]) -> list[Row]:
-    def middle(rounds: list[Speed], what: str) -> float:
-        return float(median(getattr(each, what) for each in rounds))
-
-    def ratio(others: list[Speed], what: str) -> float:
-        pairs = zip(ours, others, strict=True)
-        return float(median(getattr(one, what) / getattr(other, what) for one, other in pairs))
-
+def speed_rows(ours: Speed, by_hand: Speed, local: Speed) -> list[Row]:
+    """Throughput is all data by all time: a median would hide a stall that only some turns have."""
     rows = []
     for what in ("write", "read"):
+        turns = [getattr(each, what) for each in (ours, by_hand, local)]
+        own, other, disk = map(harmonic_mean, turns)
+        ratios = [log(one / two) for one, two in zip(turns[0], turns[1], strict=True)]
         rows += [
-            Row(f"**{what}**: replicated volume", middle(ours, what), "MB/s"),
-            Row("times the image by hand", ratio(by_hand, what), "", SHARE, at_least=True),
-            Row("local volume", middle(local, what), "MB/s"),
-            Row("replicated, times the local volume", ratio(local, what)),
+            Row(f"**{what}**: replicated volume", own, "MB/s"),
+            Row("times the image by hand", own / other, "", SHARE, at_least=True),
+            Row("two standard errors of that", 2 * own / other * stdev(ratios) / sqrt(len(ratios))),
+            Row("local volume", disk, "MB/s"),
+            Row("replicated, times the local volume", own / disk),
         ]
+    own, other, disk = (median(each.commit) for each in (ours, by_hand, local))
     return [
         *rows,
-        Row("**a commit**: replicated volume", 1000 * middle(ours, "commit"), "ms"),
-        Row("times as long as on the image by hand", ratio(by_hand, "commit")),
-        Row("local volume", 1000 * middle(local, "commit"), "ms"),
-        Row("replicated, times as long as on the local volume", ratio(local, "commit")),
+        Row("**a commit**: replicated volume", 1000 * own, "ms"),
+        Row("times as long as on the image by hand", own / other),
+        Row("local volume", 1000 * disk, "ms"),
+        Row("replicated, times as long as on the local volume", own / disk),
     ]
 
 
@@ -272,12 +309,13 @@ def report(rounds: int = ROUNDS) -> tuple[str, bool]:
         raise Failed(f"replicated volumes do not work here: {why}")
     where = machine()
     with tempfile.TemporaryDirectory() as folder, bench_in(Path(folder)) as bench:
-        rows = failover_rows([bench.failover() for _ in range(rounds)])
-        rows += speed_rows(*bench.speeds(rounds))
+        failovers = [bench.failover() for _ in range(rounds)]
+        rows = failover_rows(failovers, bench.starts(Path(folder), rounds))
+        rows += speed_rows(*bench.speeds(TURNS * rounds))
         rows += bench.read_shares()
     text = (
-        f"{where}. Medians of {rounds}. Five agents and three OSDs share this machine and its disk,"
-        f" and images are attached in user space.\n\n"
+        f"{where}. Medians of {rounds}; throughput of {TURNS * rounds} turns. Five agents and three"
+        f" OSDs share this machine and its disk, and images are attached in user space.\n\n"
         f"{table(HEADINGS, [row.cells() for row in rows])}\n"
     )
     return text, not any(row.missed for row in rows)
