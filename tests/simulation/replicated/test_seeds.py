@@ -33,6 +33,7 @@ MENDED = {
     101387: "the event stream falls silent while a new master owes an answer",
     101598: "a late answer shows a volume that is missing by now",
     106225: "a volume is to be destroyed, and another image has its name",
+    107411: "a volume is forgotten before its successor is created, and the records are lost",
 }
 
 

@@ -206,8 +206,11 @@ class ReplicatedRecords:
         return [self.volumes[id_] for id_ in self._of_pod.get(name, ())]
 
     def next_epoch(self, name: str) -> int:
-        """Epochs count across the volumes of an instance, so they tell which was used last."""
-        return 1 + max((each.epoch for each in self.of_pod(name) if not each.foreign), default=0)
+        """Epochs count across the volumes of an instance, so they tell which was used last.
+
+        Also across forgotten ones: only the records know that, and they may be lost.
+        """
+        return 1 + max((each.epoch for each in self.of_pod(name)), default=0)
 
     def note_storage(self, storage: str, seen: StorageSeen) -> None:
         self.now = replace(self.now, storages=self.now.storages.set(storage, seen))
