@@ -9,6 +9,9 @@ DRIVER = "holdfast-rbd"
 FENCED = "the storage no longer takes writes to volume"
 """What the message of a task begins with that its executor has ended for that; the path follows."""
 
+CORRUPT = "the file system is damaged on volume"
+"""The same if the file system has found that itself."""
+
 BACKUP_SOCKET = ".holdfast-snapshot"
 """In a volume: the socket on which a backup waits for the driver, which connects to it.
 

@@ -12,7 +12,7 @@ import os
 from functools import partial
 from typing import Callable, Mapping, Sequence
 
-from holdfast_executor.contract.replicated import FENCED
+from holdfast_executor.contract.replicated import CORRUPT, FENCED
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes.child_call import call_in_child
 from holdfast_executor.volumes.probe import write_byte
@@ -116,10 +116,11 @@ class FenceWatch:
 
     def _judge(self, path: str, error: int) -> None:
         if error in _CUT_OFF and not self.fenced:
-            self.fenced = (
-                f"{FENCED} {path} ({os.strerror(error)}): another agent has taken it over, or it"
-                " has failed. All tasks were ended; what they wrote without fsync is lost"
-            )
+            where = f"{path} ({os.strerror(error)})"
+            why = f"{FENCED} {where}: another agent has taken it over, or it has failed"
+            if error == errno.EUCLEAN:
+                why = f"{CORRUPT} {where}"
+            self.fenced = f"{why}. All tasks were ended; what they wrote without fsync is lost"
             self._on_fenced()
 
 

@@ -15,6 +15,7 @@ from holdfast.core.records.framework_ids import FrameworkIds
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import BackupSource, Pod, Predecessor, Reservation, Retired
+from holdfast.core.records.replicated import REPLICATED_LABEL
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
@@ -52,7 +53,7 @@ class RebuiltService:
 
 def _instance_line(pod: Pod) -> str:
     if is_rebuilt(pod) and pod.reservation is None:
-        return f"{pod.name} runs nowhere in reach, and starts with the data in its storage"
+        return f"{pod.name} runs nowhere in reach, and its data is looked for in its storage"
     if pod.reservation is None:
         return f"{pod.name} has left its data for a restore of all instances, and waits"
     running = ", ".join(task.name for task in pod.tasks if task.live) or "nothing"
@@ -137,7 +138,9 @@ class FoundService:
         _refuse_other_kind(spec, instance)
         is_named = any(each.names & set(self._choices.used) for each in holdings if each.volumes)
         if spec.replicated_volumes and not runs and not is_named:  # the claims tell, or an operator
-            self._in_storage += [] if name in self._choices.lost else [name]
+            self._in_storage += (
+                [] if name in self._choices.lost or _is_local_away(instance) else [name]
+            )
             return
         held = Evidence(instance, spec, holdings, self._cluster, self._choices).present()
         if held is None or (name in self._choices.lost and broke_off(service, instance, held)):
@@ -323,6 +326,12 @@ class FoundService:
                 " together: `holdfast volumes restore` gives back only the one that you name"
             )
         return list(dict.fromkeys(notes))
+
+
+def _is_local_away(instance: Instance) -> bool:
+    """Return whether it is on an unreachable agent, and nothing shows that it was converted."""
+    tasks = (*instance.tasks, *instance.away)
+    return bool(instance.away) and all(REPLICATED_LABEL not in task.labels for task in tasks)
 
 
 def _refuse_other_kind(spec: PodSpec, instance: Instance) -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from holdfast.service.model import AccessMode, ExternalVolumeSpec, PodSpec, ServiceSpec
+from holdfast.service.model import AccessMode, CsiAccess, ExternalVolumeSpec, PodSpec, ServiceSpec
 
 PORTWORX = "pxd"
 """The driver whose volumes are named with dashes, and asked for on the node itself."""
@@ -63,6 +63,22 @@ def shared_volumes(services: Iterable[ServiceSpec]) -> Iterator[tuple[str, list[
                     user = VolumeUser(service.name, pod.type, index, volume)
                     users.setdefault(name, []).append(user)
     return ((name, found) for name, found in users.items() if len(found) > 1)
+
+
+def shared_single_node(service: ServiceSpec) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield the entries of svc.yml by which instances share a CSI volume for one host, and why."""
+    found: dict[tuple[str, ...], str] = {}
+    for name, users in shared_volumes((service,)):
+        modes = (user.volume.csi.access for user in users if user.volume.csi is not None)
+        if CsiAccess.SINGLE_NODE_WRITER in modes:
+            first, second = users[:2]
+            found.setdefault(
+                ("pods", second.pod_type, "external-volumes", second.volume.name),
+                f"{first.instance} and {second.instance} would both write to {name}, which can"
+                " destroy its data. Give each its own `volume-id`; or, for a file system such as"
+                " NFS, set `access-mode: MULTI_NODE_MULTI_WRITER` for all",
+            )
+    yield from found.items()
 
 
 def shared_with_others(service: ServiceSpec, others: Iterable[ServiceSpec]) -> str | None:

@@ -20,6 +20,7 @@ from holdfast.service import vocabulary
 from holdfast.service.admission.admit import Source, admit
 from holdfast.service.broken_lines import warn_of_broken_lines
 from holdfast.service.dcos_names import dcos_names
+from holdfast.service.external_volumes import shared_single_node
 from holdfast.service.failure_section import REPLACEMENT_SETTINGS
 from holdfast.service.filled_variables import (
     bare_numbers,
@@ -224,7 +225,7 @@ def _definition(
     if not report.errors:
         if large := too_large(spec):
             report.stop(*locate(large[0]), large[1])
-        for place, text in too_long(spec):
+        for place, text in chain(too_long(spec), shared_single_node(spec)):
             report.error(*locate(place), text)
         for place, text in unresolvable(spec):
             report.warn(*locate(place), text)

@@ -79,6 +79,15 @@ def test_what_is_refused(keys, said):
     assert f"{problem.path}: {problem.message}".startswith(f"pods.db.external-volumes.data.{said}")
 
 
+def test_two_pods_do_not_share_a_volume_for_one_host():
+    text = TEXT % ("", KEYS)
+    text += text.partition("pods:\n")[2].replace("  db:", "  other:")
+    with pytest.raises(ServiceError) as raised:
+        loads(text, source="svc.yml", read_template=str, environment={})
+    (problem,) = raised.value.errors
+    assert "db-0 and other-0 would both write to nfs.csi.example/db-0" in problem.message
+
+
 def test_a_password_gets_a_warning_and_is_not_shown():
     warnings = []
     keys = f"{KEYS}, context: {{password: hunter22}}, mount-flags: [password=hunter22]"

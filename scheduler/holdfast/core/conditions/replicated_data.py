@@ -7,6 +7,7 @@ from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.view import View
 from holdfast.core.work.replicated import is_replicated
+from holdfast.service.instance_names import type_of
 
 _FAILS_OVER = (
     "Its data is in its storage, not on that agent. A failover keeps all that it has synced."
@@ -21,6 +22,8 @@ _DATA = {
     Code.MOVE_BLOCKED: _NOT_COPIED,
     Code.MOVE_NOT_STARTED: _NOT_COPIED,
 }
+_LOST = (Code.DISASTER, Code.DECISION_NEEDED, Code.AGENT_UNREACHABLE)
+_EXTERNAL = "The data is on external volumes. An instance that is replaced mounts the same ones."
 _SOME = "Those with replicated volumes keep their data in a failover."
 
 
@@ -43,6 +46,11 @@ def _not_started(found: Condition, damaged: Mapping[str | None, Condition]) -> C
 def _corrected(view: View, found: Condition) -> Condition:
     replicated = [is_replicated(view, name) for name in found.instances]
     if not any(replicated):
-        return found
+        types = set(map(type_of, found.instances))
+        specs = [spec for spec in view.service.pods if spec.type in types]
+        is_external = specs and all(s.external_volumes and not s.volume_paths for s in specs)
+        return (
+            replace(found, other_data=_EXTERNAL) if is_external and found.code in _LOST else found
+        )
     data = _DATA[found.code] if all(replicated) else f"{found.data} {_SOME}"
     return replace(found, other_data=data)

@@ -14,6 +14,7 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.changes import SCHEDULED, spec_of
 from holdfast.core.replicated.hanging import hangs_since, is_full
+from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
 from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
 from holdfast.core.replicated.supply import why_missing
@@ -53,6 +54,7 @@ def of_replicated_volumes(view: View) -> Iterator[Condition]:
             ):
                 yield from rule(view, pod, volume)
     yield from _without_record(view)
+    yield from _not_found(view)
     yield from _held_back(view)
 
 
@@ -109,6 +111,20 @@ def _without_record(view: View) -> Iterator[Condition]:
             )
 
 
+def _not_found(view: View) -> Iterator[Condition]:
+    """Yield the rebuilt instances for which no storage has a volume that they could start on."""
+    seen, known = work.storages(view), view.replicas
+    rebuilt = [pod for pod in view.pods.values() if is_rebuilt(pod) and pod.reservation is None]
+    if not rebuilt or not seen or any(map(known.why_away, seen)):
+        return
+    served = {each.pod for each in known.volumes.values() if each.is_found}
+    served.update(image.claim.owner.pod for _, image in known.foreign().values() if image.claim)
+    for name in (pod.name for pod in rebuilt if pod.name not in served):
+        text = f"{name} does not start: its records were lost, and its volume is not known"
+        subject, command = Subject(About.INSTANCE, name), f"holdfast explain {name}"
+        yield condition(Code.VOLUME_MISSING, subject, view.begun, text, command)
+
+
 def _failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]:
     """A storage that is away has a condition of its own, which explains these."""
     trouble = view.replicas.troubles.get(volume.id)
@@ -153,7 +169,7 @@ def _damaged(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Conditi
     # The schedule takes one only of a volume that works. So did one of which its executor told.
     good = [each.at for each in kept if each.name.startswith(SCHEDULED) and each.at < failed.first]
     if (known := view.evidence.volumes.get(volume.id)) is not None:
-        good.append(known.fault.since if known.fault else known.heard)
+        good.append(min(known.fault.since if known.fault else known.heard, failed.first))
     snapshots = (each for each in kept if good and each.at <= max(good))
     ways = ["a backup (`holdfast restore`)", "`xfs_repair`, as the runbook of volume-damaged says"]
     if newest := max(snapshots, key=lambda each: each.at, default=None):

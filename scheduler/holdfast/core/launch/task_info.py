@@ -18,6 +18,7 @@ from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.records.half_restored import RESTORE_LABEL, made_for, source_to_text
 from holdfast.core.records.pods import Pod, Reservation, Task
+from holdfast.core.records.replicated import REPLICATED_LABEL
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.work import Mode
 from holdfast.mesos.operations import as_labels
@@ -281,6 +282,7 @@ def _labels(launch: Launch, task: Task) -> dict[str, str]:
         "done": ",".join(done),
         "run": task.run,
         RESTORE_LABEL: _restored_by(launch, task.name),
+        REPLICATED_LABEL: "true" if launch.pod.replicated else "",
         "paused": "true" if task.paused else "",
         "certificate": f"{task.certified.ends:.0f} {task.certified.signer}"
         if task.certified

@@ -20,6 +20,9 @@ from holdfast.service.instance_names import type_of
 REPLICATED = "replicated/"
 FEATURE = "replicated-volumes"
 
+REPLICATED_LABEL = "holdfast_replicated"
+"""On the tasks of an instance with replicated volumes. Mesos shows it while the agent is away."""
+
 FOUND = Cause(CauseCode.REBUILT, "the storage knows of a later use than the records")
 
 

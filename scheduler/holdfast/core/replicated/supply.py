@@ -19,6 +19,10 @@ from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
 
+_MAY_BE_LOCAL = (
+    "If it was not converted yet, its data is on an agent that was away. When that is back, stop"
+    " the scheduler, delete its records, and start it with --rebuild again"
+)
 _WITHOUT_RECORD = "its volume {} has no record, and is not found in the storage"
 
 
@@ -74,7 +78,8 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
         if _found_later(ledger, name, wanted.path, None) is None:
             lacks = f"storage {wanted.storage} has no volume {wanted.path} of it"
             return (
-                _foreign(known, name, wanted.path) or f"its records were lost, and {lacks}. {empty}"
+                _foreign(known, name, wanted.path)
+                or f"its records were lost, and {lacks}. {_MAY_BE_LOCAL}. {empty}"
             )
     return None
 

@@ -4,7 +4,7 @@ from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume, StorageSeen
 from holdfast.core.records.sizes import OrderedSize, size_key
-from holdfast.core.replicated.changes import spec_of
+from holdfast.core.replicated.changes import STEADY_SECONDS, spec_of
 from holdfast.core.replicated.failover import launch_error
 from holdfast.core.storage.claim import Claim
 from holdfast.core.storage.faults import Fault
@@ -106,9 +106,15 @@ def mounted_epochs(pod: Pod) -> dict[str, int]:
 def damage(view: View, volume: ReplicatedVolume) -> tuple[LastFailure, str] | None:
     """Return the last launch of its instance and the driver's words, if that found it damaged.
 
-    This holds during the next try, until an executor has mounted the volume.
+    This holds during the next try, until an executor has mounted the volume. If an executor has
+    found that, it holds until a task has run for a while.
     """
     pod = view.pods.get(volume.pod) if volume.left is None else None
+    for task in pod.tasks if pod is not None else ():
+        is_well = task.state is TaskState.RUNNING and view.at - task.since >= STEADY_SECONDS
+        told = task.failed and f"{contract.CORRUPT} {volume.path} (" in task.failed.text
+        if task.failed and told and task.failures and not is_well:
+            return task.failed, task.failed.text
     if pod is None or any(task.state is TaskState.RUNNING for task in pod.tasks):
         return None
     known = view.evidence.volumes.get(volume.id)

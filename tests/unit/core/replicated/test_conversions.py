@@ -10,9 +10,11 @@ from holdfast.core.last_launch import task_info
 from holdfast.core.moves.orders import move_pod
 from holdfast.core.records.moves import Move, MovePhase, move_from_json, move_to_json
 from holdfast.core.records.plan import Status
+from holdfast.rebuild.choices import CannotRebuild
 from holdfast.releases import REQUIRES
 from tests.unit.core.replicated.test_instances import Stored, read
 from tests.unit.core.replicated.with_storage import REPLICATED, YAML
+from tests.unit.rebuild.watched import rebuilt
 
 KINDS = [(YAML, REPLICATED, "local", "fast"), (REPLICATED, YAML, "fast", "local")]
 
@@ -91,3 +93,14 @@ def test_an_instance_that_is_not_converted_yet_grows():
     world = deployed(YAML, REPLICATED)
     assert world.order(Verb.VOLUMES_GROW, "node-0", size=600) == 200, world.answer
     world.until(lambda: world.volumes("node-0")[0].size_mb == 600)
+
+
+def test_a_rebuild_waits_for_the_agent_of_an_instance_that_is_not_converted():
+    world = deployed(YAML, REPLICATED)
+    agent, volumes = world.agent_of_pod("node-1"), world.volumes("node-1")
+    world.lose(agent.number)
+    with pytest.raises(CannotRebuild, match="Mesos does not show node-1"):
+        rebuilt(world, read(REPLICATED))
+    agent.reachable = True
+    rebuilt(world, read(REPLICATED))
+    assert [each.id for each in world.volumes("node-1")] == [each.id for each in volumes]

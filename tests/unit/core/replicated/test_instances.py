@@ -1,16 +1,20 @@
 """What commands, updates and lost records do to instances with replicated volumes."""
 
+import re
 from dataclasses import replace
 
 import pytest
 
+from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.summary import conditions
 from holdfast.core.events import Verb, VolumesMeasured
 from holdfast.core.last_launch import task_info
+from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.plan import Status
 from holdfast.core.updates.existing import existing
 from holdfast.rebuild.choices import CannotRebuild
 from holdfast.service.load import loads
-from holdfast_executor.contract.replicated import mounted_epochs
+from holdfast_executor.contract.replicated import CORRUPT, mounted_epochs
 from holdfast_executor.contract.volume_use import VolumeState
 from tests.simulation.replicated.storage import Pool
 from tests.unit.core.replicated.with_storage import REPLICATED, YAML, WithStorage
@@ -70,7 +74,7 @@ def test_a_rebuild_finds_the_volumes_of_running_and_stopped_instances(world):
     volumes = {name: pod.replicated for name, pod in world.core.ledger.pods.items()}
     world.stop("node-1")
     lines = rebuilt(world, read())
-    assert "node-1 runs nowhere in reach, and starts with the data in its storage" in lines
+    assert "node-1 runs nowhere in reach, and its data is looked for in its storage" in lines
     world.settle(rounds=30)
     assert world.names_launched() == ["node-1-server"]
     assert {name: pod.replicated for name, pod in world.core.ledger.pods.items()} == volumes
@@ -84,7 +88,9 @@ def test_after_a_rebuild_no_empty_volume_stands_in_for_a_missing_one(world):
     rebuilt(world, read())
     world.settle(rounds=30)
     assert (world.launched, len(world.cluster.images)) == ([], 1)
-    assert "To start it EMPTY" in world.core.view(world.now).explanations["node-1"].reason
+    view = world.core.view(world.now)
+    assert re.search("--rebuild again. To start it EMPTY", view.explanations["node-1"].reason)
+    assert conditions(view)[0].code is Code.VOLUME_MISSING
     assert world.order(Verb.POD_REPLACE, "node-1", empty=("node-1",), force=True) == 200
     world.until(lambda: world.launched)
 
@@ -99,6 +105,23 @@ def test_a_rebuild_gives_a_stopped_instance_no_empty_local_volume(world):
         world.stop(name)
     with pytest.raises(CannotRebuild, match=r"node-0: .* may have been converted.*REPLICATED"):
         rebuilt(world, read(YAML))
+
+
+def test_a_rebuild_needs_no_agent_that_is_away(world):
+    world.lose(world.agent_of_pod("node-1").number)
+    assert any(line.startswith("node-1 runs nowhere in reach") for line in rebuilt(world, read()))
+
+
+def test_a_file_system_that_an_executor_finds_corrupt_is_damaged(world):
+    pod = world.pod("node-0")
+    text = f"{CORRUPT} data (Structure needs cleaning). All tasks were ended"
+    failed = LastFailure(FailureKind.NOT_STARTED, text, world.now, 1, world.now)
+    task = replace(pod.tasks[0], failed=failed, failures=1, since=world.now)
+    view = world.core.view(world.now)
+    view = replace(view, pods={**view.pods, pod.name: pod.with_task(task)})
+    assert "xfs_repair" in next(c.text for c in conditions(view) if c.code is Code.VOLUME_DAMAGED)
+    later = conditions(replace(view, at=view.at + 50))
+    assert Code.VOLUME_DAMAGED not in [each.code for each in later]
 
 
 def test_a_growth_says_that_it_is_for_good_and_warns_beyond_the_pool(world):
