@@ -183,6 +183,11 @@ class Core:
 
     # -- the way in ---------------------------------------------------------------------------
 
+    def succeed(self, former: "Core") -> None:
+        """Take the place of a core with another definition. An update is no news of any task."""
+        if former._subscribed_at is not None:
+            self._reconciler.take_over(former._reconciler)
+
     def step(self, events: Iterable[ev.Event], now: float) -> list[Effect]:
         """Take in the events, decide once, and return what is to be done, writes first.
 

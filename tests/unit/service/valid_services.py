@@ -249,7 +249,9 @@ OF_A_PLUGIN = st.lists(
         fenced=st.booleans(),
         csi=st.builds(
             CsiSpec,
-            st.sampled_from([each for each in CsiAccess if each.endswith("WRITER")]),
+            st.sampled_from(
+                [CsiAccess.MULTI_NODE_SINGLE_WRITER, CsiAccess.MULTI_NODE_MULTI_WRITER]
+            ),
             st.sampled_from(["", "xfs"]),
             st.sampled_from([(), ("noatime", "vers=4")]),
         ),

@@ -85,14 +85,16 @@ class HostedService:
         self._taken: list[StartResult] = (
             [] if start is None else [take_start(ledger, start, leads=True)]
         )
-        self._begin()
+        self._begin(None)
 
-    def _begin(self) -> None:
+    def _begin(self, former: Core | None) -> None:
         """Go on with the definition that the records have now."""
         self.ledger.begin_anew()
         self._refused = self._refusals()
         self._target_id = self.ledger.target_id
         self.core = self._make(self.ledger, self._refused)
+        if former is not None:
+            self.core.succeed(former)
         self.roles = subscribed_roles(self.ledger)
         self._note_difference()
 
@@ -230,7 +232,7 @@ class HostedService:
         known: list[ev.Event] = []
         if (self.ledger.target_id, self._refusals()) != (self._target_id, self._refused):
             deferred = self.core.take_deferred()
-            self._begin()
+            self._begin(self.core)
             known = [*self._known(), *deferred]
         self._note_difference()
         yield from self._step(known, now)

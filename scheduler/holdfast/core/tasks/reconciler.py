@@ -5,7 +5,7 @@ exponential backoff: one call for all that still owe an answer. A task that is n
 joins them.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 FIRST_DELAY = 1.0
 MAX_DELAY = 30.0
@@ -23,15 +23,22 @@ class Reconciler:
         self._period = period
         self._remaining: set[str] = set()
         self._asked: dict[str, float] = {}
+        self._taken_over: Mapping[str, float] = {}
         self._delay = FIRST_DELAY
         self._last = self._next = 0.0
         self._next_round = 0.0
+
+    def take_over(self, former: "Reconciler") -> None:
+        """In the first round, count the silence from when `former` asked the same master."""
+        self._taken_over = dict(former._asked)
 
     def start(self, task_ids: Iterable[str], now: float) -> None:
         """Begin a round over these tasks; the first question is due at once. The silent ones stay
         silent until they answer."""
         self._remaining = set(task_ids)
-        self._asked = {id_: self._asked[id_] for id_ in self.silent(now) if id_ in self._remaining}
+        asked = self._taken_over or {id_: self._asked[id_] for id_ in self.silent(now)}
+        self._asked = {id_: at for id_, at in asked.items() if id_ in self._remaining}
+        self._taken_over = {}
         self._delay = FIRST_DELAY
         self._next = now
         self._next_round = now + self._period
