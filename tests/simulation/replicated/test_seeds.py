@@ -34,6 +34,7 @@ MENDED = {
     101598: "a late answer shows a volume that is missing by now",
     106225: "a volume is to be destroyed, and another image has its name",
     107411: "a volume is forgotten before its successor is created, and the records are lost",
+    109313: "a task that is not launched again has failed in an attach long ago",
     109031: "an update comes while a new master owes an answer",
 }
 

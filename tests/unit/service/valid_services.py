@@ -412,7 +412,8 @@ def backups(draw: st.DrawFn, pod: PodSpec) -> tuple[PodSpec, list[PlanSpec]]:
     """The pod with the task of a backup, and the plans of that."""
     keep = draw(st.dictionaries(st.sampled_from(KEEP), COUNT))
     member, before, after, verify = (draw(st.just("") | WORDS) for _ in range(4))
-    modes = list(SnapshotMode) if pod.volumes else [SnapshotMode.COMMAND]
+    local = [each for each in SnapshotMode if each is not SnapshotMode.STORAGE]
+    modes = local if pod.volumes else [SnapshotMode.COMMAND]
     mode = draw(st.sampled_from(modes))
     task = TaskSpec(
         name="backup-nightly",

@@ -59,7 +59,8 @@ def attach_error(pod: Pod) -> StorageError | None:
     """Return why the agent could not attach a volume, if the last launch has failed for that."""
     if not pod.replicated or pod.reservation is None or not all(t.dead for t in pod.tasks):
         return None
-    for task in pod.tasks:
+    last = max((task.launched for task in pod.tasks), default=0.0)
+    for task in (each for each in pod.tasks if each.launched == last):
         if task.failed and task.failed.at >= task.since and (error := launch_error(task)):
             return error
     return None
