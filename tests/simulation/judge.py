@@ -227,7 +227,7 @@ class Judge:
         for other in agent.executors.values():
             if other.pod == executor.pod or _type(other.pod) != type_:
                 continue
-            if not self._is_leaving(other):
+            if _has_work(other) and not self._is_leaving(other):
                 self.violate("I7", f"{executor.pod} and {other.pod} share {agent.hostname}")
 
     def _is_leaving(self, executor: Executor) -> bool:

@@ -35,6 +35,7 @@ MENDED = {
     106225: "a volume is to be destroyed, and another image has its name",
     107411: "a volume is forgotten before its successor is created, and the records are lost",
     109313: "a task that is not launched again has failed in an attach long ago",
+    110714: "an executor without tasks is still ending where another instance starts",
     109031: "an update comes while a new master owes an answer",
 }
 
