@@ -68,6 +68,7 @@ class StorageAgent(Agent):
         for driver in self.drivers.values():
             driver.mounts.clear()
         self.drivers.clear()
+        self._attached.clear()
         super().power_off()
 
     # -- attaching ----------------------------------------------------------------------------

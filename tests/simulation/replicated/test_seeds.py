@@ -36,6 +36,7 @@ MENDED = {
     107411: "a volume is forgotten before its successor is created, and the records are lost",
     109313: "a task that is not launched again has failed in an attach long ago",
     110714: "an executor without tasks is still ending where another instance starts",
+    111364: "a task starts its executor anew after a reboot",
     109031: "an update comes while a new master owes an answer",
 }
 
