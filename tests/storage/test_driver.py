@@ -362,6 +362,27 @@ def test_another_agent_fences_a_replay(pool, agents, tmp_path):
     assert (there.mount(next_launch(third)) / "log").read_text() == "old\nnew\n"
 
 
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_a_slow_replay_that_fails_is_damage(pool, agents, tmp_path):
+    here, _ = agents
+    new, script = pool.create(), tmp_path / "slow" / "mount"
+    write(here.mount(new) / "log", "old\n")
+    here.unmount(new)
+    first = next_launch(new)
+    script.parent.mkdir()
+    script.write_text("#!/bin/sh\nmkdir $0.tried && exec sleep 300\necho bad log\nexit 32\n")
+    script.chmod(0o755)
+    here.variables["PATH"] = f"{script.parent}:{here.variables['PATH']}"
+    assert error_in(here.try_mount(first).stderr).fault is Fault.REPLAYING
+    second = next_launch(first)
+    assert here.refusal(second).fault is Fault.DAMAGED
+    assert "bad log" in (here.folder / "run" / "driver.log").read_text()
+    assert here.leftovers() == []
+    script.unlink()
+    assert (here.mount(next_launch(second)) / "log").read_text() == "old\n"
+
+
 def test_without_ceph_nothing_is_mounted_and_an_unmount_ends(pool, agents):
     here, there = agents
     volume = pool.create()

@@ -1,6 +1,7 @@
 """The storage program without Ceph: its options, its messages, and what a scheduler is answered."""
 
 import ast
+import json
 import os
 import queue
 import subprocess
@@ -21,9 +22,19 @@ from holdfast.core.tasks.cause import LONGEST
 from holdfast.engine import storage_asker
 from holdfast.storage import program
 from holdfast.storage.catalog import Catalog
-from holdfast.storage.ceph import kernel_client, options, wire
+from holdfast.storage.ceph import (
+    dvdcli,
+    kernel_client,
+    mounts,
+    options,
+    replay,
+    replay_keeper,
+    wire,
+)
+from holdfast.storage.ceph.host import Folder
 from holdfast.storage.ceph.limited import within
 from holdfast.storage.ceph.processes import last_words
+from holdfast.storage.ceph.user_client import UserClient
 
 OWNER = Owner("db", "framework", "db-0", "data")
 WANTED = Attachment(
@@ -98,6 +109,44 @@ def test_steps_end_with_their_time_and_a_bug_is_the_fault_of_the_agent(tmp_path,
         within(60, "mount", lambda: 1 / 0)
     assert raised.value.fault is Fault.AGENT
     assert "Traceback" in (tmp_path / "driver.log").read_text()
+
+
+@pytest.fixture
+def replaying(tmp_path, monkeypatch):
+    """The folder of a replay whose process has died."""
+    monkeypatch.setenv("HOLDFAST_STORAGE_RUN", str(tmp_path))
+    folder = Folder(WANTED.name)
+    folder.path.mkdir()
+    folder.write("options.json", json.dumps(WANTED.options()))
+    folder.write("replay.pid", str(os.getpid()))
+    return folder
+
+
+def test_a_replay_that_was_given_up_fails_one_launch(replaying, tmp_path, monkeypatch):
+    devices = iter([str(tmp_path / "hanging")])
+    monkeypatch.setattr(UserClient, "device", lambda _: next(devices, None))
+    monkeypatch.setattr(mounts, "is_free", lambda _: False)
+    monkeypatch.setattr(replay, "STALLED_SECONDS", 0.0)
+    assert replay_keeper.run([str(replaying.replay.pid_file)]) == 0
+    with pytest.raises(StorageError, match="was given up") as raised:
+        replay.await_earlier(WANTED.volume_id, dvdcli.unmount)
+    assert raised.value.fault is Fault.UNREACHABLE
+    assert os.listdir(tmp_path) == ["driver.log"]
+
+
+def test_a_launch_clears_away_a_replay_that_has_died_and_an_old_failure(replaying, tmp_path):
+    replay.leave_failure(WANTED.volume_id, StorageError(Fault.DAMAGED, "long ago"))
+    os.utime(next(tmp_path.glob("*.replay-failed")), (0, 0))
+    replay.await_earlier(WANTED.volume_id, dvdcli.unmount)
+    assert os.listdir(tmp_path) == ["driver.log"]
+
+
+@pytest.mark.parametrize("between", ["\n", " "])
+def test_of_several_volumes_damage_counts_most_and_then_a_replay(between):
+    faults = (Fault.UNREACHABLE, Fault.AGENT, Fault.REPLAYING, Fault.DAMAGED)
+    lines = [StorageError(each, f"text of {each.value}").line() for each in faults]
+    found = [error_in(between.join(lines[:count])).line() for count in (2, 3, 4)]
+    assert found == [lines[0], lines[2], lines[3]]
 
 
 def test_the_output_of_a_tool_is_one_line_of_whole_words():

@@ -41,10 +41,15 @@ class StorageError(Exception):
         return f"{DRIVER}: {self.fault.value}: {' '.join(self.text.split())}"
 
 
-_LINE = re.compile(rf"{DRIVER}: ({'|'.join(each.value for each in Fault)}): (.*)")
+_START = rf"{DRIVER}: ({'|'.join(each.value for each in Fault)}): "
+_LINE = re.compile(rf"{_START}((?:(?!{DRIVER}: ).)*)")
+_WEIGHT = {Fault.DAMAGED: 2, Fault.REPLAYING: 1}
 
 
 def error_in(message: str) -> StorageError | None:
-    """Return the error of the driver that a message quotes."""
-    found = _LINE.search(message)
-    return StorageError(Fault(found[1]), found[2].strip()) if found else None
+    """Return the error of the driver that a message quotes.
+
+    It quotes one for each volume that has failed. Damage counts most, and then a replay.
+    """
+    errors = (StorageError(Fault(fault), text.strip()) for fault, text in _LINE.findall(message))
+    return max(errors, key=lambda each: _WEIGHT.get(each.fault, 0), default=None)

@@ -61,7 +61,7 @@ def mount(wanted: Attachment) -> Path:
         for seconds in attach(wanted, pool, AgentHost(folder, pool)):
             time.sleep(seconds)
 
-    replay.await_earlier(wanted.volume_id)
+    replay.await_earlier(wanted.volume_id, unmount)
     with folder.locked(MOUNT_SECONDS):
         if folder.replay.pid() is not None:  # the call that had the lock has just begun it
             raise replay.unfinished()

@@ -204,7 +204,7 @@ class AgentHost:
             )
         except StorageError as error:
             self._folder.write("busy", "")
-            raise self._why_not_mounted(attachment, error) from error
+            raise self.why_not_mounted(attachment, error) from error
         self._folder.client().mounted()
         try:
             grow(self._folder)
@@ -229,7 +229,7 @@ class AgentHost:
             raise StorageError(Fault.AGENT, f"the device of {self._folder.name} has disappeared")
         return device
 
-    def _why_not_mounted(self, attachment: Attachment, error: StorageError) -> StorageError:
+    def why_not_mounted(self, attachment: Attachment, error: StorageError) -> StorageError:
         """Only a mount that could have worked says something about the volume."""
         if error.fault is not Fault.DAMAGED:
             return error
