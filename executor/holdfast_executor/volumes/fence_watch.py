@@ -117,7 +117,8 @@ class FenceWatch:
     def _judge(self, path: str, error: int) -> None:
         if error in _CUT_OFF and not self.fenced:
             where = f"{path} ({os.strerror(error)})"
-            why = f"{FENCED} {where}: another agent has taken it over, or it has failed"
+            causes = "another agent has taken it over, or it has failed (see `dmesg` on the agent)"
+            why = f"{FENCED} {where}: {causes}"
             if error == errno.EUCLEAN:
                 why = f"{CORRUPT} {where}"
             self.fenced = f"{why}. All tasks were ended; what they wrote without fsync is lost"

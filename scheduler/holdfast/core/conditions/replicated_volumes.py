@@ -167,7 +167,7 @@ def _damaged(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Conditi
     (failed, why), image = found, view.replicas.image_of(volume)
     kept = [each for each in (image.snapshots if image else ()) if each.name not in volume.drop]
     # The schedule takes one only of a volume that works. So did one of which its executor told.
-    good = [each.at for each in kept if each.name.startswith(SCHEDULED) and each.at < failed.first]
+    good = [each.at for each in kept if each.name.startswith(SCHEDULED) and each.at < failed.at]
     if (known := view.evidence.volumes.get(volume.id)) is not None:
         good.append(min(known.fault.since if known.fault else known.heard, failed.first))
     snapshots = (each for each in kept if good and each.at <= max(good))

@@ -107,13 +107,12 @@ def damage(view: View, volume: ReplicatedVolume) -> tuple[LastFailure, str] | No
     """Return the last launch of its instance and the driver's words, if that found it damaged.
 
     This holds during the next try, until an executor has mounted the volume. If an executor has
-    found that, it holds until a task has run for a while.
+    found that, it holds until a later task of the instance has finished, or has run for a while.
     """
     pod = view.pods.get(volume.pod) if volume.left is None else None
     for task in pod.tasks if pod is not None else ():
-        is_well = task.state is TaskState.RUNNING and view.at - task.since >= STEADY_SECONDS
         told = task.failed and f"{contract.CORRUPT} {volume.path} (" in task.failed.text
-        if task.failed and told and task.failures and not is_well:
+        if task.failed and told and task.failures and not _is_past(view, volume.pod, task.failed):
             return task.failed, task.failed.text
     if pod is None or any(task.state is TaskState.RUNNING for task in pod.tasks):
         return None
@@ -127,6 +126,17 @@ def damage(view: View, volume: ReplicatedVolume) -> tuple[LastFailure, str] | No
         if is_last and is_its and (known is None or known.heard <= failed.at):
             return failed, error.text
     return None
+
+
+def _is_past(view: View, name: str, failed: LastFailure) -> bool:
+    """Return whether a task that was launched after the failure has worked, or tells more."""
+    return any(
+        task.state is TaskState.FINISHED
+        or (task.state is TaskState.RUNNING and view.at - task.since >= STEADY_SECONDS)
+        or (task.failed is not None and task.failed.at - failed.at >= STEADY_SECONDS)
+        for task in view.pods[name].tasks
+        if task.launched >= failed.at
+    )
 
 
 def is_fenced(view: View, pod: Pod) -> bool:

@@ -11,7 +11,9 @@ from holdfast.core.events import Verb, VolumesMeasured
 from holdfast.core.last_launch import task_info
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.plan import Status
+from holdfast.core.storage.state import Snapshot
 from holdfast.core.updates.existing import existing
+from holdfast.mesos.messages import TaskState
 from holdfast.rebuild.choices import CannotRebuild
 from holdfast.service.load import loads
 from holdfast_executor.contract.replicated import CORRUPT, mounted_epochs
@@ -112,16 +114,45 @@ def test_a_rebuild_needs_no_agent_that_is_away(world):
     assert any(line.startswith("node-1 runs nowhere in reach") for line in rebuilt(world, read()))
 
 
-def test_a_file_system_that_an_executor_finds_corrupt_is_damaged(world):
-    pod = world.pod("node-0")
+def corrupt(world, **changes):
+    """Return the task of node-0 after its executor has found the file system corrupt."""
     text = f"{CORRUPT} data (Structure needs cleaning). All tasks were ended"
-    failed = LastFailure(FailureKind.NOT_STARTED, text, world.now, 1, world.now)
-    task = replace(pod.tasks[0], failed=failed, failures=1, since=world.now)
-    view = world.core.view(world.now)
-    view = replace(view, pods={**view.pods, pod.name: pod.with_task(task)})
-    assert "xfs_repair" in next(c.text for c in conditions(view) if c.code is Code.VOLUME_DAMAGED)
-    later = conditions(replace(view, at=view.at + 50))
-    assert Code.VOLUME_DAMAGED not in [each.code for each in later]
+    failed = LastFailure(FailureKind.NOT_STARTED, text, world.now, 2, world.now - 72000)
+    return replace(world.pod("node-0").tasks[0], failed=failed, failures=1, **changes)
+
+
+def damage(world, *tasks, later=0):
+    """Return the text of volume-damaged if node-0 had these tasks; "" without it."""
+    view, pod = world.core.view(world.now), replace(world.pod("node-0"), tasks=tasks)
+    found = conditions(replace(view, at=view.at + later, pods={**view.pods, pod.name: pod}))
+    return "".join(each.text for each in found if each.code is Code.VOLUME_DAMAGED)
+
+
+def test_a_file_system_that_an_executor_finds_corrupt_is_damaged(world):
+    again = corrupt(world, launched=world.now + 1, since=world.now + 1)
+    assert "xfs_repair" in damage(world, again, later=2)
+    assert not damage(world, again, later=50)
+    assert not damage(world, replace(again, state=TaskState.FINISHED), later=2)
+
+
+def test_any_later_task_of_the_instance_ends_the_damage(world):
+    once = corrupt(world, name="once", state=TaskState.FAILED, launched=world.now - 9)
+    server = replace(world.pod("node-0").tasks[0], launched=world.now + 1, since=world.now + 1)
+    assert damage(world, server, once, later=2)
+    assert not damage(world, server, once, later=50)
+    earlier = replace(server, state=TaskState.FINISHED, launched=world.now - 9)
+    assert damage(world, earlier, once, later=50)
+    crash = LastFailure(FailureKind.CRASHED, "exit code 1", world.now + 900, 1, world.now + 900)
+    assert not damage(world, replace(server, state=TaskState.FAILED, failed=crash), once, later=901)
+
+
+def test_an_earlier_crash_does_not_make_the_recommended_snapshot_older(world, monkeypatch):
+    (id_,) = world.pod("node-0").replicated
+    ages = {"auto-old": 80000, "auto-new": 600, "manual": 60}
+    taken = tuple(Snapshot(name, world.now - age, 512) for name, age in ages.items())
+    image = replace(world.core.ledger.replicas.storages["fast"].images[id_], snapshots=taken)
+    monkeypatch.setattr(type(world.core.view(world.now).replicas), "image_of", lambda *_: image)
+    assert f"{id_}@auto-new`" in damage(world, corrupt(world, launched=world.now - 9))
 
 
 def test_a_growth_says_that_it_is_for_good_and_warns_beyond_the_pool(world):
