@@ -157,6 +157,13 @@ def a_file_system_cannot_be_mounted(stage):
     install(stage)
     id_ = volume_of(stage)
     stage.type("holdfast volumes snapshot db-0 --name good")
+
+    def has_worked_since_the_snapshot():
+        view = stage.scheduler.view
+        taken = view.replicas.image_of(view.replicas.volumes[id_]).snapshots
+        return taken and view.evidence.volumes[id_].heard > taken[0].at
+
+    stage.until(has_worked_since_the_snapshot)
     stage.world.cluster.images[image_name(NAME, id_)].content.formatted = False
     stage.type("holdfast pod restart db-0")
     stage.until(lambda: Code.INSTANCE_CRASHING in stage.codes())
