@@ -9,6 +9,7 @@ It needs Python 3.8 or later and nothing else.
 import base64
 import hashlib
 import os
+import re
 import struct
 import sys
 from pathlib import Path
@@ -30,7 +31,8 @@ def key_of(name: str) -> str:
 
 
 def keyring(name: str, key: str, **rights: str) -> str:
-    escaped = {daemon: right.replace('"', '\\"') for daemon, right in rights.items()}
+    """`#` and `;` would begin a comment, also in quotes."""
+    escaped = {daemon: re.sub(r'[\\"#;]', r"\\\g<0>", right) for daemon, right in rights.items()}
     lines = (f'caps {daemon} = "{right}"\n' for daemon, right in escaped.items())
     return f"[{name}]\nkey = {key}\n{''.join(lines)}"
 

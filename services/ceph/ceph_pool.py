@@ -84,6 +84,9 @@ def why_unusable(ceph: Cluster) -> str:
         subprocess.run(
             ("rbd", "pool", "init", POOL), env=of_admin, check=True, timeout=PROBE_SECONDS
         )
+    except subprocess.SubprocessError as error:
+        return f"{ADMIN} cannot prepare the pool for RBD: {error}"
+    try:
         for words in (("put", "setup-probe", "/dev/null"), ("rm", "setup-probe")):
             command = ("rados", "--pool", POOL, *words)
             subprocess.run(command, env=variables, check=True, timeout=PROBE_SECONDS)

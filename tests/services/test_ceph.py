@@ -169,7 +169,7 @@ def test_a_repeated_setup_keeps_the_rights_that_the_operator_has_given(service: 
 
     before = rights()
     more = before | {
-        "osd": f"{before['osd']}, profile rbd pool=second",
+        "osd": f"{before['osd']}; profile rbd pool=second",
         "mon": f'{before["mon"]}, allow command "osd df"',
     }
     give(more)

@@ -335,3 +335,21 @@ def test_agents_without_three_zones_fit_with_few_zones() -> None:
     for settings, wanted in (({}, {"hostname", "@zone"}), ({"FEW_ZONES": "true"}, {"hostname"})):
         for pod in load(SVC_YML, settings).pods:
             assert {each.field for each in pod.placement} == wanted
+
+
+def test_no_right_begins_a_comment_in_a_keyring(program: Program) -> None:
+    text = program("ceph", "ceph_keys").keyring("client.a", "key", mon=r'r; "osd df" # a\b')
+    assert text.splitlines()[-1] == r'caps mon = "r\; \"osd df\" \# a\\b"'
+
+
+def test_a_pool_that_cannot_be_prepared_is_blamed_on_the_admin(
+    program: Program, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pool, ceph = program("ceph", "ceph_pool"), Mock()
+    ceph.monitor.return_value = {"pools": [{"pool_name": pool.POOL, "pg_num": 1}]}
+    ceph.manager.return_value = {"pg_stats": [{"state": "active"}]}
+    monkeypatch.setattr(pool.ceph_keys, "variables_of", lambda _: {})
+    monkeypatch.setattr(
+        "subprocess.run", Mock(side_effect=pool.subprocess.TimeoutExpired("rbd", 1))
+    )
+    assert pool.why_unusable(ceph).startswith("client.admin cannot prepare")
