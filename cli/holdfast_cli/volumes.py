@@ -1,5 +1,6 @@
 """`holdfast volumes`: shows, grows, restores and destroys local and replicated volumes."""
 
+from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -296,7 +297,10 @@ def grow_volume(
         return
     restarts = not before or growth_watch.has_local(api, name, path)
     if before:
+        began = monotonic()
         watched.follow(growth_watch.growth(api, before, size), timeout, as_json, ordered=True)
+        if timeout is not None:
+            timeout = max(round(timeout - (monotonic() - began), 1), 0.0)
     if restarts:
         watched.follow(watched.plan(api, watched.RECOVERY), timeout, as_json, ordered=True)
 

@@ -204,6 +204,16 @@ def test_the_growth_of_local_instances_is_watched_too(run, source, monkeypatch, 
     assert [each.name for each in followed] == plans
 
 
+def test_both_watches_of_a_growth_share_its_timeout(run, source, monkeypatch):
+    given = []
+    monkeypatch.setattr("holdfast_cli.watched.follow", lambda _, left, *a, **k: given.append(left))
+    monkeypatch.setattr("holdfast_cli.volumes.monotonic", lambda: 40.0 * len(given))
+    source.view = replace(WELL, pods={**WELL.pods, "etcd-1": all_well().pods["etcd-1"]})
+    source.reply = answered(200)
+    assert run("volumes", "grow", "etcd", "1050", "--watch", "--timeout", "60").exit_code == 0
+    assert given == [60, 20]
+
+
 def test_uninstall_lists_what_it_destroys_and_what_it_keeps(run):
     lost, _, kept = run("uninstall", typed="no\n").output.partition("These volumes are kept")
     assert "vol0  1000 MB of etcd-0 in storage fast, with 1 snapshot\n" in lost
