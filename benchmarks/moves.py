@@ -49,12 +49,9 @@ while True:
 
 
 class Case(NamedTuple):
-    """With `whole` the limit for the whole move applies: a short copy shows its fixed costs."""
-
     name: str
     files: int
     size: int
-    whole: bool = True
 
 
 class Times(NamedTuple):
@@ -70,7 +67,7 @@ class Times(NamedTuple):
 
 
 CASES = (
-    Case("1 GB in 100 files", 100, 10_000_000, whole=False),
+    Case("1 GB in 100 files", 100, 10_000_000),
     Case("4 GB in 400 files", 400, 10_000_000),
     Case("100,000 files of 4 KiB", 100_000, 4096),
 )
@@ -202,7 +199,7 @@ def measure(case: Case, rounds: int) -> list[Row]:
     return [
         Row(f"**{case.name}**: one copy by rsync", times.rsync, "s"),
         Row("the whole move", times.move, "s"),
-        Row("times as long", times.move / times.rsync, "", LONGER if case.whole else None),
+        Row("times as long", times.move / times.rsync, "", LONGER),
         Row("the same ratio for one copy and the pause by hand", 1 + by_hand / times.rsync, ""),
         Row("the whole job by hand: three passes, checksums, stop and start", whole_job, "s"),
         Row("the move, times as long as that", times.move / whole_job, "", LONGER),
