@@ -14,8 +14,9 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Replicas, ReplicatedVolume
 from holdfast.core.replicated.copies import is_half_copy, left_local
 
+_LOST = "lost"
 UNDECIDED = Cause(
-    CauseCode.VOLUME_RESTORED, "the records were lost while its instance got other data", "lost"
+    CauseCode.VOLUME_RESTORED, "the records were lost while its instance got other data", _LOST
 )
 
 
@@ -50,7 +51,7 @@ def hold_back(ledger: Ledger) -> Iterator[str]:
 
 def why_undecided(ledger: Ledger, name: str) -> str:
     """Return the choice that an operator has for an instance that is held back; else ""."""
-    held = [v for v in _own(ledger, name) if v.left is not None and v.left.reason == UNDECIDED]
+    held = [v for v in _own(ledger, name) if v.left is not None and _is_undecided(v.left.reason)]
     if not held:
         return ""
     used = sorted((v for v in held if v.used and not v.destroy), key=lambda v: (-v.epoch, v.id))
@@ -62,6 +63,10 @@ def why_undecided(ledger: Ledger, name: str) -> str:
     for id_ in filled[:1]:
         told.append(f"If the restore had ended, `holdfast volumes restore {id_}` continues with it")
     return ". ".join(told)
+
+
+def _is_undecided(reason: Cause) -> bool:
+    return reason.code is CauseCode.VOLUME_RESTORED and reason.subject == _LOST
 
 
 def _own(ledger: Ledger, name: str) -> list[ReplicatedVolume]:
