@@ -13,6 +13,7 @@ import socket
 import subprocess
 import sys
 import time
+import zlib
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -118,7 +119,7 @@ def save(file, content):
 
 
 def traces_of_this_machine(folder):
-    """Yield the files with a path or the name of this machine, also in base64."""
+    """Yield the files with a path or the name of this machine, also in base64 or packed."""
     paths = {ROOT, Path.home(), cache_directory().parent, Path(sys.prefix)}
     words = [f"{re.escape(str(path))}/" for path in paths]
     words.append(rf"(?<![\w+/-]){re.escape(socket.gethostname())}(?![\w+/=-])")
@@ -126,8 +127,14 @@ def traces_of_this_machine(folder):
         text = file.read_text()
         for data in re.findall(r'"data": "([\w+/=]+)"', text):
             text += base64.b64decode(data).decode(errors="replace")
+        text = re.sub(r'b85decode\(\\*"([^"\\]+)', unpacked, text)
         if found := re.search("|".join(words), text):
             yield f"{file}: {text[max(0, found.start() - 60) : found.end() + 60]!r}"
+
+
+def unpacked(program):
+    """Return the sources of the backup program. Packed, they have any short name by chance."""
+    return zlib.decompress(base64.b85decode(program[1])).decode()
 
 
 def main(version):

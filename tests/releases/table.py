@@ -33,6 +33,7 @@ RELEASES = (
     Release("0.8.0", "1b340791987e132ce15226ea4efd9e8f31a58218", 5),
     Release("0.9.0", "b28a4a7ea02227bc63c5be06f878c8983f03e469", 5),
     Release("0.10.0", "e7467ca8ea8058d25e3254ecf604e86fc559d59c", 6),
+    Release("0.11.0", "893b16df203e514529fd54de98cb0219e1eaf7eb", 7),
 )
 """Oldest first."""
 
