@@ -9,17 +9,13 @@ from holdfast_cli.connection import Connection
 Volume = Mapping[str, Any]
 
 
-def replicated_volumes(api: Connection, name: str, path: str | None) -> list[Volume]:
-    """Return the replicated volumes in use that an id, an instance or a pod type names."""
-    return [each for each in _in_use(api, name, path) if "replicated" in each]
+def replicated(volumes: list[Volume]) -> list[Volume]:
+    """Return the replicated ones. A pod type that is partly converted has local ones, too."""
+    return [each for each in volumes if "replicated" in each]
 
 
-def has_local(api: Connection, name: str, path: str | None) -> bool:
-    """Return whether it names a local volume, as a pod type does that is partly converted."""
-    return any("replicated" not in each for each in _in_use(api, name, path))
-
-
-def _in_use(api: Connection, name: str, path: str | None) -> list[Volume]:
+def in_use(api: Connection, name: str, path: str | None) -> list[Volume]:
+    """Return the volumes in use that an id, an instance or a pod type names."""
     return [
         each
         for each in api.get("volumes").data

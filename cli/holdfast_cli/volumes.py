@@ -288,14 +288,15 @@ def grow_volume(
     """
     watched.check(watch, timeout)
     asks = not (yes or as_json) and output.is_at_terminal()
-    before = growth_watch.replicated_volumes(api, name, path) if watch or asks else []
+    named = growth_watch.in_use(api, name, path) if watch or asks else []
+    before = growth_watch.replicated(named)
     if asks and (lack := _lack_of_room(before, size)):
         output.may_ask(True)
         output.confirm(lack, f"Grow to {size} MB?", "--yes")
     watched.show_answer(api.post("volumes", name, "grow", query=_size(size, path)), as_json, watch)
     if not watch:
         return
-    restarts = not before or growth_watch.has_local(api, name, path)
+    restarts = not before or before != named
     if before:
         began = monotonic()
         watched.follow(growth_watch.growth(api, before, size), timeout, as_json, ordered=True)
@@ -333,7 +334,7 @@ def shrink_volume(api: Connection, name: str, size: int, path: str | None, yes: 
     `holdfast volumes grow`.
     """
     if not yes:
-        if growth_watch.replicated_volumes(api, name, path):
+        if growth_watch.replicated(growth_watch.in_use(api, name, path)):
             raise Refused(f"A replicated volume cannot shrink. Nothing was changed of {name}.")
         explanation = (
             f"The volume of {name} keeps its data and gets {size} MB. Each instance restarts for"

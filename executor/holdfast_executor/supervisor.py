@@ -431,7 +431,8 @@ class Supervisor:
     ) -> None:
         entry, end = self._tasks[task_id], End(state, message, reason, causes)
         if self._watch.fenced:
-            self._report_end(task_id, End("TASK_FAILED", self._watch.fenced))
+            fenced = End("TASK_FAILED", self._watch.fenced, causes=self._watch.causes)
+            self._report_end(task_id, fenced)
         elif self._watch.folders and entry.task is not None:
             entry.task = None
             then = partial(self._report_end, task_id)

@@ -11,6 +11,8 @@ CAUSES_LABEL = "holdfast.causes"
 """The codes, separated by commas. It is there even without any."""
 FULL_VOLUME_LABEL = "holdfast.full-volume"
 """The path of a volume that is full; one label for each."""
+DAMAGED_VOLUME_LABEL = "holdfast.damaged-volume"
+"""The path of a replicated volume whose file system has found itself damaged."""
 RESTORE_MARK_LABEL = "holdfast.restore-mark"
 """The mark of a half restored volume, unless that is empty."""
 
@@ -28,12 +30,15 @@ class Causes(NamedTuple):
     codes: tuple[str, ...] = ()
     full_volumes: tuple[str, ...] = ()
     restore_mark: str = ""
+    damaged_volume: str = ""
 
     def labels(self) -> dict[str, Any]:
         """Return them as mesos.v1.Labels."""
         volumes = [{"key": FULL_VOLUME_LABEL, "value": path} for path in self.full_volumes]
         if self.restore_mark:
             volumes.append({"key": RESTORE_MARK_LABEL, "value": self.restore_mark})
+        if self.damaged_volume:
+            volumes.append({"key": DAMAGED_VOLUME_LABEL, "value": self.damaged_volume})
         return {"labels": [{"key": CAUSES_LABEL, "value": ",".join(self.codes)}, *volumes]}
 
 

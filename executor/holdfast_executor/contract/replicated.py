@@ -10,7 +10,7 @@ FENCED = "the storage no longer takes writes to volume"
 """What the message of a task begins with that its executor has ended for that; the path follows."""
 
 CORRUPT = "the file system is damaged on volume"
-"""The same if the file system has found that itself."""
+"""The same if the file system has found that itself. Schedulers of 0.11.0 go by these words."""
 
 BACKUP_SOCKET = ".holdfast-snapshot"
 """In a volume: the socket on which a backup waits for the driver, which connects to it.

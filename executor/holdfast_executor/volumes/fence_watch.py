@@ -12,6 +12,7 @@ import os
 from functools import partial
 from typing import Callable, Mapping, Sequence
 
+from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.replicated import CORRUPT, FENCED
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes.child_call import call_in_child
@@ -32,7 +33,7 @@ _CUT_OFF = (
 
 
 class FenceWatch:
-    """Calls `on_fenced` once. From then on `fenced` has the message for the tasks.
+    """Calls `on_fenced` once. From then on `fenced` and `causes` tell the tasks' end.
 
     It calls `on_news` when a file system has become larger, when a write hangs, and when that ends.
     """
@@ -52,7 +53,7 @@ class FenceWatch:
         self._hanging: dict[str, float] = {}
         self._sizes: dict[str, int] = {}
         self.folders: Mapping[str, str] = {}
-        self.fenced = ""
+        self.fenced, self.causes = "", NO_CAUSES
 
     def start(self, folders: Mapping[str, str]) -> None:
         """Probe these mounts from now on; they are by their paths in the sandbox."""
@@ -120,7 +121,7 @@ class FenceWatch:
             causes = "another agent has taken it over, or it has failed (see `dmesg` on the agent)"
             why = f"{FENCED} {where}: {causes}"
             if error == errno.EUCLEAN:
-                why = f"{CORRUPT} {where}"
+                why, self.causes = f"{CORRUPT} {where}", Causes(damaged_volume=path)
             self.fenced = f"{why}. All tasks were ended; what they wrote without fsync is lost"
             self._on_fenced()
 

@@ -51,7 +51,8 @@ class LastSync:
         if then is None:
             return
         if self._watch.fenced:
-            end = End("TASK_FAILED", f"{self._watch.fenced}. This one had ended: {end.message}")
+            message = f"{self._watch.fenced}. This one had ended: {end.message}"
+            end = End("TASK_FAILED", message, causes=self._watch.causes)
         elif fault:
             state = "TASK_FAILED" if end.state == "TASK_FINISHED" else end.state
             message = f"{end.message}; what it wrote without fsync may be lost: {fault}"

@@ -123,7 +123,7 @@ class Core:
         )
         self._unreachable = UnreachableAgents(ledger, self._reconciler, self._out)
         self._unmounts = Unmounts(ledger)
-        self._storage = StorageRunner(ledger, self._out, new_id)
+        self._storage = StorageRunner(ledger, self._out, new_id, conduct.storages or {})
         self._coordinator = PlanCoordinator(
             ledger,
             self._headroom,
@@ -603,7 +603,6 @@ class Core:
         """Ask for offers while something waits for one. Each new need is worth a REVIVE."""
         ledger, waits = self.ledger, self._demand.instances_wait
         needs = {*others, *self._unmounts.needs(self._coordinator.waits_for_writers)}
-        needs.update(self._move_offers.needs(now))
         needs |= {f"room for {name} as of {ledger.target_id}" for name in self._headroom.waiting}
         needs |= {f"who has what was on {agent_id}" for agent_id in self._unreachable.silent}
         if waits and self._inspections.answers:
@@ -611,6 +610,7 @@ class Core:
         if self._evaluator.unexpected.looks_again(now):
             needs.add("a second look at what is left behind")
         moving = filter(None, map(ledger.pods.get, ledger.moves))
-        urgent = bool(self._countdown.needs) or any(pod.replicated for pod in moving)
-        self._demand.update(needs, bool(ledger.retired or ledger.intents), now, urgent)
+        urgent = dict.fromkeys(needs, False) | dict.fromkeys(self._countdown.needs, True)
+        urgent |= dict.fromkeys(self._move_offers.needs(now), any(pod.replicated for pod in moving))
+        self._demand.update(urgent, bool(ledger.retired or ledger.intents), now)
         self._quotas.ask(waits or bool(self._headroom.waiting), now)

@@ -14,6 +14,7 @@ class CoreSettings:
     Without `suppress` offers come also when nothing is to be done. `renew_before` is how many
     seconds before a certificate ends its instance is restarted for a new one; None is never.
     `repositories` are those for backups, each with the services that may use it, None for all.
+    `storages` are the storage classes, in the same way.
     """
 
     backoff: CrashBackoff = DEFAULT_BACKOFF
@@ -21,6 +22,7 @@ class CoreSettings:
     suppress: bool = True
     renew_before: float | None = None
     repositories: Mapping[str, Collection[str] | None] | None = None
+    storages: Mapping[str, Collection[str] | None] | None = None
 
 
 USUAL = CoreSettings()

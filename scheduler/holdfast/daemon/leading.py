@@ -202,6 +202,7 @@ class Leader:
                     self.settings.conduct,
                     renew_before=self.options.secrets.renew_before,
                     repositories=(self.prepared.repositories or NONE).allowed(start is None),
+                    storages=self.storage.allowed(),
                 ),
                 removal_timeout=self.settings.removal_timeout,
                 uninstall=self.options.uninstall,

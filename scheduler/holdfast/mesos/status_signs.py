@@ -43,13 +43,14 @@ class Sign(StrEnum):
 class Signs:
     """`memory_limit_mb` is the limit that the task exceeded, `full_volumes` are paths.
     `restore_mark` is that of a half restored volume. `missing_volume` is the path of a volume for
-    which the agent found no folder."""
+    which the agent found no folder, and `damaged_volume` that of a damaged file system."""
 
     codes: frozenset[Sign] = frozenset()
     memory_limit_mb: int | None = None
     full_volumes: tuple[str, ...] = ()
     restore_mark: str = ""
     missing_volume: str = ""
+    damaged_volume: str = ""
 
     def __contains__(self, sign: Sign) -> bool:
         return sign in self.codes
@@ -68,6 +69,8 @@ _MISSING_VOLUME = re.compile(
     r"Failed to launch container: .*Failed to mount persistent volume from '[^']*' to"
     r" '[^']*/runs/[^/']+/([^']+)': No such file or directory"
 )
+_DAMAGED_VOLUME = re.compile(r"the file system is damaged on volume (\S+) \(")
+"""The executor of 0.11.0 has no label for that."""
 _EXIT_CODE = re.compile(r"exit code (\d{1,3})\b")
 _BACKUP_ID = r" ([0-9a-f]{8}) of "
 """The word before it is masked if a secret has it."""
@@ -150,4 +153,8 @@ def signs_of(
     codes = {_BY_CODE[code] for code in sent.split(",") if code in _BY_CODE}
     volumes = tuple(value for key, value in labels if key == causes.FULL_VOLUME_LABEL)
     mark = next((value for key, value in labels if key == causes.RESTORE_MARK_LABEL), "")
-    return replace(signs, codes=signs.codes | codes, full_volumes=volumes, restore_mark=mark)
+    damaged = next((value for key, value in labels if key == causes.DAMAGED_VOLUME_LABEL), "")
+    if not damaged and (told := _DAMAGED_VOLUME.match(message)):
+        damaged = told[1]
+    signs = replace(signs, full_volumes=volumes, restore_mark=mark, damaged_volume=damaged)
+    return replace(signs, codes=signs.codes | codes)

@@ -59,6 +59,13 @@ class Catalog:
             )
         return found
 
+    def allowed(self) -> dict[str, frozenset[str] | None]:
+        """Return which services may use each class, by name; None for all."""
+        return {
+            name: each.services if self._many and ANY_SERVICE not in each.services else None
+            for name, each in self.classes.items()
+        }
+
     def check(self, service: ServiceSpec, source: str = "svc.yml") -> None:
         """Raise ServiceError if the service names a class that it cannot use.
 

@@ -33,7 +33,8 @@ def carry_out(
             raise StorageError(Fault.REFUSED, f"on the scheduler's machine {why}")
     access = {"conf": str(storage.conf), "keyring": str(storage.keyring or "")}
     access.update(user=storage.user, pool=storage.pool)
-    asked = wire.encode({"access": access, "service": service, "request": request})
+    about = {"storage": storage.name, "service": service}
+    asked = wire.encode({"access": access, **about, "request": request})
     seconds = LONG_SECONDS if isinstance(request, LONG) else CHANGE_SECONDS
     answer = _run(
         asked, INSPECTION_SECONDS if isinstance(request, ask.Inspect) else seconds, stopped

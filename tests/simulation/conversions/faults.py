@@ -6,13 +6,12 @@ from holdfast.core import events as ev
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import BEFORE_SWITCH
 from holdfast.service.volume_kinds import LOCAL
-from tests.simulation.conversions.services import OTHER
 from tests.simulation.conversions.world import ConversionWorld
 from tests.simulation.faults import Fault, switched_on
 from tests.simulation.moves import faults as of_moves
 from tests.simulation.moves.transfer import Defect, Moment
 from tests.simulation.replicated import faults as of_storage
-from tests.simulation.replicated.services import STORAGE
+from tests.simulation.replicated.services import OTHER, STORAGE
 from tests.simulation.victims import chosen
 
 FIRST_ORDER = 35.0

@@ -9,9 +9,6 @@ from tests.simulation.moves import services as of_moves
 from tests.simulation.replicated.services import AFTER_SECONDS, DB, INIT, NODE, STORAGE
 from tests.simulation.services import SERIAL, _service, _stepped, _task
 
-OTHER = "slow"
-"""A second class. It has the same pool."""
-
 
 def in_storage(service: ServiceSpec, storage: str) -> ServiceSpec:
     """Return the service with all its volumes in that class, or with LOCAL ones."""

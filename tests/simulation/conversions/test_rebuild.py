@@ -3,18 +3,19 @@
 import pytest
 
 from holdfast.core import events as ev
+from holdfast.core.replicated import runner
 from holdfast.rebuild.choices import Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
 from holdfast.state.memory import MemoryStore
 from tests.simulation.clock import START
-from tests.simulation.conversions.services import single
+from tests.simulation.conversions.services import replicated, single
 from tests.simulation.conversions.world import ConversionWorld
 from tests.simulation.lost_records import state
 from tests.simulation.moves.transfer import Moment
 from tests.simulation.moves.world import OF_THE_WORLD
 from tests.simulation.replicated.other_records import _end_executors, _lose_records
-from tests.simulation.replicated.services import STORAGE
+from tests.simulation.replicated.services import OTHER, STORAGE
 
 
 def wait(world, seconds):
@@ -31,7 +32,7 @@ def converting():
     return world
 
 
-def rebuilt(world, stopped):
+def rebuilt(world, stopped, then=wait):
     world._starting = True  # its supervisor is stopped
     _lose_records(world, OF_THE_WORLD)
     if stopped:
@@ -42,7 +43,7 @@ def rebuilt(world, stopped):
     MemoryStore(world.records.raw).commit(made.writes)
     world.file = world.target
     world._start_again()
-    wait(world, 150)
+    then(world, 150)
 
 
 def serving(world):
@@ -70,6 +71,36 @@ def test_a_converted_instance_that_is_down_waits_until_a_volume_is_named():
     world.order(ev.Verb.VOLUMES_RESTORE, image)
     wait(world, 90)
     assert serving(world) == [False]
+
+
+def before_the_way_back():
+    """Return a world in which db-0 was converted to another pool, and svc.yml names the first."""
+    world = ConversionWorld(1, replicated())
+    world.cluster.apart = True
+    wait(world, 35)
+    world.ask_for(OTHER)
+    wait(world, 5)
+    world.order(ev.Verb.POD_MOVE, "db-0", storage=OTHER)
+    wait(world, 90)
+    world.ask_for(STORAGE)
+    wait(world, 30)
+    return world
+
+
+def test_an_instance_is_found_in_another_class_than_svc_yml_names():
+    world = before_the_way_back()
+    (id_,) = world.newest.view.pods["db-0"].replicated
+    rebuilt(world, stopped=True)
+    view = world.newest.view
+    assert (view.pods["db-0"].replicated, view.replicas.volumes[id_].storage) == ((id_,), OTHER)
+    assert serving(world) == [False]
+
+
+def test_without_that_search_the_judge_finds_lost_writes(monkeypatch):
+    monkeypatch.setattr(runner, "classes_of", lambda service, classes: set())
+    world = before_the_way_back()
+    rebuilt(world, True, lambda world, seconds: world.clock.run_until(world.clock.now + seconds))
+    assert any(text.startswith("WRITES:") for text in world.judge.violations)
 
 
 @pytest.mark.parametrize("stopped", [False, True])

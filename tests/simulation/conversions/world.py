@@ -59,6 +59,9 @@ class ConversionWorld(MoveWorld):
     def reached(self, moment, name: str, host: str) -> None:
         """Faults wait for the moments of a move, and not for those of an attach."""
 
+    def begins_slow_replay(self, id_: str, host: str) -> bool:
+        return False
+
     def starts(self, agent: ConversionAgent, executor: Executor) -> None:
         self.judge.serves(agent, executor)
         self.written(executor)

@@ -1,14 +1,17 @@
 """Judges the conditions of a service with replicated volumes."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from holdfast.core.conditions.codes import INFO, WARNING, Code
+from holdfast.core.conditions.condition import Condition
 from holdfast.core.replicated.runner import INSPECT_SECONDS, INSPECTION_LOST_SECONDS
+from holdfast.core.view import View
 from holdfast.service.model import ServiceSpec
 from tests.simulation.broken_guarantees import NEWS_SECONDS, Broken
 from tests.simulation.condition_judge import ConditionJudge
 from tests.simulation.lasting_causes import CAUSES
 from tests.simulation.replicated.storage import Trouble
+from tests.simulation.replicated.world import StorageWorld
 
 NOTICED_SECONDS = INSPECTION_LOST_SECONDS + INSPECT_SECONDS + NEWS_SECONDS
 """By then the storage has answered, or the scheduler has a warning that it does not."""
@@ -27,6 +30,22 @@ def _is_full(world, machines, condition):
 
 class StorageConditionJudge(ConditionJudge):
     causes = CAUSES | {Code.NOT_RESTORED: _has_left_its_data, Code.VOLUME_FILLING: _is_full}
+
+    def __init__(self, world: StorageWorld) -> None:
+        super().__init__(world)
+        self._damaged: set[str] = set()
+
+    def _judge(self, view: View, broken: Sequence[Broken]) -> list[Condition]:
+        """STEADY: a damage that was shown stays shown during each further slow replay."""
+        self.faultless &= not self._world.has_switched_off
+        found = super()._judge(view, broken)
+        shown = {each.instance for each in found if each.code is Code.VOLUME_DAMAGED}
+        for name, pod in view.pods.items():
+            if name in shown:
+                self._damaged.update(self._world.damaged.intersection(pod.replicated))
+            elif lost := self._damaged.intersection(pod.replicated, self._world.slow_logs):
+                self._violate("STEADY", f"{min(lost)} is still damaged, and no longer shown so")
+        return found
 
     def _broken(self, service: ServiceSpec) -> Iterator[Broken]:
         yield from super()._broken(service)

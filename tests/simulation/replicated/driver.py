@@ -91,6 +91,8 @@ class Driver:
 
     def mount(self, attachment: Attachment) -> None:
         mount = self._written(attachment)
+        if self._world.begins_slow_replay(attachment.volume_id, self.name):
+            raise StorageError(Fault.REPLAYING, "XFS still replays its log")
         if not mount.client.image.content.formatted:
             raise StorageError(Fault.DAMAGED, "the image has no file system")
         mount.mounted = mount.client.image.content.was_mounted = True

@@ -17,6 +17,7 @@ from tests.simulation.machine_faults import MACHINES
 from tests.simulation.replicated import others
 from tests.simulation.replicated.agent import StorageAgent
 from tests.simulation.replicated.driver import Moment
+from tests.simulation.replicated.other_records import MIDWAY, Midway
 from tests.simulation.replicated.scheduler import Mishap
 from tests.simulation.replicated.storage import CEPHS_OWN_SECONDS, Trouble
 from tests.simulation.replicated.world import StorageWorld
@@ -161,6 +162,12 @@ def file_system_damaged(world: StorageWorld, pick: int) -> None:
                 agent.end_executor(executor)
 
 
+def slow_replays(world: StorageWorld, pick: int) -> None:
+    """From now on each mount of the volume outlasts its launch."""
+    if (id_ := _in_use(world, pick)) is not None:
+        world.slow_logs[id_] = ""
+
+
 def image_replaced(world: StorageWorld, pick: int) -> None:
     if (id_ := _in_use(world, pick)) is not None and id_ not in world.damaged:
         own = world.cluster.images[image_name(world.spec.name, id_)]
@@ -294,6 +301,10 @@ def rebuild(world: StorageWorld, pick: int) -> None:
     world.rebuilds = pick
 
 
+def _lost_midway(midway: Midway) -> Switch:
+    return lambda world, pick: setattr(world, "midway", midway)
+
+
 def _named(*switches: Switch) -> dict[str, Switch]:
     return {each.__name__: each for each in switches}
 
@@ -317,7 +328,9 @@ ORDERS = _named(
 }
 OWN = OF_MACHINES | OF_STORAGE | ORDERS | _named(old_records, rebuild, image_replaced)
 
-OF_STORIES = _named(file_system_damaged)
+OF_STORIES = _named(file_system_damaged, slow_replays) | {
+    f"lost_in_{each.__name__}": _lost_midway(each) for each in MIDWAY
+}
 """No seed draws these."""
 
 OF_HOSTS = {*MACHINES, *OF_MACHINES, "host_closed", "drain", "schedule", "hog"}

@@ -48,6 +48,8 @@ class StorageJudge(Judge, Watch):
         self.cloned: dict[tuple[str, str], list[bytes]] = {}
         """By instance and path, the data of another service that it is to begin with."""
         self.run_again: set[str] = set()
+        self.undecided: set[str] = set()
+        """The instances for which only an operator can tell which volume is right."""
         self.scheduled: set[str] = set()
         """The hosts for which maintenance was ever planned in Mesos."""
         self.troubled_until = -1.0
@@ -103,6 +105,10 @@ class StorageJudge(Judge, Watch):
         for (name, _), (id_, _) in self._last.items():
             if name == pod.name and id_ not in pod.replicated and is_named:
                 self._given_up[id_] = self.now
+
+    def give_up(self, id_: str) -> None:
+        """An operator has named the volume, so that its instance starts without it."""
+        self._given_up[id_] = self.now
 
     def _note_departures(self) -> None:
         wanted = {f"{pod.type}-{index}" for pod, index in self._target.instances()}
@@ -170,7 +176,7 @@ class StorageJudge(Judge, Watch):
         if not (troubled or left_behind) and self.schedulers[-1].clock_is_right:
             self.violate("CLEAN", f"{client.address} is blocked, and would have left by itself")
 
-    # -- WRITES and EMPTY: what an instance runs on -----------------------------------------------
+    # -- WRITES, EMPTY and GUESS: what an instance runs on ----------------------------------------
 
     def new_write(self) -> bytes:
         return b"%d" % next(self._numbers)
@@ -182,6 +188,8 @@ class StorageJudge(Judge, Watch):
         """A task of the instance begins on these volumes."""
         pod, decided = executor.pod, self._decided(executor)
         paths = {id_: path for path, id_ in replicated_ids(executor.info).items()}
+        if pod in self.undecided:
+            self.violate("GUESS", f"{pod} starts on {', '.join(paths)}, which no operator named")
         for mount in mounts:
             id_, has = mount.attachment.volume_id, set(mount.client.image.content.writes)
             if lost := self._acknowledged.get(id_, set()) - has:

@@ -1,5 +1,13 @@
 """After the end of a run, the records are exchanged for old ones, or lost and rebuilt."""
 
+from collections.abc import Callable
+from dataclasses import replace
+
+from holdfast.core import events as ev
+from holdfast.core.storage import manage
+from holdfast.core.storage import requests as ask
+from holdfast.core.storage.claim import RESTORES, decode, image_name
+from holdfast.core.storage.fence import change_claim
 from holdfast.rebuild.choices import CannotRebuild, Choices
 from holdfast.rebuild.cluster import parse_cluster
 from holdfast.rebuild.framework import rebuild
@@ -7,11 +15,15 @@ from holdfast.state.memory import MemoryStore
 from tests.simulation.agent import PING_TIMEOUT
 from tests.simulation.clock import START
 from tests.simulation.lost_records import state
+from tests.simulation.replicated.storage import Content, Pool, Trouble
 from tests.simulation.replicated.world import StorageWorld
 from tests.simulation.world import NEIGHBOUR
 
 OF_THE_DATA = ("ONE", "FENCE", "FORMAT", "WRITES", "EMPTY", "KEPT", "I1", "REFUSED", "EXCEPTION")
 """The rules that are judged from then on. Other judges follow the records."""
+
+Midway = Callable[[StorageWorld], str]
+"""Begins to give db-0 other data. Returns the volume that it had."""
 
 
 def run_on_old_records(world: StorageWorld) -> None:
@@ -37,21 +49,88 @@ def run_rebuilt(world: StorageWorld, pick: int) -> None:
     elif pick % 3 == 2 and not has_local:
         agent.cut_off()
     clock.run_until(clock.now + PING_TIMEOUT + 10.0)
+    if _rebuild(world):
+        agent.join(reset=True)
+        _end_executors(world)
+        _await_all(world)
+
+
+def run_lost_midway(world: StorageWorld, midway: Midway) -> None:
+    """GUESS: db-0 waits, says which volume has its former data, and starts there when told to."""
+    former, judge = midway(world), world.judge
+    world._starting = True  # its supervisor is stopped
+    _lose_records(world, (*OF_THE_DATA, "GUESS", "REBUILD"))
+    _end_executors(world)
+    judge.undecided.add("db-0")
+    world.clock.run_until(world.clock.now + 20.0)
+    if not _rebuild(world) or judge.violations:
+        return
+    told = world.newest.view.explanations["db-0"].reason
+    if f"`holdfast volumes restore {former}`" not in told:
+        judge.violate("GUESS", f"db-0 waits, and does not name {former}: {told}")
+    judge.undecided.clear()
+    world.order(ev.Verb.VOLUMES_RESTORE, former)
+    _await_all(world)
+
+
+def replacement(world: StorageWorld) -> str:
+    """The new volume exists, and was never mounted."""
+    former, known = world.newest.view.pods["db-0"].replicated[0], set(world.cluster.claims)
+    world.order(ev.Verb.POD_REPLACE, "db-0", empty=("db-0",), force=True)
+
+    def is_created() -> bool:
+        claims = world.cluster.claims
+        return any(decode(claims[name][0]).complete for name in claims.keys() - known)
+
+    world.clock.run_until(world.clock.now + 120.0, is_created)
+    return former
+
+
+def forget(world: StorageWorld) -> str:
+    """The pool takes no new volume, and the former one is forgotten."""
+    world.cluster.troubles[Trouble.UNFIT] = world.clock.now + 150.0
+    former = replacement(world)
+    world.order(ev.Verb.VOLUMES_FORGET, former)
+    world.clock.run_until(world.clock.now + 30.0)
+    return former
+
+
+def restore(world: StorageWorld) -> str:
+    """This service has no backups. The pool gets what the first launch of a restore leaves."""
+    former, pool = world.newest.view.pods["db-0"].replicated[0], Pool(world.cluster)
+    claim, _ = pool.read_claim(image_name(world.spec.name, former))
+    manage.change(pool, world.spec.name, ask.Create("half", claim.owner, 1000, claim.epoch + 1))
+    image, launch = image_name(world.spec.name, "half"), RESTORES + claim.launch
+    change_claim(
+        pool, image, lambda c: replace(c, epoch=c.epoch + 1, launch=launch, formatted=True)
+    )
+    world.cluster.images[image].content = Content(True, True)
+    return former
+
+
+MIDWAY = (replacement, forget, restore)
+
+
+def _rebuild(world: StorageWorld) -> bool:
+    """Let a scheduler run for a while on rebuilt records. Return False if they are refused."""
     world.log("-- the records are rebuilt --")
     cluster = parse_cluster(state(world.master, world.target, world.records.recorded_tasks))
     try:
-        made = rebuild(world.target, cluster, START + clock.now, Choices((NEIGHBOUR,)))
+        made = rebuild(world.target, cluster, START + world.clock.now, Choices((NEIGHBOUR,)))
     except CannotRebuild as refusal:
         if not any(pod.volumes for pod in world.target.pods):
             world.judge.violate("REBUILD", f"it is refused: {refusal}")
-        return
+        return False
     world.trace += made.lines
     MemoryStore(world.records.raw).commit(made.writes)
     world.file = world.target
     world._start_again()
-    clock.run_until(clock.now + 60.0)
-    agent.join(reset=True)
-    _end_executors(world)
+    world.clock.run_until(world.clock.now + 60.0)
+    return True
+
+
+def _await_all(world: StorageWorld) -> None:
+    clock = world.clock
     clock.run_until(clock.now + 10.0)
     deadline = clock.now + 300.0
     while (lacking := _not_running(world)) and clock.now < deadline:

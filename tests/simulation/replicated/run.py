@@ -10,7 +10,11 @@ from holdfast.service.model import ServiceSpec
 from tests.simulation.faults import Fault
 from tests.simulation.replicated.condition_judge import StorageConditionJudge
 from tests.simulation.replicated.faults import do, plan
-from tests.simulation.replicated.other_records import run_on_old_records, run_rebuilt
+from tests.simulation.replicated.other_records import (
+    run_lost_midway,
+    run_on_old_records,
+    run_rebuilt,
+)
 from tests.simulation.replicated.services import SERVICES, name_of
 from tests.simulation.replicated.world import StorageWorld
 from tests.simulation.run import REPLICATED, Outcome, play
@@ -49,7 +53,9 @@ def run_replicated(
 
 def _with_other_records(world: StorageWorld) -> None:
     try:
-        if world.rebuilds is not None:
+        if world.midway is not None:
+            run_lost_midway(world, world.midway)
+        elif world.rebuilds is not None:
             run_rebuilt(world, world.rebuilds)
         elif world.old_records:
             run_on_old_records(world)

@@ -1,16 +1,20 @@
 """A scheduler whose requests run the real steps of `holdfast.core.storage.manage`."""
 
 from enum import StrEnum
+from functools import partial
 from typing import TYPE_CHECKING
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.settings import CoreSettings
 from holdfast.core.storage import manage
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.faults import Fault, StorageError
 from tests.simulation.backups.process import Process
 from tests.simulation.moves.world import MoveScheduler
+from tests.simulation.replicated.services import OTHER, STORAGE
 from tests.simulation.replicated.storage import Cluster, Pool
+from tests.simulation.scheduler import TracedFramework
 
 if TYPE_CHECKING:
     from tests.simulation.replicated.world import StorageWorld
@@ -28,6 +32,7 @@ class Mishap(StrEnum):
 
 def carried_out(pool: Pool, question: ef.AskStorage) -> ev.StorageAnswered:
     request, service = question.request, question.service
+    pool.storage = question.storage
     try:
         if isinstance(request, ask.Inspect):
             return ev.StorageAnswered(question.id, service, manage.inspect(pool, service, request))
@@ -81,6 +86,9 @@ _TIMED_OUT = Fault.UNREACHABLE, "timed out"
 
 class StorageScheduler(MoveScheduler):
     requests: Requests
+    framework_type = staticmethod(
+        partial(TracedFramework, conduct=CoreSettings(storages=dict.fromkeys((STORAGE, OTHER))))
+    )
 
     def _ask(self, question: ef.Question) -> None:
         if isinstance(question, ef.AskStorage):

@@ -21,6 +21,8 @@ from tests.simulation import services
 from tests.simulation.services import PARALLEL, SERIAL, UNIQUE_HOST, _service, _stepped, _task
 
 STORAGE, ORIGIN = "fast", "origin"
+OTHER = "slow"
+"""A second class. It has the same pool, unless the cluster keeps the classes `apart`."""
 AFTER_SECONDS = 30
 SNAPSHOT_SECONDS = 120
 

@@ -62,6 +62,7 @@ class Image:
     content: Content = field(default_factory=Content)
     parent: str | None = None
     snapshots: dict[str, tuple[Snapshot, Content]] = field(default_factory=dict)
+    storage: str = ""
 
 
 class Watch:
@@ -88,6 +89,8 @@ class Cluster:
         self.clients: dict[str, Client] = {}
         self.troubles: dict[Trouble, float] = {}
         self.lost_zones: dict[str, float] = {}
+        self.apart = False
+        """Whether each class lists only the images that were made through it."""
         self.watch, self.versions = watch, itertools.count(1)
         self._clock, self._skipped = clock, 0.0
 
@@ -170,7 +173,7 @@ class Client:
 class Pool:
     """A `ManagedPool`. `travel` is the way of each call to the cluster: it may take long."""
 
-    name = "pool"
+    name, storage = "pool", "fast"
 
     def __init__(self, cluster: Cluster, travel: Callable[[], None] = lambda: None) -> None:
         self._cluster, self._travel = cluster, travel
@@ -253,7 +256,11 @@ class Pool:
         )
 
     def names(self, prefix: str) -> list[str]:
-        return sorted(name for name in self._disks().images if name.startswith(prefix))
+        cluster = self._disks()
+        seen = (
+            i for i in cluster.images.values() if i.storage == self.storage or not cluster.apart
+        )
+        return sorted(each.name for each in seen if each.name.startswith(prefix))
 
     def image(self, image: str) -> ImageState:
         found, (claim, _) = self._disks().images.get(image), self._claim(image)
@@ -265,7 +272,8 @@ class Pool:
 
     def create(self, image: str, size_mb: int) -> None:
         cluster = self._disks(needs_room=True)
-        cluster.images.setdefault(image, Image(image, next(cluster.ids), size_mb))
+        made = Image(image, next(cluster.ids), size_mb, storage=self.storage)
+        cluster.images.setdefault(image, made)
 
     def clone(self, image: str, parent: str, snapshot: str) -> None:
         source = self._existing(parent, needs_room=True)
@@ -273,6 +281,7 @@ class Pool:
             raise StorageError(Fault.MISSING, f"{parent} has no snapshot {snapshot}")
         taken, content = source.snapshots[snapshot]
         made = Image(image, next(self._cluster.ids), taken.size_mb, content.copy(), parent)
+        made.storage = self.storage
         self._cluster.images.setdefault(image, made)
 
     def flatten(self, image: str) -> None:

@@ -7,8 +7,9 @@ import pytest
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.recovery import decision, policy
-from holdfast.core.replicated import changes, near_copy, runner, supply, uninstall
+from holdfast.core.replicated import changes, lost_restores, near_copy, runner, supply, uninstall
 from holdfast.core.storage import attach, fence
+from holdfast.core.tasks import cause
 from tests.simulation.replicated.storage import Pool
 from tests.simulation.replicated.stories import POWER_LOST, story
 from tests.simulation.run import report
@@ -90,6 +91,27 @@ def goes_by_old_records(patch):
     patch.setattr(supply, "_found_later", lambda *arguments: None)
 
 
+def holds_nothing_back(patch):
+    patch.setattr(runner, "hold_back", lambda ledger: ())
+
+
+def trusts_a_restore(patch):
+    for module in (lost_restores, supply):
+        patch.setattr(module, "was_being_filled", lambda *arguments: False)
+
+
+def forgets_only_in_the_records(patch):
+    patch.setattr(changes, "_forget", lambda *arguments: None)
+
+
+def goes_back_from_a_forgotten_volume(patch):
+    patch.setattr(lost_restores, "_forgotten_last", lambda *arguments: None)
+
+
+def lets_a_replay_hide_the_damage(patch):
+    patch.setattr(cause, "_is_still_damaged", lambda *arguments: False)
+
+
 def destroys_what_is_left(patch):
     updated = runner.brought_up_to_date
 
@@ -140,6 +162,7 @@ FROZEN = "40:on/frozen:900"
 STALLED = "0.1:fenced/attach_stalls:900,0.1:fenced/cut_from_master:900"
 LATER = "300:grow:1"
 """The faults go on until then."""
+SLOW_AND_DAMAGED = "59:slow_replays:0,60:file_system_damaged:0"
 REPLACED = "40:pod_replace_named:0"
 
 PLANTED = [
@@ -155,12 +178,17 @@ PLANTED = [
     (fails_over_to_a_new_volume, "EMPTY", POWER_LOST, "near"),
     (does_not_look_for_lost_volumes, "EMPTY", "40:rebuild:1", "near"),
     (goes_by_old_records, "WRITES", f"35:old_records:0,{REPLACED}", "near"),
+    (holds_nothing_back, "GUESS", "40:lost_in_replacement:0", "near"),
+    (trusts_a_restore, "GUESS", "40:lost_in_restore:0", "near"),
+    (forgets_only_in_the_records, "GUESS", "40:lost_in_forget:0", "near"),
+    (goes_back_from_a_forgotten_volume, "GUESS", f"{REPLACED},50:lost_in_forget:0", "near"),
     (forgets_what_has_finished, "AGAIN", POWER_LOST, "single"),
     (runs_the_replace_hook, "AGAIN", POWER_LOST, "near"),
     (destroys_what_is_left, "KEPT", REPLACED, "near"),
     (thins_out_all_snapshots, "KEPT", "40:snapshot:0,400:snapshot:1", "single"),
     (takes_no_snapshots, "SNAPSHOTS", POWER_LOST, "single"),
     (takes_snapshots_of_damage, "GOOD", f"60:file_system_damaged:0,{LATER}", "single"),
+    (lets_a_replay_hide_the_damage, "STEADY", f"{SLOW_AND_DAMAGED},{LATER}", "near"),
     (does_not_wait, "EARLY", POWER_LOST, "single"),
     (ignores_the_disaster, "EARLY", f"{POWER_LOST},40:on/power_lost:901", "pair"),
     (prefers_distance, "NEAR", POWER_LOST, "near"),

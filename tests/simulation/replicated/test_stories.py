@@ -78,6 +78,12 @@ def test_nothing_is_mounted_while_the_fence_is_not_confirmed():
     assert times(outcome, " mounts ")[1] > 39 + 150
 
 
+def test_a_slow_replay_is_waited_for_on_its_agent():
+    outcome = told(f"39:slow_replays:0,{POWER_LOST}")
+    assert times(outcome, "XFS still replays its log")
+    assert hosts(outcome) == ["host-1", "host-2"]
+
+
 def test_a_cut_from_the_storage_alone_fails_nothing_over():
     assert hosts(told("40:on/cut_from_storage:500")) == ["host-1"]
 
@@ -122,6 +128,11 @@ def test_nothing_starts_in_place_of_a_missing_volume(fault):
     assert times(outcome, " mounts ")[1] > times(outcome, "operator: pod replace db-0")[0]
 
 
+def test_the_remedy_for_another_image_names_the_class():
+    outcome = told(f"39:image_replaced:0,40:snapshot:0,{POWER_LOST}")
+    assert times(outcome, "`holdfast storage accept fast holdfast.sim.")
+
+
 def test_the_volume_of_another_installation_needs_a_decision():
     outcome = told("0.1:twin:1")
     assert times(outcome, " mounts ")[0] > times(outcome, "operator: volumes forget twin-1")[0]
@@ -144,7 +155,8 @@ def test_an_uninstall_destroys_the_volumes_also_of_a_lost_machine():
     assert outcome.counts["destroyed"] == 2
 
 
-def test_the_snapshots_from_before_a_damage_are_kept_and_recommended(monkeypatch):
+@pytest.mark.parametrize("slow", ["", "199:slow_replays:0,"])
+def test_the_snapshots_from_before_a_damage_are_kept_and_recommended(monkeypatch, slow):
     judged, texts = StorageConditionJudge._judge, []
 
     def judge(*arguments):
@@ -153,7 +165,7 @@ def test_the_snapshots_from_before_a_damage_are_kept_and_recommended(monkeypatch
         return found
 
     monkeypatch.setattr(StorageConditionJudge, "_judge", judge)
-    outcome = told("200:file_system_damaged:0,230:snapshot:0,600:grow:1", "single")
+    outcome = told(f"{slow}200:file_system_damaged:0,230:snapshot:0,600:grow:1", "single")
     scheduled = [at for at in times(outcome, "name='auto-") if at < 600]
     assert len(scheduled) == 2
     assert max(scheduled) < 200 < times(outcome, "name='manual-")[0]

@@ -54,8 +54,14 @@ class StorageWorld(World):
         """A copy that the operator restores at the end."""
         self.rebuilds: int | None = None
         """The pick of the fault by which the records are lost for good at the end."""
+        self.midway: Callable[[StorageWorld], str] | None = None
+        """What an operator has begun when the records are lost for good at the end."""
         self.damaged: set[str] = set()
         """The volumes whose image or claim was deleted."""
+        self.slow_logs: dict[str, str] = {}
+        """By volume whose log takes long to replay, the host that has just replayed it, or ""."""
+        self.has_switched_off = False
+        """Whether the end of the run has taken the power of a machine."""
         self.healed_at: float | None = None
         self._waiting: dict[Moment, list[Action]] = {moment: [] for moment in Moment}
         super().__init__(seed, spec, MACHINES)
@@ -83,6 +89,14 @@ class StorageWorld(World):
         pod = self.judge.plans.pods.get(name)
         host = pod.reservation.hostname if pod and pod.reservation else None
         return next((agent for agent in self.agents if agent.hostname == host), None)
+
+    def begins_slow_replay(self, id_: str, host: str) -> bool:
+        """Return whether this mount takes too long. The next one there has its result."""
+        if id_ not in self.slow_logs:
+            return False
+        begins = self.slow_logs[id_] != host
+        self.slow_logs[id_] = host if begins else ""
+        return begins
 
     # -- moments ----------------------------------------------------------------------------------
 
@@ -123,6 +137,8 @@ class StorageWorld(World):
         named = [*fields.get("empty", ())]
         if verb is ev.Verb.VOLUMES_RESTORE and self._is_replicated(target):
             named.append(self._owner(target, True)[0])
+        if verb is ev.Verb.VOLUMES_FORGET and self._blocks_a_start(target):
+            judge.give_up(target)
         for name in named:
             judge.named[name] = now
         seen = (each for each in fields.get("seen", ()) if each.startswith(FAIL_OVER))
@@ -138,6 +154,12 @@ class StorageWorld(World):
     def _is_replicated(self, target: str) -> bool:
         known, id_ = self.newest.view.replicas, target.partition("@")[0]
         return id_ in known.volumes or id_ in known.foreign()
+
+    def _blocks_a_start(self, id_: str) -> bool:
+        """Return whether it is of a former installation. To forget it is to start EMPTY."""
+        view = self.newest.view
+        is_used = any(id_ in pod.replicated for pod in view.pods.values())
+        return id_ in view.replicas.foreign() and not is_used
 
     def _owner(self, volume: str, alone: bool) -> tuple[str, str]:
         if not self._is_replicated(volume):
@@ -284,7 +306,7 @@ class StorageWorld(World):
             return
         scheduler, former = self.newest, set(agent.executors)
         self.log("-- a failover without other faults --")
-        self.judge.failovers.calm = True
+        self.judge.failovers.calm = self.has_switched_off = True
         agent.power_off()
 
         def runs() -> bool:

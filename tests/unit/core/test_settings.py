@@ -67,10 +67,10 @@ def test_offers_may_come_when_nothing_is_to_be_done() -> None:
     out = Outbox()
     demand = Demand(out, suppresses=False)
     for now in (0.0, 60.0):
-        demand.update((), False, now)
+        demand.update({}, False, now)
     assert not demand.suppressed
     assert not out.take()
-    Demand(out).update((), False, 0.0)
+    Demand(out).update({}, False, 0.0)
     assert out.take() == [Suppress()]
 
 

@@ -1,5 +1,6 @@
 """A real executor on real XFS. A file system that is shut down is what a fence leaves behind."""
 
+import errno
 import os
 import shutil
 import signal
@@ -8,6 +9,7 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
+from holdfast.mesos.status_signs import signs_of
 from holdfast_executor.container_runner import with_sandbox
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.replicated import DRIVER, FENCED
@@ -213,6 +215,15 @@ def test_under_an_image_it_is_mounted_where_a_local_volume_is():
     sandbox, volume = with_sandbox({"volumes": [MOUNT]})["volumes"]
     assert sandbox["container_path"] == SANDBOX_IN_CONTAINER
     assert volume == {**MOUNT, "container_path": f"{SANDBOX_IN_CONTAINER}/data"}
+
+
+@pytest.mark.parametrize(("error", "damaged"), [(errno.EUCLEAN, "data"), (errno.EIO, "")])
+def test_only_a_damaged_file_system_is_named_in_a_label(error, damaged):
+    watch = FenceWatch(Reactor(), {}, lambda: None, pytest.fail)
+    watch._judge("data", error)
+    labels = [(each["key"], each["value"]) for each in watch.causes.labels()["labels"]]
+    assert watch.fenced
+    assert signs_of("", labels).damaged_volume == damaged
 
 
 def test_a_write_that_hangs_is_news_and_so_is_its_end(xfs, tmp_path, monkeypatch):

@@ -65,6 +65,7 @@ def test_an_error_names_its_line(file, right, wrong, said):
 def test_one_of_many_services_needs_permission_to_use_and_to_clone(file):
     many, single = Catalog(file, many=True), Catalog(file, many=False)
     assert many.usable("fast", "/shop/test", "db") == single.usable("fast", "other", "other")
+    assert (many.allowed(), single.allowed()) == ({"fast": {"db", "shop/test"}}, {"fast": None})
     with pytest.raises(NotUsable, match="Add it to `services`"):
         many.usable("fast", "other")
     for catalog in (many, single):

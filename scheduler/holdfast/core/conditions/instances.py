@@ -210,14 +210,15 @@ class _Instance:
         if not why and decision is None:
             return None
         since = self._since()
-        if Hold.PAUSED in why and not (decision and decision.cause is FailureCause.UNREACHABLE):
+        is_lost = decision is not None and decision.cause is FailureCause.UNREACHABLE
+        if Hold.PAUSED in why and not is_lost:
             text, command = f"{name} is paused", f"holdfast pod resume {name}"
             paused = (task.launched for task in (pod.tasks if pod else ()) if task.paused)
             since = min(since, *paused, view.at)
         elif decision and decision.cause in (FailureCause.DRAINED, FailureCause.SERVICED):
             text = f"{name}: {decision.reason}{self._fails_over()}"
             command = "holdfast maintenance show"
-        elif pod is not None and any(task.uncertain for task in pod.tasks):
+        elif pod is not None and any(t.uncertain or (is_lost and t.live) for t in pod.tasks):
             return None  # nobody has confirmed a stop
         elif is_away and Hold.MOVE in why and move is not None:
             step = "" if pod and pod.replicated else "the last pass of "

@@ -114,10 +114,11 @@ def _without_record(view: View) -> Iterator[Condition]:
 def _not_found(view: View) -> Iterator[Condition]:
     """Yield the rebuilt instances for which no storage has a volume that they could start on."""
     seen, known = work.storages(view), view.replicas
-    rebuilt = [pod for pod in view.pods.values() if is_rebuilt(pod) and pod.reservation is None]
-    if not rebuilt or not seen or any(map(known.why_away, seen)):
+    down = filter(None, map(view.pods.get, view.upkeep.down if seen else ()))
+    rebuilt = [pod for pod in down if is_rebuilt(pod) and pod.reservation is None]
+    if not rebuilt or any(map(known.why_away, seen)):
         return
-    served = {each.pod for each in known.volumes.values() if each.is_found}
+    served = {each.pod for each in known.volumes.values() if each.is_found and not each.foreign}
     served.update(image.claim.owner.pod for _, image in known.foreign().values() if image.claim)
     for name in (pod.name for pod in rebuilt if pod.name not in served):
         text = f"{name} does not start: its records were lost, and its volume is not known"

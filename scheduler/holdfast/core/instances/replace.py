@@ -18,6 +18,7 @@ from holdfast.core.records.pods import (
     Task,
 )
 from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.records.step_status import RESTART
 from holdfast.service.instance_names import type_of
 
 CREATE = "create"
@@ -132,6 +133,12 @@ def predecessor(pod: Pod) -> Predecessor | None:
         return pod.replaced
     known = origin_of(pod) if pod.reservation is not None else pod.moved
     return Predecessor(known.ip, known.hostname) if known is not None else None
+
+
+def has_served(pod: Pod) -> bool:
+    """Return whether its peers may know its address. A restart of a plan clears `reached`."""
+    again = (task.run == RESTART or task.proving is not None for task in pod.tasks)
+    return any(task.reached for task in pod.tasks) or (pod.replaced is None and any(again))
 
 
 def origin_of(pod: Pod) -> Origin:

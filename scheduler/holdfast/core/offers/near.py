@@ -13,7 +13,7 @@ from holdfast.core.replicated.near_copy import is_doubted, remoteness, too_far, 
 from holdfast.service.model import PodSpec
 
 ANSWER_SECONDS = 5.0
-"""For so long a nearer agent is waited for that has not said yet what it supports."""
+"""For so long a nearer agent is waited for: until it says what it supports, and offers again."""
 
 
 class NearFirst:
@@ -21,6 +21,8 @@ class NearFirst:
 
     def __init__(self, ledger: Ledger, inspections: Inspections) -> None:
         self._ledger, self._inspections = ledger, inspections
+        self._asked: dict[str, tuple[float, AgentPool]] = {}
+        """By agent id: since when an answer is awaited, and the offer that was declined for it."""
 
     def place(
         self,
@@ -36,11 +38,12 @@ class NearFirst:
         """Do as `OfferedAgents.place`."""
         ledger = self._ledger
         pools = [pool for pool in agents.by_key.values() if pool.agent_id not in without]
-        ranks = {
-            p.agent_id: (is_doubted(ledger, p.agent_id, now), remoteness(ledger.replicas, spec, p))
-            for p in pools
-        }
-        awaited = [ranks[pool.agent_id] for pool in pools if self._is_awaited(spec, pool, now)]
+
+        def rank_of(pool: AgentPool) -> tuple[bool, int]:
+            return is_doubted(ledger, pool.agent_id, now), remoteness(ledger.replicas, spec, pool)
+
+        ranks = {pool.agent_id: rank_of(pool) for pool in pools}
+        awaited = [rank_of(p) for p in self._awaited(spec, pools, now) if p.agent_id not in without]
 
         def ask_near(pool: AgentPool) -> Placement | Refusal:
             refusal = unfit(ledger, pool.agent_id, now) or too_far(ledger.replicas, spec, pool)
@@ -48,14 +51,20 @@ class NearFirst:
 
         found: Placement | Mapping[str, str] | None = {}
         for most in sorted(set(ranks.values())):
+            if any(rank < most for rank in awaited):
+                break
             farther = {id_ for id_, rank in ranks.items() if rank > most}
             found = agents.place(spec, role, peers, ask_near, farther.union(without))
-            if found is None or isinstance(found, Placement) or most in awaited:
+            if found is None or isinstance(found, Placement):
                 break
         return found
 
-    def _is_awaited(self, spec: PodSpec, pool: AgentPool, now: float) -> bool:
+    def _awaited(self, spec: PodSpec, pools: list[AgentPool], now: float) -> list[AgentPool]:
         """This also asks all agents at once that nothing is known of."""
-        self._inspections.refusal(spec, pool, now)
-        asked = self._inspections.asked_at(pool.agent_id)
-        return asked is not None and now - asked < ANSWER_SECONDS
+        for pool in pools:
+            self._inspections.refusal(spec, pool, now)
+            self._asked.pop(pool.agent_id, None)
+            if (asked := self._inspections.asked_at(pool.agent_id)) is not None:
+                self._asked[pool.agent_id] = asked, pool
+        self._asked = {id_: of for id_, of in self._asked.items() if now - of[0] < ANSWER_SECONDS}
+        return [pool for _, pool in self._asked.values()]

@@ -1,6 +1,6 @@
 """Decides when to send SUPPRESS and REVIVE: idle services get no offers."""
 
-from collections.abc import Collection
+from collections.abc import Mapping
 
 from holdfast.core.effects import Revive, Suppress
 from holdfast.core.outbox import Outbox
@@ -94,7 +94,10 @@ class Demand:
         return len(self._needs) > len(self._others)
 
     def need(self, who: str, key: str | None, urgent: bool = False) -> None:
-        """What `who` waits for an offer for; None when it does not, or no more."""
+        """What `who` waits for an offer for; None when it does not, or no more.
+
+        It is `urgent` for a failover or a move of replicated volumes.
+        """
         if urgent and key is not None:
             self._urgent.add(who)
         else:
@@ -111,21 +114,20 @@ class Demand:
         else:
             self._fresh.discard(who)
 
-    def update(self, others: Collection[str], left: bool, now: float, urgent: bool = False) -> None:
+    def update(self, others: Mapping[str, bool], left: bool, now: float) -> None:
         """Tell the master whether offers are wanted, if it does not know.
 
-        `others` are the keys of everything besides pod instances that needs an offer, `left` is
-        whether anything was left behind. A new key revives even when not suppressed: offers
-        declined earlier are filtered, and one of them may be what it needs. With `urgent`, one of
-        the others is for a failover or a move of replicated volumes.
+        `others` are the keys of everything besides pod instances that needs an offer, each with
+        whether that is urgent. `left` is whether anything was left behind. A new key revives even
+        when not suppressed: offers declined earlier are filtered, and it may need one of them.
         """
         if left and now >= self._next_sweep:
             self.sweep(now)
         wanted = {*others, *((f"sweep {self._sweep_until}",) if now < self._sweep_until else ())}
         for key in self._others - wanted:
             self.need(key, None)
-        for key in wanted - self._others:
-            self.need(key, key)
+        for key in wanted:
+            self.need(key, key, others.get(key, False))
         self._others = wanted
         if not self._needs:
             self._accept()
@@ -139,7 +141,7 @@ class Demand:
         silent = now - max(self._told, self._offered) > self._patience
         if not fresh and not self.suppressed and not silent:
             self._accept()
-        elif not self._take(urgent or bool(self._urgent), now):
+        elif not self._take(now):
             self._out.count("revives.throttles")
         else:
             again = min(MOST_AGAIN_SECONDS, self._patience * 2)
@@ -159,8 +161,8 @@ class Demand:
         self._changed.clear()
         self._fresh.clear()
 
-    def _take(self, urgent: bool, now: float) -> bool:
-        return (urgent and self._urgent_tokens.take(now)) or self._tokens.take(now)
+    def _take(self, now: float) -> bool:
+        return (bool(self._urgent) and self._urgent_tokens.take(now)) or self._tokens.take(now)
 
 
 def subscribed_roles(known: StoredService) -> tuple[str, ...]:

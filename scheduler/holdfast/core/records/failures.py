@@ -34,8 +34,8 @@ class LastFailure:
 
     It has failed `times` since `first`, whatever the causes. That its agent was lost is no failure
     of its own: such losses are counted by themselves. Both times are seconds since the epoch.
-    `full_volumes` are the paths of the volumes that were full. `trouble` is the exit code of a
-    backup's task, which says why it failed.
+    `full_volumes` are the paths of the volumes that were full; with another kind than DISK_FULL see
+    `damaged_volumes`. `trouble` is the exit code of a backup's task, which says why it failed.
     """
 
     kind: FailureKind
@@ -45,6 +45,11 @@ class LastFailure:
     first: float
     full_volumes: Annotated[tuple[str, ...], OMIT_EMPTY] = ()
     trouble: Annotated[int, OMIT_EMPTY] = 0
+
+    @property
+    def damaged_volumes(self) -> tuple[str, ...]:
+        """The paths whose file system the executor has found damaged. Format 7 has no other key."""
+        return () if self.kind is FailureKind.DISK_FULL else self.full_volumes
 
     def __str__(self) -> str:
         if self.times == 1:

@@ -10,6 +10,7 @@ from holdfast.core.storage.claim import Claim
 from holdfast.core.storage.state import ImageState
 
 NEVER_COMPLETE = Cause(CauseCode.NEVER_STARTED, "its creation was not finished")
+FORGOTTEN = Cause(CauseCode.OTHER, "an operator has forgotten it")
 
 _NOBODY = Pod("", 0)
 
@@ -17,7 +18,7 @@ _NOBODY = Pod("", 0)
 def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: float) -> str:
     """Bring the record of a volume up to date. Return what an operator should know of that."""
     claim, known = image.claim, ledger.replicated.volumes.get(id_)
-    if claim is None:
+    if claim is None or (known is not None and known.storage != storage):
         return ""
     told, is_ours = "", claim.owner.framework_id in ledger.framework.all
     if known is not None and known.foreign and not (is_ours and claim.epoch > known.epoch):
@@ -35,6 +36,10 @@ def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: floa
     elif claim.epoch > known.epoch and known.left is not None and ledger.uninstalling is None:
         known = replace(known, left=_found(claim, now), destroy=False, foreign=False)
         told = f"volume {id_} of {known.pod} was used later than the records knew, and is kept"
+    if claim.is_forgotten and known.left is not None and not known.destroy:
+        left = replace(known.left, reason=FORGOTTEN) if known.is_found else known.left
+        known = replace(known, left=left, foreign=True)
+        told = f"volume {id_} of {known.pod} was forgotten, as its claim says, and is left alone"
     volume = replace(
         known,
         epoch=max(known.epoch, claim.epoch),

@@ -94,7 +94,9 @@ def next_change(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ask.Cha
     if volume.destroy:
         waits = _may_be_in_use(ledger, volume, now) or _cloned(ledger, volume)
         return None if waits else ask.Remove(volume.id, volume.epoch)
-    if (volume.foreign and volume.left) or framework_id is None:
+    if volume.foreign and volume.left:
+        return _forget(ledger, volume, image)
+    if framework_id is None:
         return None
     if not volume.created:
         owner = Owner(ledger.service.name, framework_id, volume.pod, volume.path)
@@ -105,6 +107,17 @@ def next_change(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ask.Cha
     if volume.foreign or image.claim.owner.framework_id != framework_id:
         return ask.Adopt(volume.id, framework_id)
     return _upkeep(ledger, volume, image, now)
+
+
+def _forget(
+    ledger: Ledger, volume: ReplicatedVolume, image: ImageState | None
+) -> ask.Forget | None:
+    """The claim outlasts the records. That of another installation is left as it is."""
+    claim = image.claim if image is not None else None
+    if claim is None or claim.is_forgotten or claim.removed:
+        return None
+    is_ours = claim.owner.framework_id in ledger.framework.all
+    return ask.Forget(volume.id, claim.epoch) if is_ours else None
 
 
 def _upkeep(

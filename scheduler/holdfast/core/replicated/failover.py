@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 
-from holdfast.core.instances.replace import origin_of
+from holdfast.core.instances.replace import has_served, origin_of
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.failures import FailureKind
@@ -27,13 +27,12 @@ def fail_over(ledger: Ledger, name: str, why: str, new_id: Callable[[], str], no
     assert pod.reservation is not None
     cause = Cause(CauseCode.FAILED_OVER, why)
     ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), cause, now))
-    has_served = any(task.reached for task in pod.tasks)
     ledger.put_pod(
         replace(
             pod,
             reservation=None,
             tasks=tuple(_carried_over(ledger, pod, task, cause, new_id, now) for task in pod.tasks),
-            moved=origin_of(pod) if has_served else pod.moved,
+            moved=origin_of(pod) if has_served(pod) else pod.moved,
             restart=None,
             replace_at=None,
         )

@@ -1,10 +1,10 @@
 """Keeps instances from starting on a guess if their records were lost during a restore.
 
 The volume of the last launch may be empty then, and the one before it is what the operator wanted
-to leave. Only an operator can tell which is right.
+to leave. The same holds if the last volume was forgotten. Only an operator can tell which is right.
 """
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import replace
 
 from holdfast.core.records.causes import Cause, CauseCode
@@ -37,9 +37,12 @@ def hold_back(ledger: Ledger) -> Iterator[str]:
     That is stored, because the evidence ends with the restore of another instance.
     """
     rebuilt = [pod for pod in ledger.pods.values() if is_rebuilt(pod) and not pod.reservation]
-    for pod in (each for each in rebuilt if ledger.rank(each.name) is not None):
+    wanted = [pod for pod in rebuilt if ledger.rank(pod.name) is not None]
+    pods = ledger.pods.values() if wanted else ()
+    restored = {pod.type for pod in pods if _is_being_restored(ledger, pod)}
+    for pod in wanted:
         found = [each for each in _own(ledger, pod.name) if each.is_found]
-        if not found or not (_has_empty_one(ledger, pod) or _waits_for_restore(ledger, pod)):
+        if not found or not _is_in_doubt(ledger, pod, restored):
             continue
         for volume in found:
             assert volume.left is not None
@@ -51,18 +54,48 @@ def hold_back(ledger: Ledger) -> Iterator[str]:
 
 def why_undecided(ledger: Ledger, name: str) -> str:
     """Return the choice that an operator has for an instance that is held back; else ""."""
-    held = [v for v in _own(ledger, name) if v.left is not None and _is_undecided(v.left.reason)]
-    if not held:
+    held, forgotten = _held(ledger, name), _forgotten_last(ledger, name)
+    if not held and forgotten is None:
         return ""
     used = sorted((v for v in held if v.used and not v.destroy), key=lambda v: (-v.epoch, v.id))
     filled = [v.id for v in used if was_being_filled(ledger.replicas, v)]
     former = [v.id for v in used if v.id not in filled]
     told = ["its records were lost during a restore or a replacement, so its data is not known"]
+    if forgotten is not None:
+        told = [
+            f"its records were lost, and its last volume was forgotten. `holdfast volumes restore"
+            f" {forgotten.id}` takes that back"
+        ]
     for id_ in (*former[:1], *left_local(ledger, name)):
         told.append(f"`holdfast volumes restore {id_}` continues with data from before")
     for id_ in filled[:1]:
         told.append(f"If the restore had ended, `holdfast volumes restore {id_}` continues with it")
     return ". ".join(told)
+
+
+def _is_in_doubt(ledger: Ledger, pod: Pod, restored: Container[str]) -> bool:
+    """`restored` are the pod types of which an instance is being restored."""
+    if _held(ledger, pod.name) or _has_empty_one(ledger, pod) or _forgotten_last(ledger, pod.name):
+        return True
+    if returns_alone(ledger.service.pod(pod.type)):
+        return _is_being_restored(ledger, pod)
+    return pod.type in restored
+
+
+def _held(ledger: Ledger, name: str) -> list[ReplicatedVolume]:
+    return [v for v in _own(ledger, name) if v.left is not None and _is_undecided(v.left.reason)]
+
+
+def _forgotten_last(ledger: Ledger, name: str) -> ReplicatedVolume | None:
+    """Return a forgotten volume of the instance, if it has used no other one since."""
+    used = max((each.epoch for each in _own(ledger, name) if each.used), default=0)
+    for volume in sorted(ledger.replicated.of_pod(name), key=lambda each: (-each.epoch, each.id)):
+        image = ledger.replicas.image_of(volume) if volume.foreign else None
+        if image is None or image.claim is None or not image.claim.is_forgotten:
+            continue
+        if not is_half_copy(volume) and volume.epoch >= used:
+            return volume
+    return None
 
 
 def _is_undecided(reason: Cause) -> bool:
@@ -81,13 +114,6 @@ def _has_empty_one(ledger: Ledger, pod: Pod) -> bool:
     """Return whether its newest volume was never formatted, and is not its first."""
     newest = _newest(ledger, pod.name)
     return newest is not None and not newest.used and newest.epoch > 1
-
-
-def _waits_for_restore(ledger: Ledger, pod: Pod) -> bool:
-    """Return whether it is being restored, or one of those that are restored only with it."""
-    if returns_alone(ledger.service.pod(pod.type)):
-        return _is_being_restored(ledger, pod)
-    return any(_is_being_restored(ledger, p) for p in ledger.pods.values() if p.type == pod.type)
 
 
 def _is_being_restored(ledger: Ledger, pod: Pod) -> bool:

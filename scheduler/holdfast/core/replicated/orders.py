@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict, Invalid, NotFound
-from holdfast.core.instances.replace import CREATE, origin_of, replace_pod
+from holdfast.core.instances.replace import CREATE, has_served, origin_of, replace_pod
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.groups import returns_alone, why_too_few
 from holdfast.core.records.ledger import Ledger
@@ -296,11 +296,12 @@ def _begin_on(
     if left is not None and any(known[each].used for each in kept):  # nothing prepares those again
         done = None if left.done is None else {**old.spared, **ledger.finished(old), **left.done}
         left = replace(left, done=done, hook=left.hook if old.hook else None)
+    is_known = old.deployed is not None or has_served(old)
     pod = Pod(
         old.type,
         old.index,
         deployed=old.deployed,
-        moved=origin_of(old) if old.reservation and old.deployed else old.moved,
+        moved=origin_of(old) if old.reservation and is_known else old.moved,
         replicated=(*kept, *ids),
     )
     ledger.put_pod(on_data(ledger, pod, left), leaves=cause)

@@ -1,6 +1,6 @@
 """Asks the storage how it is, has the changes made that volumes need, and takes in the answers."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from immutables import Map
@@ -17,6 +17,7 @@ from holdfast.core.replicated.copies import why_in_doubt
 from holdfast.core.replicated.failover import FailedAttaches
 from holdfast.core.replicated.hanging import is_full
 from holdfast.core.replicated.lost_restores import hold_back
+from holdfast.core.replicated.search import Search, classes_of
 from holdfast.core.replicated.supply import supply, why_missing
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.faults import Fault
@@ -61,13 +62,21 @@ class _Asked:
 class StorageRunner:
     """Keeps the replicated volumes of one ledger as their records ask."""
 
-    def __init__(self, ledger: Ledger, out: Outbox, new_id: Callable[[], str]) -> None:
+    def __init__(
+        self,
+        ledger: Ledger,
+        out: Outbox,
+        new_id: Callable[[], str],
+        classes: Mapping[str, Collection[str] | None],
+    ) -> None:
+        """`classes` is as in CoreSettings."""
         self._ledger, self._out, self._new_id = ledger, out, new_id
         self._records = ledger.replicated
         self._in_use = {v.storage for pod in ledger.service.pods for v in pod.replicated_volumes}
         self._in_use.update(volume.storage for volume in self._records.volumes.values())
         for pod in (each for each in ledger.pods.values() if each.replicated):
             self._in_use.update(has_storages(pod, ledger.replicas).values())
+        self._search = Search(ledger, self._in_use, classes_of(ledger.service.name, classes))
         self._changes = ledger.follow() if self._in_use else {}
         self._attaches = FailedAttaches(ledger, out, new_id) if self._in_use else None
         self._framework_id = ledger.framework_id
@@ -89,6 +98,8 @@ class StorageRunner:
             self.waiting.add(name)
         if doubt or not spec.replicated_volumes:
             return doubt
+        if why_not := self._search.why_not_over(name):
+            return why_not
         if name in self._failed_at:
             return "its volume could not be attached, so its storage is checked first"
         before = self._ledger.pods.get(name)
@@ -124,7 +135,7 @@ class StorageRunner:
 
     def _inspect(self, now: float) -> None:
         busy = {a.storage for a in self._asked.values() if isinstance(a.request, ask.Inspect)}
-        for storage in sorted(self._in_use - busy):
+        for storage in sorted((self._in_use | self._search.due()) - busy):
             if self._failed_at or now >= self._inspect_at.get(storage, 0.0):
                 own = self._records.volumes.values()
                 known = sorted(v.id for v in own if v.storage == storage)
@@ -187,6 +198,7 @@ class StorageRunner:
             trouble = Trouble(event.fault or Fault.UNREACHABLE, event.text or _INACTIVE, since)
             self._records.note_storage(storage, replace(seen, trouble=trouble))
             self._inspect_at[storage] = now + AGAIN_SECONDS
+            self._search.failed(storage)
             if before.trouble is None:
                 self._out.log(self._records.now.why_away(storage), warning=True)
             return
@@ -201,6 +213,8 @@ class StorageRunner:
         for id_, image in sorted(fresh.items()):
             if told := take_in(self._ledger, storage, id_, image, now):
                 self._out.log(told, warning=True)
+        if self._search.answered(storage):
+            self._in_use.add(storage)
         for told in hold_back(self._ledger):
             self._out.log(told, warning=True)
 
@@ -235,8 +249,8 @@ class StorageRunner:
         volume, before = self._records.volumes.get(id_), self._records.now.troubles.get(id_)
         if volume is None:
             return
-        text = event.text.replace(" CLASS ", f" {volume.storage} ")
-        trouble = Trouble(event.fault or Fault.UNREACHABLE, text, before.since if before else now)
+        since = before.since if before else now
+        trouble = Trouble(event.fault or Fault.UNREACHABLE, event.text, since)
         self._records.note_trouble(id_, trouble)
         self._retry_at[id_] = now + AGAIN_SECONDS
         self._inspect_at.clear()

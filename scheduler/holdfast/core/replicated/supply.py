@@ -137,7 +137,7 @@ def why_missing(known: Replicas, volume: ReplicatedVolume) -> str:
         return ""
     if image.displaced:
         missing = f"volume {volume.id} of {volume.pod} is missing in storage {volume.storage}"
-        return f"{missing}: {image.displaced.replace(' CLASS ', f' {volume.storage} ')}"
+        return f"{missing}: {image.displaced}"
     what = "has no claim" if image.size_mb is not None else "does not exist"
     if image.unreadable:
         what = f"has a claim that cannot be read ({image.unreadable})"

@@ -14,6 +14,10 @@ RECEIVES = "receiver."
 RESTORES = "restore."
 """The same while the volume was last mounted to be filled from a backup."""
 
+FORGOTTEN = ".forgotten"
+"""What `launch` ends with after `volumes forget`. The next launch overwrites it, with any driver.
+It is no key of its own, because installed drivers refuse a claim with a key more."""
+
 
 @dataclass(frozen=True)
 class Owner:
@@ -54,6 +58,10 @@ class Claim:
     @property
     def is_for_restore(self) -> bool:
         return self.launch.startswith(RESTORES)
+
+    @property
+    def is_forgotten(self) -> bool:
+        return self.launch.endswith(FORGOTTEN)
 
     def to_json(self) -> dict[str, Any]:
         return {"format": FORMAT, **asdict(self), "clients": list(self.clients)}

@@ -28,8 +28,8 @@ def why_displaced(pool: Pool, image: str, claim: Claim | None, found: str | None
     if found is None:
         return f"its image is in the trash. Type `{restore}`" if is_in_trash else ""
     accept = (
-        "To give up its data for that of the other image, type `holdfast storage accept CLASS"
-        f" {image} --yes` on an agent"
+        "To give up its data for that of the other image, type `holdfast storage accept"
+        f" {pool.storage} {image} --yes` on an agent"
     )
     if is_in_trash:
         return (

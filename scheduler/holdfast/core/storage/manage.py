@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 
 from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import Claim, Owner, image_name, image_prefix
+from holdfast.core.storage.claim import FORGOTTEN, Claim, Owner, image_name, image_prefix
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import change_claim, existing_claim, fence
 from holdfast.core.storage.identity import refuse_another
@@ -36,17 +37,16 @@ def _images(pool: ManagedPool, service: str, known: tuple[str, ...] = ()) -> dic
 def change(pool: ManagedPool, service: str, request: ask.Change) -> ImageState:
     """Carry out the request, and return the image as it is afterwards."""
     image = image_name(service, request.volume_id)
-    if not isinstance(request, (ask.Create, ask.Adopt)):
+    if not isinstance(request, (ask.Create, ask.Adopt, ask.Forget)):
         refuse_another(pool, image)
     if isinstance(request, ask.Create):
         _create(pool, image, request)
     elif isinstance(request, ask.Remove):
         _remove(pool, image, request)
     elif isinstance(request, ask.Adopt):
-        framework = request.framework_id
-        change_claim(
-            pool, image, lambda c: replace(c, owner=replace(c.owner, framework_id=framework))
-        )
+        change_claim(pool, image, partial(_adopted, request))
+    elif isinstance(request, ask.Forget):
+        change_claim(pool, image, partial(_forgotten, request))
     elif isinstance(request, ask.Grow):
         pool.grow(image, request.size_mb)
     elif isinstance(request, ask.Flatten):
@@ -56,6 +56,18 @@ def change(pool: ManagedPool, service: str, request: ask.Change) -> ImageState:
     elif any(s.name == request.name and s.at <= request.at for s in pool.image(image).snapshots):
         pool.remove_snapshot(image, request.name)
     return pool.image(image)
+
+
+def _adopted(request: ask.Adopt, claim: Claim) -> Claim:
+    launch = claim.launch[: -len(FORGOTTEN)] if claim.is_forgotten else claim.launch
+    owner = replace(claim.owner, framework_id=request.framework_id)
+    return replace(claim, owner=owner, launch=launch)
+
+
+def _forgotten(request: ask.Forget, claim: Claim) -> Claim:
+    if claim.is_forgotten or claim.epoch != request.epoch:
+        return claim
+    return replace(claim, launch=claim.launch + FORGOTTEN)
 
 
 def _create(pool: ManagedPool, image: str, request: ask.Create) -> None:

@@ -13,6 +13,8 @@ class Pool(Protocol):
     """Images and their claims, by the name of the image."""
 
     name: str
+    storage: str
+    """The class by which it was reached, as the commands in messages name it."""
 
     def read_claim(self, image: str) -> tuple[Claim | None, int]:
         """Return the claim and its version; None and 0 without one. Raises DAMAGED."""

@@ -41,10 +41,18 @@ class Create:
 
 @dataclass(frozen=True)
 class Adopt:
-    """The volume belongs to this framework from now on."""
+    """The volume belongs to this framework from now on, and is not forgotten."""
 
     volume_id: str
     framework_id: str
+
+
+@dataclass(frozen=True)
+class Forget:
+    """Mark the claim as forgotten, unless it has another epoch than `epoch` by now."""
+
+    volume_id: str
+    epoch: int
 
 
 @dataclass(frozen=True)
@@ -81,5 +89,5 @@ class Remove:
     epoch: int
 
 
-Change = Union[Create, Adopt, Grow, Flatten, TakeSnapshot, RemoveSnapshot, Remove]
+Change = Union[Create, Adopt, Forget, Grow, Flatten, TakeSnapshot, RemoveSnapshot, Remove]
 Request = Union[Inspect, Change]

@@ -9,6 +9,7 @@ from holdfast.core.records.causes import Cause, CauseCode, reported
 from holdfast.core.records.failures import FailureKind, LastFailure, next_failure
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.repository.trouble import Trouble
+from holdfast.core.storage.faults import Fault, error_in
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import (
@@ -142,6 +143,8 @@ def failure_after(task: Task, status: TaskStatus, message: str, now: float) -> L
     kind = kind_of(status)
     if kind is FailureKind.AGENT_LOST and task.failed and may_have_ended_agent(task.failed, now):
         return task.failed
+    if task.failed and _is_still_damaged(task, task.failed, kind, status):
+        return replace(task.failed, at=now, times=task.failed.times + 1)
     if kind is FailureKind.ENDED:
         message = f"it ended by itself: {message}"
     elif kind is FailureKind.AGENT_LOST:
@@ -149,7 +152,22 @@ def failure_after(task: Task, status: TaskStatus, message: str, now: float) -> L
     failure = next_failure(task.failed, kind, message, now)
     if kind is FailureKind.DISK_FULL:
         return replace(failure, full_volumes=status.signs.full_volumes)
+    if damaged := status.signs.damaged_volume:
+        return replace(failure, full_volumes=(damaged,))
     return failure
+
+
+def _is_still_damaged(task: Task, last: LastFailure, kind: FailureKind, status: TaskStatus) -> bool:
+    """Return whether the try after a damage only tells that its mount takes long.
+
+    `failures` begin anew with a restart, and after a long run: a repaired damage does not count.
+    """
+    if kind is not FailureKind.NOT_STARTED or not task.failures:
+        return False
+    before = error_in(last.text) if last.kind is FailureKind.NOT_STARTED else None
+    was_damaged = last.damaged_volumes or (before is not None and before.fault is Fault.DAMAGED)
+    error = error_in(status.message)
+    return bool(was_damaged) and error is not None and error.fault is Fault.REPLAYING
 
 
 def with_trouble(failed: LastFailure, status: TaskStatus) -> LastFailure:

@@ -111,7 +111,7 @@ def damage(view: View, volume: ReplicatedVolume) -> tuple[LastFailure, str] | No
     """
     pod = view.pods.get(volume.pod) if volume.left is None else None
     for task in pod.tasks if pod is not None else ():
-        told = task.failed and f"{contract.CORRUPT} {volume.path} (" in task.failed.text
+        told = task.failed and volume.path in task.failed.damaged_volumes
         if task.failed and told and task.failures and not _is_past(view, volume.pod, task.failed):
             return task.failed, task.failed.text
     if pod is None or any(task.state is TaskState.RUNNING for task in pod.tasks):

@@ -34,9 +34,9 @@ def claim_object(image: str) -> str:
 class CephPool:
     """Images have no `exclusive-lock`. So Ceph blocks no client by itself, and there is no lock."""
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: Connection, storage: str = "CLASS") -> None:
         self.connection, self.objects = connection, connection.objects
-        self.name = connection.pool
+        self.name, self.storage = connection.pool, storage
 
     def read_claim(self, image: str) -> tuple[Claim | None, int]:
         with explained(f"read the claim of {image}"):

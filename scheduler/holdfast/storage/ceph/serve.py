@@ -29,7 +29,7 @@ def _carry_out(asked: Mapping[str, Any]) -> object:
     from holdfast.storage.ceph.connection import Connection
     from holdfast.storage.ceph.images import ManagedCephPool
 
-    pool = ManagedCephPool(Connection(**asked["access"]))
+    pool = ManagedCephPool(Connection(**asked["access"]), asked["storage"])
     if isinstance(asked["request"], Inspect):
         return manage.inspect(pool, asked["service"], asked["request"])
     return manage.change(pool, asked["service"], asked["request"])

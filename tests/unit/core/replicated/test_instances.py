@@ -7,15 +7,17 @@ import pytest
 
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
-from holdfast.core.events import Verb, VolumesMeasured
+from holdfast.core.events import StatusReceived, Verb, VolumesMeasured
 from holdfast.core.last_launch import task_info
 from holdfast.core.records.failures import FailureKind, LastFailure
 from holdfast.core.records.plan import Status
 from holdfast.core.storage.state import Snapshot
 from holdfast.core.updates.existing import existing
-from holdfast.mesos.messages import TaskState
+from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.mesos.status_signs import signs_of
 from holdfast.rebuild.choices import CannotRebuild
 from holdfast.service.load import loads
+from holdfast_executor.contract.causes import Causes
 from holdfast_executor.contract.replicated import CORRUPT, mounted_epochs
 from holdfast_executor.contract.volume_use import VolumeState
 from tests.simulation.replicated.storage import Pool
@@ -116,8 +118,9 @@ def test_a_rebuild_needs_no_agent_that_is_away(world):
 
 def corrupt(world, **changes):
     """Return the task of node-0 after its executor has found the file system corrupt."""
-    text = f"{CORRUPT} data (Structure needs cleaning). All tasks were ended"
-    failed = LastFailure(FailureKind.NOT_STARTED, text, world.now, 2, world.now - 72000)
+    failed = LastFailure(
+        FailureKind.CRASHED, "any words", world.now, 2, world.now - 72000, ("data",)
+    )
     return replace(world.pod("node-0").tasks[0], failed=failed, failures=1, **changes)
 
 
@@ -133,6 +136,23 @@ def test_a_file_system_that_an_executor_finds_corrupt_is_damaged(world):
     assert "xfs_repair" in damage(world, again, later=2)
     assert not damage(world, again, later=50)
     assert not damage(world, replace(again, state=TaskState.FINISHED), later=2)
+
+
+@pytest.mark.parametrize(
+    ("message", "causes", "is_damaged"),
+    [
+        ("other words", Causes(damaged_volume="data"), True),
+        (f"{CORRUPT} data (Structure needs cleaning). All tasks were ended", Causes(), True),
+        (f"exit code 1: {CORRUPT} data (says a server)", Causes(), False),
+    ],
+    ids=["by its label", "by the words of 0.11.0", "not by the output of a task"],
+)
+def test_the_executor_tells_of_a_damage(world, message, causes, is_damaged):
+    labels = [(each["key"], each["value"]) for each in causes.labels()["labels"]]
+    task, signs = world.task("node-0", "server"), signs_of(message, labels)
+    status = TaskStatus(task.id, TaskState.FAILED, message=message, signs=signs)
+    world.step(StatusReceived(status))
+    assert bool(damage(world, *world.pod("node-0").tasks)) == is_damaged
 
 
 def test_any_later_task_of_the_instance_ends_the_damage(world):

@@ -23,5 +23,5 @@ def test_urgent_revives_are_limited_too():
     out = Outbox()
     demand = Demand(out)
     for number in range(100):
-        demand.update([f"need {number}"], False, 1000 + number / 50, urgent=True)
+        demand.update({f"need {number}": True}, False, 1000 + number / 50)
     assert out.take().count(ef.Revive()) == 2 * TOKENS + 1
