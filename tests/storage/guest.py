@@ -15,7 +15,7 @@ from holdfast_playground.library import cache_directory
 from tests.storage.agents import Agent
 
 EMULATOR = "qemu-system-x86_64"
-MODULES = """virtio_pci virtio_net 9pnet_virtio 9p crc32c_generic xfs aes_generic cbc gcm ctr
+MODULES = """virtio_pci virtio_net 9pnet_virtio 9p crc32c_generic xfs loop aes_generic cbc gcm ctr
     ghash_generic""".split()  # noqa: SIM905
 END = "end-of-command"
 INIT = """\

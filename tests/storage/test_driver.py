@@ -11,6 +11,7 @@ import subprocess
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -301,6 +302,41 @@ def test_a_client_that_was_killed_stays_in_the_claim(pool, agents):
     assert pool.image(volume).claim.clients == clients
     assert (here.mount(next_launch(volume)) / "log").read_text() == "old\n"
     assert clients[0] in pool.blocked()
+
+
+def test_the_log_is_replayed_on_a_cache_that_ends_before_the_mount(pool, agents):
+    here, there = agents
+    first = pool.create()
+    old = here.mount(first)
+    names = [str(number) for number in range(100)]
+    for name in names:
+        write(old / name, name)
+
+    second = next_launch(first)
+    new = there.mount(second)
+    told = (there.folder / "run" / "driver.log").read_text()
+    assert ", replay " in told
+    assert "on a cache has failed" not in told
+    source = subprocess.check_output(["findmnt", "-no", "SOURCE", new], text=True).strip()
+    files = Path("/sys/block").glob("loop*/loop/backing_file")
+    assert source not in [each.read_text().strip() for each in files]
+    assert [(new / name).read_text() for name in names] == names
+
+    last = here.mount(next_launch(second))
+    assert [(last / name).read_text() for name in names] == names
+
+
+def test_the_mount_replays_the_log_if_that_fails_on_the_cache(pool, agents, tmp_path):
+    here, there = agents
+    first = pool.create()
+    write(here.mount(first) / "log", "old\n")
+    (tmp_path / "unshare").write_text("#!/bin/sh\necho no namespaces\nexit 1\n")
+    (tmp_path / "unshare").chmod(0o755)
+    there.variables["PATH"] = f"{tmp_path}:{there.variables['PATH']}"
+    assert (there.mount(next_launch(first)) / "log").read_text() == "old\n"
+    told = (there.folder / "run" / "driver.log").read_text()
+    assert "on a cache has failed" in told
+    assert "no namespaces" in told
 
 
 def begin_slow_replay(agent, volume, folder):

@@ -89,7 +89,7 @@ class Driver:
         content.formatted, content.writes = True, []
         self._reached(Moment.FORMATTED)
 
-    def mount(self, attachment: Attachment) -> None:
+    def mount(self, attachment: Attachment, was_cut_off: bool) -> None:
         mount = self._written(attachment)
         if self._world.begins_slow_replay(attachment.volume_id, self.name):
             raise StorageError(Fault.REPLAYING, "XFS still replays its log")

@@ -51,7 +51,8 @@ def _take_over(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
     require_image(pool.read_claim(image)[0], wanted, found)
     former = change_claim(pool, image, lambda claim: with_epoch(claim, wanted, host.name)).clients
     yield 0
-    fence(pool, image, (yield from _await_release(wanted, pool, former)))
+    staying = yield from _await_release(wanted, pool, former)
+    fence(pool, image, staying)
     yield 0
     address = host.map(wanted)
     yield 0
@@ -64,7 +65,7 @@ def _take_over(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
         yield 0
         change_claim(pool, image, lambda claim: replace(require_own(claim, wanted), formatted=True))
         yield 0
-    host.mount(wanted)
+    host.mount(wanted, was_cut_off=bool(staying))
 
 
 def _await_release(

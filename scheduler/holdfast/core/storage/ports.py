@@ -83,8 +83,10 @@ class Host(Protocol):
 
     def format(self, attachment: Attachment) -> None: ...
 
-    def mount(self, attachment: Attachment) -> None:
-        """Mount the file system, give it to its owner, and let it fill its image."""
+    def mount(self, attachment: Attachment, was_cut_off: bool) -> None:
+        """Mount the file system, give it to its owner, and let it fill its image.
+
+        If its former client `was_cut_off`, it has a log to replay. That is a hint, for speed."""
 
     def release(self, attachment: Attachment) -> str | None:
         """Undo `mount` and `map`, as far as they were done. Return the client's address if it is

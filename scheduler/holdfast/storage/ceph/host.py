@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Iterator, Sequence
 
 from holdfast.core.storage.attachment import Attachment, attachment_of
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.storage.ceph import kernel_client, mounts, ownership, places, xfs
+from holdfast.storage.ceph import cached_replay, kernel_client, mounts, ownership, places, xfs
 from holdfast.storage.ceph.kernel_client import KernelClient
 from holdfast.storage.ceph.processes import Daemon, as_daemon, run, start, wait
 from holdfast.storage.ceph.settings import conf_text, key_digest, keyring_of, latest_monitors
@@ -187,12 +187,14 @@ class AgentHost:
     def format(self, attachment: Attachment) -> None:
         xfs.create(self._device(), attachment.owner, self._folder.path / "top")
 
-    def mount(self, attachment: Attachment) -> None:
+    def mount(self, attachment: Attachment, was_cut_off: bool) -> None:
         point, device = self._folder.mount_point, self._device()
         user = ownership.user_named(attachment.owner)
         point.mkdir(exist_ok=True)
         self._done("attach")
         self._folder.write("busy", REPLAYS)
+        if was_cut_off:
+            self._replay(device)
         options = f"{MOUNT_OPTIONS},discard"  # XFS sends them after a commit, and does not wait
         if isinstance(self._folder.client(), KernelClient):
             options += ",_netdev"  # at a shutdown, systemd unmounts it before it stops the network
@@ -217,6 +219,14 @@ class AgentHost:
 
     def release(self, attachment: Attachment) -> str | None:
         return self._folder.release()
+
+    def _replay(self, device: str) -> None:
+        """If this fails, the mount replays the log, or tells what is wrong with it."""
+        try:
+            cached_replay.replay(device, self._folder.mount_point, MOUNT_OPTIONS)
+        except (StorageError, OSError) as error:
+            places.log(f"{self._folder.name}: the replay on a cache has failed: {error}")
+        self._done("replay")
 
     def _done(self, step: str) -> None:
         """Note the seconds of a step, so that the log tells where a slow failover has waited."""
