@@ -36,12 +36,20 @@ class ByHand:
         xfs.create(device, "root", self._folder / "top")
         self._mount(device)
 
-    def fence(self) -> None:
+    def block(self) -> list[str]:
+        """Put the former clients on the blocklist, and return their addresses."""
         status = json.loads(self._ceph.run("rbd", "status", f"{NAME}/{IMAGE}", "--format=json"))
         if not status["watchers"]:
             raise Failed("Ceph no longer lists the former client, so there is nobody to fence")
-        for each in status["watchers"]:
-            self._ceph.run("ceph", "osd", "blocklist", "add", each["address"], 10 * 365 * 86400)
+        addresses = [each["address"] for each in status["watchers"]]
+        for address in addresses:
+            self._ceph.run("ceph", "osd", "blocklist", "add", address, 10 * 365 * 86400)
+        return addresses
+
+    def confirm(self, addresses: Sequence[str]) -> None:
+        listed = self._ceph.run("ceph", "osd", "blocklist", "ls").split()
+        if missing := set(addresses).difference(listed):
+            raise Failed(f"the blocklist lacks {missing}")
 
     def attach(self, enter: Sequence[str]) -> None:
         self._mount(self._map(enter))

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from datetime import datetime
 from functools import partial
+from itertools import pairwise
 from math import log, sqrt
 from pathlib import Path
 from statistics import harmonic_mean, median, stdev
@@ -24,6 +25,7 @@ from benchmarks.disk_speed import Speed
 from benchmarks.rbd_by_hand import ByHand
 from benchmarks.report import HEADINGS, Row, machine, table
 from benchmarks.rig import Failed
+from holdfast.core.replicated.near_copy import UNFIT_SECONDS
 from holdfast_playground import leftovers
 from holdfast_playground.ceph import Ceph, obstacle
 from holdfast_playground.checker.redis import PORT, RedisStore
@@ -40,7 +42,8 @@ SHARE = 0.95
 """Of the throughput by hand."""
 SIZE_MB = 1024
 WRITES = 100
-"""Before each failover, so that the file system has a log to replay."""
+BUSY_WRITES = 500
+"""Before a failover. XFS replays each of them if another file has changed before them."""
 LOCAL_OFFSET = 2
 """Is added to the ports of the Redis on a local volume, and of its scheduler."""
 WITH_OSD = (1, 2, 3)
@@ -60,18 +63,18 @@ READERS = {
 
 
 class Times(NamedTuple):
-    """The seconds of one round: a failover, its driver, its `mount`, and the steps by hand."""
+    """The seconds of one round: a failover, its driver, and the steps by hand."""
 
     failover: float
     driver: float
-    mount: float
-    fence: float
+    block: float
+    confirm: float
     attach: float
     start: float
 
     @property
     def by_hand(self) -> float:
-        return self.fence + self.attach + self.start
+        return self.block + self.confirm + self.attach + self.start
 
 
 class Bench:
@@ -79,6 +82,7 @@ class Bench:
 
     def __init__(self, cluster: Cluster, ceph: Ceph, by_hand: ByHand, url: str) -> None:
         self._cluster, self._ceph, self._by_hand, self._url = cluster, ceph, by_hand, url
+        self._left_at: list[float] = []
 
     def prepare(self) -> None:
         agent = self._agent()
@@ -86,9 +90,10 @@ class Bench:
         self._by_hand.start(self._enter(agent), agent.ip)
         _write([agent.ip], rbd_by_hand.PORT, WRITES)
 
-    def failover(self) -> Times:
+    def failover(self, is_busy: bool) -> Times:
+        self._await_successor()
         former = self._agent()
-        count = _write([former.ip], PORT, WRITES)
+        count = _load(self._mount_point(), former.ip, PORT, is_busy)
         self._cluster.agent_kill(former.number)
         _wait(lambda: self._instance()["state"] == "unreachable", "Mesos misses the agent")
         others = [each.ip for each in self._cluster.agents if each.number != former.number]
@@ -96,27 +101,35 @@ class Bench:
         self._ask("POST", "pod/db-0/failover")
         _continue(others, PORT, count)
         failover = time.monotonic() - began
+        self._left_at.append(time.monotonic())
         _wait(lambda: self._instance()["state"] == "running", "the instance runs")
         agent = self._agent()
         told = (self._cluster.layout.agent_attachments(agent.number) / "driver.log").read_text()
         driver = float(re.findall(r"mounted \S+ in ([\d.]+) s", told)[-1])
-        mount = float(re.findall(r", mount ([\d.]+) s", told)[-1])
-        by_hand = self._failover_by_hand(former, agent)
+        by_hand = self._failover_by_hand(former, agent, is_busy)
         self._cluster.agent_start(former.number)
         self._cluster.wait_for_agents([former.number])
-        return Times(failover, driver, mount, *by_hand)
+        return Times(failover, driver, *by_hand)
 
-    def _failover_by_hand(self, former: Agent, agent: Agent) -> tuple[float, float, float]:
-        count = _write([former.ip], rbd_by_hand.PORT, WRITES)
+    def _await_successor(self) -> None:
+        """An agent that the instance was ordered to leave does not get it back for a while."""
+        others = len(self._cluster.agents) - 1
+        if len(self._left_at) >= others:
+            time.sleep(max(0, self._left_at[-others] + UNFIT_SECONDS - time.monotonic()))
+
+    def _failover_by_hand(self, former: Agent, agent: Agent, is_busy: bool) -> list[float]:
+        count = _load(self._by_hand.mount_point, former.ip, rbd_by_hand.PORT, is_busy)
         self._by_hand.lose_power()
-        began = time.monotonic()
-        self._by_hand.fence()
-        fenced = time.monotonic()
+        moments = [time.monotonic()]
+        addresses = self._by_hand.block()
+        moments.append(time.monotonic())
+        self._by_hand.confirm(addresses)
+        moments.append(time.monotonic())
         self._by_hand.attach(self._enter(agent))
-        attached = time.monotonic()
+        moments.append(time.monotonic())
         self._by_hand.start(self._enter(agent), agent.ip)
         _continue([agent.ip], rbd_by_hand.PORT, count)
-        return fenced - began, attached - fenced, time.monotonic() - attached
+        return [end - start for start, end in pairwise([*moments, time.monotonic()])]
 
     def starts(self, folder: Path, rounds: int) -> list[float]:
         """Return the seconds from the launch to the first write of a Redis on a local volume."""
@@ -194,6 +207,13 @@ def _start(url: str, output: Path, ips: Sequence[str]) -> float:
     return time.time() - datetime.fromisoformat(launches()[-1]).timestamp()
 
 
+def _load(folder: Path, ip: str, port: int, is_busy: bool) -> int:
+    """Make the writes before a failover, and return the position of the last one."""
+    if is_busy:
+        tempfile.TemporaryFile(dir=folder).close()
+    return _write([ip], port, BUSY_WRITES if is_busy else WRITES)
+
+
 def _write(ips: Sequence[str], port: int, count: int) -> int:
     """Write as soon as one of the addresses answers. Return the position of the last write."""
     with closing(RedisStore(ips, port)) as store:
@@ -259,23 +279,20 @@ def bench_in(folder: Path) -> Iterator[Bench]:
                 by_hand.lose_power()
 
 
-def failover_rows(rounds: Sequence[Times], starts: Sequence[float]) -> list[Row]:
-    """`starts` are those of a container. By hand the server is a bare process."""
+def failover_rows(case: str, rounds: Sequence[Times]) -> list[Row]:
     times = Times(*map(median, zip(*rounds, strict=True)))
     by_hand = median(each.by_hand for each in rounds)
-    in_container = median(each.fence + each.attach for each in rounds) + median(starts)
+    unconfirmed = median(each.by_hand - each.confirm for each in rounds)
     return [
-        Row("**failover** by hand: fence", times.fence, "s"),
+        Row(f"**failover, {case}.** By hand: block the former client", times.block, "s"),
+        Row("read the blocklist back", times.confirm, "s"),
         Row("attach", times.attach, "s"),
         Row("start of a bare process, until the first write", times.start, "s"),
         Row("all by hand", by_hand, "s"),
-        Row("start through Mesos on a local volume, until the first write", median(starts), "s"),
-        Row("fence and attach by hand, and that start", in_container, "s"),
         Row("by Holdfast, from the decision to the first write", times.failover, "s"),
         Row("of that, fence and attach by the driver", times.driver, "s"),
-        Row("of that, the mount with the replay of the log", times.mount, "s"),
         Row("times as long as by hand", times.failover / by_hand, "", LONGER),
-        Row("times as long as by hand with a start through Mesos", times.failover / in_container),
+        Row("times as long as by hand without reading back", times.failover / unconfirmed),
     ]
 
 
@@ -309,8 +326,11 @@ def report(rounds: int = ROUNDS) -> tuple[str, bool]:
         raise Failed(f"replicated volumes do not work here: {why}")
     where = machine()
     with tempfile.TemporaryDirectory() as folder, bench_in(Path(folder)) as bench:
-        failovers = [bench.failover() for _ in range(rounds)]
-        rows = failover_rows(failovers, bench.starts(Path(folder), rounds))
+        failovers = [(bench.failover(False), bench.failover(True)) for _ in range(rounds)]
+        rows = failover_rows("one file changes", [quiet for quiet, _ in failovers])
+        rows += failover_rows("other files change too", [busy for _, busy in failovers])
+        start = median(bench.starts(Path(folder), rounds))
+        rows.append(Row("**a start through Mesos** on a local volume", start, "s"))
         rows += speed_rows(*bench.speeds(TURNS * rounds))
         rows += bench.read_shares()
     text = (
