@@ -119,13 +119,13 @@ class Rechecked(TracedFramework):
         effects = super().step(taken, now)
         self._given = iter(list(self._noted))
         twin = _core(self._twin)
-        gate, followers = twin._gate, twin.ledger._followers
-        former = twin._coordinator._changes, gate.down._unnoted
+        gate, followers = twin._parts.gate, twin.ledger._followers
+        former = twin._parts.coordinator._changes, gate.down._unnoted
         followers[:] = [names for names in followers if all(names is not old for old in former)]
         gate.down, gate.failing, gate.reconciled = DownInstances(twin.ledger), {}, False
-        twin._coordinator = twin._commands._coordinator = ForgetfulAgenda(
-            *(twin.ledger, twin._headroom, gate, twin._stopper),
-            *(twin._unreachable, twin._readiness, twin._storage),
+        twin._parts.coordinator = twin._parts.commands._coordinator = ForgetfulAgenda(
+            *(twin.ledger, twin._parts.headroom, gate, twin._parts.stopper),
+            *(twin._parts.unreachable, twin._parts.readiness, twin._parts.storage),
         )
         again = self._twin.step(taken, now)
         _same("effects", effects, again)
@@ -137,7 +137,7 @@ class Rechecked(TracedFramework):
     def _compare_pictures(self, now: float) -> None:
         mine, twin = _core(self), _core(self._twin)
         # What was finished is in no record: it is shown for as long as the process remembers.
-        twin._coordinator._finished = mine._coordinator._finished
+        twin._parts.coordinator._finished = mine._parts.coordinator._finished
         one, other = mine.view(now), twin.view(now)
         _same("plans", tuple(one.plans), tuple(other.plans))
         _same("explanations", dict(one.explanations), dict(other.explanations))

@@ -99,6 +99,6 @@ class StorageScheduler(MoveScheduler):
     def _tick_seconds(self) -> float:
         """It looks as often as the engine while a failover is near."""
         cores = (service.core for service in self.framework._services.values())
-        deadlines = (v.deadline for core in cores for v in core._recovery.verdicts.values())
+        deadlines = (v.deadline for core in cores for v in core._parts.recovery.verdicts.values())
         is_near = any(each and -2.0 < each - self._time() < 30.0 for each in deadlines)
         return 1.0 if is_near else min(10.0, super()._tick_seconds())

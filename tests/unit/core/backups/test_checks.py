@@ -36,7 +36,7 @@ def world():
 
 
 def ask(world):
-    return world.core._backup_checks.answer("db-0", "nightly", world.now, SOURCE)
+    return world.core._parts.backup_checks.answer("db-0", "nightly", world.now, SOURCE)
 
 
 def asked(world):

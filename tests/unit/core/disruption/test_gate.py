@@ -46,10 +46,10 @@ RULE_PARTS = {
     r"\btoo_many\b": {"api/routes/drain_order.py"},  # a forecast, which stops nothing
     r"\bexceeds\(|import .*\bexceeds\b": {"core/recovery/decision.py"},  # sets a deadline
     r"\b(checks|disruptions)\.refusal\b": set(),
-    r"backup_checks\.refusal\b": {"core/core.py"},
-    r"\bDisruptionChecks\b": {"core/core.py"},  # builds the gate
-    r"headroom\.refusal\b": {"core/core.py"},
-    r"\brecovery_pause\b": {"core/core.py", "core/plans/claims.py"},
+    r"backup_checks\.refusal\b": {"core/parts.py"},
+    r"\bDisruptionChecks\b": {"core/parts.py"},  # builds the gate
+    r"headroom\.refusal\b": {"core/parts.py"},
+    r"\brecovery_pause\b": {"core/parts.py", "core/plans/claims.py"},
     r"shortage\.of\(": {"core/plans/coordinator.py", "core/conditions/certificates.py"},
     r"\.max_unavailable\b": {
         "api/routes/earlier_releases.py",
@@ -95,7 +95,7 @@ def test_a_denial_names_the_first_rule_that_is_not_skipped() -> None:
     def denied_by(action, name="db-0", skip=()):
         cause = Cause(CauseCode.OPERATOR_COMMAND, "a test")
         request = StopRequest(action, world.pod(name), ["node"], cause, skip)
-        denial = world.core._gate.denial(request, world.now)
+        denial = world.core._parts.gate.denial(request, world.now)
         return denial and denial.rule
 
     assert denied_by(Action.RESTART) is Rule.BUDGET

@@ -134,7 +134,7 @@ def test_one_that_fails_while_there_is_room_starts_as_it_is_to_be() -> None:
 
 def test_room_that_was_offered_long_ago_does_not_count() -> None:
     world = waiting(4.0)
-    rooms, pod = world.core._headroom, world.pod("db-0")
+    rooms, pod = world.core._parts.headroom, world.pod("db-0")
     spec = LARGER.pods[0]
     assert rooms.refusal(pod, spec, world.now) is not None
     effects = world.core.step(

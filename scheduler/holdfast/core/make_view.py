@@ -1,0 +1,126 @@
+"""Makes the snapshot of a service's core that the API reads."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from holdfast.core.offers.quotas import QuotaLimits
+from holdfast.core.parts import Parts, Session
+from holdfast.core.plans.derive import deploy_spec, takes_turns
+from holdfast.core.plans.explain import (
+    AbsentAgents,
+    Explanation,
+    InTurn,
+    LazyPlans,
+    Reasons,
+    first_down,
+)
+from holdfast.core.records.plan import Plan
+from holdfast.core.view import Link, Upkeep, View
+
+
+def make_view(parts: Parts, session: Session, now: float) -> View:
+    """What takes a look at every pod instance is left to whoever reads the view."""
+    ledger = parts.ledger
+    view = View(
+        service=ledger.service,
+        target_id=ledger.target_id,
+        configs=dict(ledger.configs),
+        framework_id=ledger.framework_id,
+        connected=session.connected,
+        suppressed=parts.demand.suppressed,
+        pods=ledger.snapshot(),
+        retired=dict(ledger.retired),
+        intents=dict(ledger.intents),
+        quarantined=dict(parts.evaluator.unexpected.quarantined),
+        orders=dict(ledger.orders),
+        counters=dict(parts.out.counters),
+        files=dict(ledger.files),
+        deployed=ledger.deployed,
+        updating=ledger.updating,
+        uninstalling=ledger.uninstalling,
+        away=parts.unreachable.away,
+        refused=parts.errors,
+        failing=dict(parts.gate.failing),
+        at=now,
+        paused=dict(ledger.paused),
+        settings=parts.settings,
+        signer=parts.gate.shortage.signer,
+        former_ids=ledger.framework.former,
+        notes=tuple(ledger.unrecorded.notes),
+        backups=dict(ledger.backups),
+        runs=ledger.runs,
+        results=ledger.results,
+        progress=parts.reports.latest,
+        used=ledger.used,
+        evidence=ledger.evidence,
+        sizes=ledger.sizes,
+        upkeep=Upkeep(
+            dict(ledger.cordons),
+            dict(parts.inverse_offers.answers),
+            parts.gate.down.names,
+            tuple(parts.gate.down.going()),
+            parts.gate.down.since,
+            parts.gate.unready(now),
+            parts.gate.overdue.instances(now),
+            parts.gate.checks.refused(now),
+            parts.gate.deactivated,
+        ),
+        link=_link(parts, session, now),
+        shortage=parts.gate.shortage,
+        short_since=session.short_since,
+        begun=session.begun or now,
+        moves=dict(ledger.moves),
+        move_waits=parts.moves.waits,
+        evacuations=dict(ledger.evacuations),
+        home_region=session.home_region,
+        replicas=ledger.replicas,
+    )
+    if parts.uninstall.begun:
+        plan, blocked = parts.uninstall.plan(now), parts.uninstall.blocked(now)
+        return replace(view, plans=(plan,), notes=(), uninstall_blocked=blocked)
+    plans, explanations = _explained(parts, view, now)
+    findings = (*parts.schedule.findings, *parts.repositories.findings(ledger.service))
+    return replace(
+        view,
+        plans=plans,
+        explanations=explanations,
+        verdicts=parts.recovery.verdicts,
+        disaster=parts.recovery.disaster,
+        starting=parts.waits.starting(),
+        growth=parts.growth.proposed,
+        findings=findings,
+        repositories_checked=parts.repositories.checked if parts.has_repositories else None,
+        notes=(*view.notes, *(each.text for each in findings)),
+    )
+
+
+def _link(parts: Parts, session: Session, now: float) -> Link:
+    ledger = parts.ledger
+    return Link(
+        changed=session.link_changed or session.begun or now,
+        reconciling=session.reconciling,
+        never_told=ledger.unrecorded.asks,
+        silent={n for agent in parts.unreachable.silent for n in ledger.index.on_agent(agent)},
+        unrecorded=tuple(ledger.unrecorded.tasks),
+    )
+
+
+def _explained(
+    parts: Parts, view: View, now: float
+) -> tuple[Sequence[Plan], Mapping[str, Explanation]]:
+    """Return the plans, and why pod instances wait."""
+    ledger, pods = parts.ledger, view.pods
+    quotas = QuotaLimits(parts.quotas.known, ledger.service, pods, parts.settings.executor)
+    absent = AbsentAgents(ledger.service, pods, parts.unreachable.away, parts.unreachable.left)
+    noted = parts.gate.down
+    down = first_down(noted.by_type, noted.names, pods, parts.unreachable.silent)
+    explanations = parts.waits.explanations(
+        down, now, quotas, absent, view.retired.values(), view.intents
+    )
+    plans = LazyPlans(
+        parts.coordinator.situation(now, Reasons(explanations), parts.errors, parts.waits.sought())
+    )
+    deploys = ledger.deployed != ledger.target_id
+    if deploys and takes_turns(deploy_spec(ledger.service, ledger.updating)):
+        return plans, InTurn(explanations, plans)
+    return plans, explanations

@@ -1,0 +1,152 @@
+"""Builds the parts of a service's core, and connects them."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from holdfast.core.backups.checks import BackupChecks
+from holdfast.core.backups.repositories import RepositoryTroubles
+from holdfast.core.backups.restore_order import RestoreOrders
+from holdfast.core.backups.schedule import BackupSchedule
+from holdfast.core.certificate_renewal import CertificateRenewal
+from holdfast.core.commands.handler import CommandHandler
+from holdfast.core.commands.restore import VolumeRestores
+from holdfast.core.disruption.disruption_check import DisruptionChecks
+from holdfast.core.disruption.gate import Gate
+from holdfast.core.disruption.inverse_offers import InverseOffers
+from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.moves.offers import MoveOffers
+from holdfast.core.moves.runner import MoveRunner
+from holdfast.core.offers.agent_features import Inspections
+from holdfast.core.offers.evaluator import OfferEvaluator
+from holdfast.core.offers.headroom import Headroom
+from holdfast.core.offers.quotas import Quotas
+from holdfast.core.offers.revive import Demand
+from holdfast.core.offers.unmounts import Unmounts
+from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.outbox import Outbox
+from holdfast.core.plans.claims import recovery_pause
+from holdfast.core.plans.coordinator import PlanCoordinator
+from holdfast.core.plans.explain import (
+    Waits,
+)
+from holdfast.core.plans.stopping import TaskStopper
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.recovery.countdown import Countdown
+from holdfast.core.recovery.policy import RecoveryPolicy
+from holdfast.core.replicated.runner import StorageRunner
+from holdfast.core.settings import CoreSettings
+from holdfast.core.tasks.failed_calls import FailedCalls
+from holdfast.core.tasks.progress import Reports
+from holdfast.core.tasks.readiness import Readiness
+from holdfast.core.tasks.reconciler import Reconciler
+from holdfast.core.tasks.tracker import TaskTracker
+from holdfast.core.uninstall import Uninstall
+from holdfast.core.volumes.rule import GrowthRules
+from holdfast.mesos.messages import Offer
+
+
+@dataclass(slots=True)
+class Session:
+    """What a core knows of its connection to Mesos. Times are seconds since the epoch.
+
+    `begun` is its first step, and `short_since` the last change of what the scheduler lacks.
+    """
+
+    connected: bool = False
+    reconciling: bool = False
+    home_region: str | None = None
+    subscribed_at: float | None = None
+    begun: float = 0.0
+    link_changed: float = 0.0
+    short_since: float = 0.0
+
+
+class Parts:
+    """All that decides for one ledger. `Core` calls them in order. `offers` are those at hand."""
+
+    def __init__(
+        self,
+        ledger: Ledger,
+        settings: LaunchSettings,
+        new_id: Callable[[], str],
+        errors: Sequence[str],
+        conduct: CoreSettings,
+    ) -> None:
+        self.ledger = ledger
+        self.out = Outbox()
+        self.settings = settings
+        self.errors = tuple(errors)
+        self.offers: dict[str, Offer] = {}
+        self.reconciler = Reconciler(conduct.reconciliation)
+        self.failed_calls = FailedCalls()
+        self.reports = Reports(ledger)
+        self.demand = Demand(self.out, conduct.suppress)
+        self.has_repositories = bool(conduct.repositories)
+        self.waits = Waits(ledger, self.demand)
+        self.readiness = Readiness(ledger, self.reconciler)
+        checks = DisruptionChecks(ledger, self.out, settings.domains, new_id)
+        self.backup_checks = BackupChecks(ledger, self.out, new_id)
+        self.inspections = Inspections(self.out)
+        self.headroom = Headroom(ledger, settings.executor, self.inspections)
+        paused = partial(recovery_pause, ledger)
+        self.gate = Gate(ledger, checks, self.headroom.refusal, paused, self.backup_checks.refusal)
+        self.stopper = TaskStopper(ledger, self.out, new_id, self.gate)
+        self.tasks = TaskTracker(
+            *(ledger, self.out, self.reconciler, self.readiness, self.failed_calls),
+            conduct.backoff,
+        )
+        self.unreachable = UnreachableAgents(ledger, self.reconciler, self.out)
+        self.unmounts = Unmounts(ledger)
+        self.storage = StorageRunner(ledger, self.out, new_id, conduct.storages or {})
+        self.coordinator = PlanCoordinator(
+            ledger,
+            self.headroom,
+            self.gate,
+            self.stopper,
+            self.unreachable,
+            self.readiness,
+            self.storage,
+        )
+        self.recovery = RecoveryPolicy(ledger, self.out, self.gate, self.unreachable, new_id)
+        self.inverse_offers = InverseOffers(ledger, self.out, self.gate)
+        self.quotas = Quotas(self.out)
+        self.evaluator = OfferEvaluator(ledger, settings, new_id, self.inspections, self.headroom)
+        self.countdown = Countdown(ledger, self.recovery, self.inspections)
+        self.move_offers = MoveOffers(ledger, self.out, settings, new_id, self.inspections)
+        self.moves = MoveRunner(
+            ledger,
+            self.out,
+            new_id,
+            gate=self.gate,
+            stopper=self.stopper,
+            tasks=self.tasks,
+            reports=self.reports,
+            unreachable=self.unreachable,
+            offers=self.move_offers,
+            sweep=self.demand.sweep,
+        )
+        self.uninstall = Uninstall(ledger)
+        self.restores = VolumeRestores(ledger, settings.executor, new_id, self.offers.values)
+        self.renewal = CertificateRenewal(ledger, self.out, self.gate, conduct.renew_before)
+        self.growth = GrowthRules(ledger, self.out, self.gate.down.fails)
+        self.commands = CommandHandler(
+            ledger,
+            self.coordinator,
+            self.recovery,
+            self.gate,
+            self.evaluator.unexpected,
+            self.uninstall,
+            self.restores,
+            RestoreOrders(ledger, settings.executor, self.backup_checks),
+            self.unreachable,
+            new_id,
+            self.tasks.kill,
+            self.demand.sweep,
+            self.growth,
+            self.errors,
+        )
+        self.schedule = BackupSchedule(
+            ledger, self.backup_checks, self.commands.carry_out, conduct.repositories
+        )
+        self.repositories = RepositoryTroubles()
