@@ -43,6 +43,7 @@ MENDED = {
     401985: "a nearer agent has said what it supports, and a farther one is offered again first",
     402141: "an instance is to stop for a move while a new master is silent about its agent",
     402593: "after a restart of the plan deploy, an instance fails over and is replaced",
+    403687: "a late answer shows a healthy pool that is degraded by now",
 }
 
 

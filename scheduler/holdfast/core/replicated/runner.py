@@ -28,6 +28,9 @@ INSPECT_SECONDS = 20.0
 AGAIN_SECONDS = 5.0
 """Between two looks at a storage, and after a request has failed."""
 
+ANSWER_SECONDS = 15.0
+"""An answer that takes longer counts as of this time after its question: it may be that old."""
+
 INSPECTION_LOST_SECONDS = 120.0
 CHANGE_LOST_SECONDS = 300.0
 LONG_CHANGE_LOST_SECONDS = 3600.0
@@ -191,10 +194,12 @@ class StorageRunner:
         self._failed_at = {name: at for name, at in self._failed_at.items() if at > asked.at}
         if not isinstance(state, StorageState) or state.images is None or is_full(state.pool):
             self._records.unfit.clear()  # no agent could have attached a volume
+        at = now
         if isinstance(state, StorageState):
-            seen = replace(seen, pool=state.pool, at=now, began=_began(state.pool, seen, now))
+            at = min(now, asked.at + ANSWER_SECONDS)
+            seen = replace(seen, pool=state.pool, at=at, began=_began(state.pool, seen, now))
         if not isinstance(state, StorageState) or state.images is None:
-            since = before.trouble.since if before.trouble else now
+            since = before.trouble.since if before.trouble else at
             trouble = Trouble(event.fault or Fault.UNREACHABLE, event.text or _INACTIVE, since)
             self._records.note_storage(storage, replace(seen, trouble=trouble))
             self._inspect_at[storage] = now + AGAIN_SECONDS
@@ -207,7 +212,7 @@ class StorageRunner:
         since = now if before.trouble or before.images is None else before.since
         seen = replace(seen, images=Map({**fresh, **kept}), trouble=None, since=since)
         self._records.note_storage(storage, seen)
-        self._inspect_at[storage] = now + INSPECT_SECONDS
+        self._inspect_at[storage] = at + INSPECT_SECONDS
         if before.trouble is not None:
             self._out.log(f"storage {storage} can be used again")
         for id_, image in sorted(fresh.items()):
