@@ -461,6 +461,24 @@ def test_install_keeps_another_dvdcli_and_only_the_key_of_its_user(ceph, agents,
     assert done.returncode == 0, done
     assert "client.holdfast can write and fence" in done.stdout
 
+    conf = tmp_path / "keys" / f"{CLASS}.conf"
+    conf.write_text(f"{conf.read_text()}[client]\nrbd_default_map_options = ms_mode=secure\n")
+    files = CLASS, f"--conf={ceph.conf}", f"--keyring={keyring}"
+    done = install("filesystem/linux,docker/volume", *files)
+    assert done.returncode == 0, done
+    assert "lacks: rbd_default_map_options." in done.stdout
+    assert "ms_mode=secure" in conf.read_text()
+
+    ceph.ceph("osd", "set", "nodown")  # so it is when only this agent does not reach the OSD
+    ceph.freeze("osd-2")
+    try:
+        done = install("filesystem/linux,docker/volume")
+    finally:
+        ceph.thaw("osd-2")
+        ceph.ceph("osd", "unset", "nodown")
+    assert done.returncode == 6, done
+    assert re.search(r"FAILED  storage .* to .*osd\.2 \(127\.0\.0\.1:\d+\).* hang", done.stdout)
+
     here.driver = folder / "dvdcli"
     call = "unmount", "--volumedriver=rexray", "--volumename=a b"
     assert here.call(*call).stdout == f"other: {' '.join(call)}\n"

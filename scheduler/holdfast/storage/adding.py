@@ -13,6 +13,7 @@ from pathlib import Path
 from holdfast.inputs.limits import SETTINGS
 from holdfast.inputs.text import read_text
 from holdfast.storage.ceph.files import renewed, replace_file
+from holdfast.storage.ceph.former_settings import with_former_settings
 from holdfast.storage.classes import ENGINE, BadClasses, StorageClass, read_classes
 
 _TOP = re.compile(r"^storage:[ \t]*(\{\})?[ \t]*(#.*)?$\n?", re.MULTILINE)
@@ -60,6 +61,7 @@ def add_class(
     has_changed = False
     if name in known:
         keyring, has_changed = renewed(own["keyring"], keyring)
+        conf, _ = with_former_settings(own["conf"], conf)
     contents = {own["conf"]: conf, own["keyring"]: keyring}
     for path, content in contents.items() if not renew else ():
         if path.exists() and read_text(path, SETTINGS) != content:

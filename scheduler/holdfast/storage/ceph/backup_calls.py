@@ -45,7 +45,8 @@ class BackupCalls:
                     self._start("clean")
                 self._clean_at = None
         except (StorageError, OSError) as error:
-            log(f"{self._folder.name}: copy for a backup: {error}")
+            doing = "answer a backup" if call is not None else "look for leftovers of backups"
+            log(f"{self._folder.name}: cannot {doing}: {error}")
             self._clean_at = now + AGAIN_SECONDS
 
     def _call(self) -> tuple[int, int] | None:

@@ -16,7 +16,7 @@ from holdfast.storage.ceph.agent_process import agent_findings
 from holdfast.storage.ceph.dvdcli import is_ours
 from holdfast.storage.ceph.findings import FAILED, OK, WARNING, Finding
 from holdfast.storage.ceph.host import client_kind
-from holdfast.storage.ceph.places import host_name, keys_folder, own_file, run_folder
+from holdfast.storage.ceph.places import keys_folder, own_file, run_folder
 from holdfast.storage.ceph.settings import key_digest
 
 EXIT_FAILED, EXIT_WARNING = 6, 11
@@ -117,7 +117,7 @@ def _machine() -> Iterator[Finding]:
 
 
 def _storage(name: str) -> Iterator[Finding]:
-    from holdfast.storage.ceph.connection import explained
+    from holdfast.storage.ceph.reach import silent_osds
 
     subject, (managed, is_current) = f"storage {name}", installed.connect(name)
     link, state = managed.connection, managed.state()
@@ -140,9 +140,12 @@ def _storage(name: str) -> Iterator[Finding]:
     if state.inactive:
         text = f"{state.inactive} placement groups are inactive. See `ceph health detail`"
         raise StorageError(Fault.UNREACHABLE, text)
-    with explained(f"write to the pool {pool}"):
-        link.objects.write_full(f"check.{host_name()}", b"check")
-        link.objects.remove_object(f"check.{host_name()}")
+    if silent := silent_osds(link):
+        raise StorageError(
+            Fault.UNREACHABLE,
+            f"writes from here to {', '.join(silent)} hang, and so would those to a volume. Look at"
+            " `ceph status`, and at the network and firewall from here to there",
+        )
     link.ask("osd blocklist", blocklistop="add", addr=NOBODY, expire=1.0)
     yield Finding(
         *(OK, subject),

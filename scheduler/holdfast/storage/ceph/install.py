@@ -13,6 +13,7 @@ from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph import check, names
 from holdfast.storage.ceph.dvdcli import FORMER, is_ours
 from holdfast.storage.ceph.files import KEY_CHANGED, only_key_of, renewed, replace_file
+from holdfast.storage.ceph.former_settings import with_former_settings
 from holdfast.storage.ceph.places import keys_folder, own_file
 
 MOST_BYTES = 1 << 20
@@ -31,9 +32,12 @@ def run(arguments: Sequence[str]) -> int:
     check.require_root()
     files = _files_of_class(given) if given.name is not None else {}
     keyring, has_changed = f"{given.name}.keyring", False
+    conf = keys_folder() / f"{given.name}.conf"
+    kept: list[str] = []
     try:
         if files:
             files[keyring], has_changed = renewed(keys_folder() / keyring, files[keyring])
+            files[conf.name], kept = with_former_settings(conf, files[conf.name])
         _install_driver(given.folder)
         keys_folder().mkdir(mode=0o700, parents=True, exist_ok=True)
         for name, text in files.items():
@@ -42,6 +46,8 @@ def run(arguments: Sequence[str]) -> int:
         raise StorageError(Fault.AGENT, f"cannot install: {error}") from error
     if files:
         print(f"Installed the key of storage {given.name} in {keys_folder()}.")
+    if kept:
+        print(f"Kept these settings in {conf}, which {given.conf} lacks: {', '.join(kept)}.")
     if has_changed:
         print(KEY_CHANGED)
     return check.report(given.folder, given.agent_pid)
