@@ -40,6 +40,12 @@ def pending(seconds):
     return made.with_volume(HOURLY, made.volume(0, take=("auto-1",), scheduled=AT - seconds))
 
 
+def silent(seconds):
+    known = replace(WELL.evidence.volumes["vol0"], heard=AT - seconds)
+    evidence = replace(WELL.evidence, volumes=WELL.evidence.volumes.set("vol0", known))
+    return replace(WELL, evidence=evidence)
+
+
 def only(view):
     (found,) = conditions(view)
     assert not unsound(found, view.at)
@@ -94,6 +100,7 @@ CASES = {
     "errors": (made.measured(WELL, fault="io-error"), Code.VOLUME_IO_ERROR, CRITICAL),
     "unmounted": (made.measured(WELL, fault="vanished"), Code.VOLUME_IO_ERROR, CRITICAL),
     "hanging": (made.measured(WELL, probed_ago=400.0), Code.VOLUME_UNMEASURED, ERROR),
+    "a silent executor": (silent(151), Code.VOLUME_UNMEASURED, WARNING),
     "a write hangs": (HANGS, Code.VOLUME_HANGS, ERROR),
     "it hangs for long": (
         made.measured(WELL, probed_ago=400.0, epoch=2, hangs_for=400.0), Code.VOLUME_HANGS, ERROR
@@ -128,6 +135,7 @@ def test_a_state_has_one_condition_which_never_gives_the_data_up(case):
         WELL,
         made.with_unused(WELL),
         pending(30),
+        silent(149),
         made.measured(GROWN, disk=1936.0),
         made.with_pool(WELL, used=0.78),
         # The answer may be from before the mount.
@@ -215,3 +223,9 @@ def test_a_missing_image_is_sought_in_the_trash_while_its_instance_runs_on():
     assert "etcd-0 runs, and may still write to its image" in text
     assert "rbd trash restore" in text
     assert "it is another" in only(changed_image(displaced="it is another")).text
+
+
+def test_a_silent_executor_may_be_dead_and_a_failover_is_named():
+    assert "`holdfast pod failover etcd-0 --force`" in only(silent(151)).text
+    just_subscribed = replace(silent(400).evidence, listening=AT - 100)
+    assert not conditions(replace(WELL, evidence=just_subscribed))

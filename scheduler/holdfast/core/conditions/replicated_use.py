@@ -5,13 +5,19 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from holdfast.core.conditions import growth_advice as advice
-from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.codes import INFO, Code
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
+from holdfast.core.conditions.evidence_age import running_since, silence
 from holdfast.core.evidence.volumes import Fault, Measured, Short, shortages
+from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.view import View
 from holdfast_executor.contract import volume_use
+from holdfast_executor.contract.report import EVERY_SECONDS
+
+MUTE_SECONDS = 2.5 * EVERY_SECONDS
+"""Two reports in a row are missing by then."""
 
 _FAULTS = {
     volume_use.READ_ONLY: (Code.VOLUME_READ_ONLY, "its file system is read-only"),
@@ -58,6 +64,24 @@ def of_its_use(view: View, pod: Pod, volume: ReplicatedVolume, grows: bool) -> I
     elif trend is not None and not advice.grows_by_itself(view, pod, volume.path, size):
         text = f"{advice.full_in(known.free, known.rates[trend])}; it has {room}"
         yield told(Code.VOLUME_FULL_SOON, trend, text)
+
+
+def of_a_silent_executor(view: View, pod: Pod, volume: ReplicatedVolume) -> Condition | None:
+    """Mesos never reports the end of a container whose last process waits for a write."""
+    running, known = running_since(pod), view.evidence.volumes.get(volume.id)
+    if running is None or silence(view, running, MUTE_SECONDS) is INFO:
+        return None
+    since = max(running, known.heard if known else view.evidence.listening or 0.0)
+    if view.at < since + MUTE_SECONDS:
+        return None
+    subject = Subject(About.VOLUME, volume.path, pod.name)
+    text = (
+        f"{subject} was not measured for {duration(view.at - since)}, because its executor is"
+        f" silent. {pod.name} may have died during a write that hangs, which Mesos does not notice."
+        f" If its server does not answer, type `holdfast pod failover {pod.name} --force`"
+    )
+    found = condition(Code.VOLUME_UNMEASURED, subject, since, text, f"holdfast logs {pod.name}")
+    return replace(found, other_data="What was synced is in the storage.")
 
 
 def _fault(

@@ -17,7 +17,7 @@ from holdfast.core.replicated.hanging import hangs_since, is_full
 from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
 from holdfast.core.replicated.runner import INSPECTION_LOST_SECONDS
-from holdfast.core.replicated.supply import why_missing
+from holdfast.core.replicated.supply import way_back, why_missing
 from holdfast.core.storage.claim import RESTORES
 from holdfast.core.storage.faults import Fault
 from holdfast.core.view import View
@@ -132,7 +132,7 @@ def _failing_change(view: View, volume: ReplicatedVolume) -> Iterator[Condition]
     if trouble is None or view.replicas.why_away(volume.storage):
         return
     what = work.pending_change(view, volume) or "be changed"
-    text = f"{_subject(volume)} cannot {what}: {trouble.text}"
+    text = f"{_subject(volume)} cannot {what}: {trouble.text}{way_back(view.replicas, volume)}"
     found = _told(Code.VOLUME_CHANGE_FAILS, volume, trouble.since, text, LIST)
     is_refused = trouble.fault is Fault.REFUSED and (volume.destroy or bool(volume.drop))
     if view.at - trouble.since < PASSING_SECONDS and not is_refused:
@@ -156,8 +156,8 @@ def _hanging(view: View, pod: Pod, volume: ReplicatedVolume) -> Iterator[Conditi
     else:
         text += (
             f", although storage {volume.storage} answers the scheduler. Its key may have changed,"
-            " or that host does not reach it: `holdfast storage check` there tells. A restart would"
-            " hang, too"
+            " or that host does not reach it: `holdfast storage check` there tells. Else a command"
+            " may have frozen it (`fsfreeze`). A restart would hang, too"
         )
     yield _told(Code.VOLUME_HANGS, volume, since, text, command)
 

@@ -13,7 +13,7 @@ from holdfast.core.conditions.growth_advice import (
     growth_rules,
     larger_size,
 )
-from holdfast.core.conditions.replicated_use import of_its_use
+from holdfast.core.conditions.replicated_use import of_a_silent_executor, of_its_use
 from holdfast.core.disruption.advice import has_check, replace_command
 from holdfast.core.evidence.volumes import (
     ENOUGH_MB,
@@ -68,7 +68,9 @@ def of_volumes(view: View) -> Iterator[Condition]:
             yield from of_its_use(view, pod, replicated, (name, replicated.path) in proposed)
             known = view.evidence.volumes.get(replicated.id)
             hangs = hangs_since(view.evidence, pod, replicated.id) is not None
-            if not (hangs or (known and _is_fresh(known, view.at))):
+            if not hangs and (mute := of_a_silent_executor(view, pod, replicated)):
+                yield mute
+            elif not (hangs or (known and _is_fresh(known, view.at))):
                 silent += filter(None, [_unmeasured(view, pod, replicated, known)])
         for volume in pod.reservation.volumes if pod.reservation else ():
             known = view.evidence.volumes.get(volume.id)
