@@ -113,7 +113,9 @@ def _used(volume: dict[str, Any]) -> "Text":
         return Text(fault, "red")
     if volume.get("used") is None:
         return Text("-")
-    share = volume["used"] / volume["size"]
+    share, disk = volume["used"] / volume["size"], volume.get("disk")
+    if "replicated" in volume and disk and disk["size"]:  # the log of XFS takes a part of the size
+        share = max(share, 1 - disk["free"] / disk["size"])
     age = output.outdated(volume.get("used_as_of"), clock.now())
     return Text(f"{volume['used']:.0f} MB ({share:.0%}){age}", "red" if share >= FULL else "")
 

@@ -144,6 +144,7 @@ class Parts:
             self.tasks.kill,
             self.demand.sweep,
             self.growth,
+            self.storage,
             self.errors,
         )
         self.schedule = BackupSchedule(

@@ -176,7 +176,7 @@ def a_file_system_cannot_be_mounted(stage):
     def mend():
         stage.type(f"holdfast volumes restore {id_}@good --yes")
         left = stage.scheduler.view.replicas.volumes[id_].left
-        assert left.reason.text == f"db-0 got the data of {id_}@good"
+        assert left.reason.text == f"db-0 left it for {id_}@good"
 
     return mend
 

@@ -46,7 +46,7 @@ def test_the_list_has_every_state_with_holder_copies_and_health(run, source):
     source.view = made.with_volume(view, made.volume(2, created=False))
     found = rows(run("volumes", "list"))
     copies = "2 of 3 a, b (50%) degraded"
-    assert found["vol0"] == f"in-use etcd-0 data fast 1000 MB 200 MB (20%) host-1 {copies}"
+    assert found["vol0"] == f"in-use etcd-0 data fast 1000 MB 200 MB (21%) host-1 {copies}"
     assert found["vol1"].startswith("missing etcd-1 data fast 1000 MB - - - - - volume vol1")
     assert found["vol2"].startswith("creating etcd-2")
     assert found["old"].startswith(f"retired etcd-0 data fast 1000 MB - - {copies} replaced")
@@ -55,7 +55,7 @@ def test_the_list_has_every_state_with_holder_copies_and_health(run, source):
 
 def test_a_storage_that_does_not_answer_shows_no_former_health(run, source, url):
     source.view = made.away(WELL)
-    assert rows(run("volumes", "list"))["vol0"].endswith("200 MB (20%) - ? - unavailable")
+    assert rows(run("volumes", "list"))["vol0"].endswith("200 MB (21%) - ? - unavailable")
     assert "Storage:     fast: unavailable\n" in run("status").output
     metrics = requests.get(f"{url}/v1/metrics/prometheus", timeout=30).text
     assert 'health="unavailable",service="/team/etcd.prod",storage="fast"} 1.0' in metrics

@@ -476,7 +476,7 @@ def failures_body(view: View) -> FailuresBody:
 def loss_body(view: View, name: str, now: float) -> LossBody:
     """Return what replacing the instance would lose at `now`, in seconds since the epoch."""
     down = {*view.upkeep.down, *view.upkeep.going}
-    loss = loss_of(view.service, view.pods, down, view.away, name)
+    loss = loss_of(view.service, view.pods, down, view.away, name, view.replicas)
     writers = unreachable_writers(view, name, view.away)
     at_risk = sorted({volume for writer in writers for volume in writer.volumes})
     risk = "".join(f" But {writer.words(name)}." for writer in writers)

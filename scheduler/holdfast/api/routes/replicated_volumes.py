@@ -83,6 +83,11 @@ def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState
     move = view.moves.get(volume.pod)
     if left and move and move.phase in BEFORE_SWITCH and volume.id in move.images:
         return VolumeState.MOVE_TARGET, waits or f"{volume.pod} is being copied to it"
+    if left is not None and not volume.created:
+        return (
+            VolumeState.MISSING,
+            f"it was never created. Type `holdfast volumes destroy {volume.id}`",
+        )
     if left is not None:
         half = left.partial and not is_half_copy(volume)
         return VolumeState.RETIRED, f"{HALF}; {left.reason}" if half else left.reason.text

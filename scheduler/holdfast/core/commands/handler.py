@@ -42,6 +42,7 @@ from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.recovery.proposal import CONTINUE_PLAN, FAIL_OVER, REPLACE_POD, proposal
 from holdfast.core.recovery.recover import chosen, recover
 from holdfast.core.replicated import orders as replicated
+from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.destroy import destroy_volume, forget_retired
 from holdfast.core.volumes.grow import grow_volumes
@@ -108,6 +109,7 @@ class CommandHandler:
         kill: Callable[[str, str | None, float], bool],
         sweep: Callable[[float], None],
         growth: GrowthRules,
+        storage: StorageRunner,
         errors: tuple[str, ...],
     ) -> None:
         """`kill` has a task killed, `sweep` looks for what is left behind; both at a time."""
@@ -125,7 +127,7 @@ class CommandHandler:
         self._sweep = sweep
         self._growth = growth
         self._replicated = ReplicatedCommands(
-            ledger, unreachable, new_id, self._pass_gate, self._has_left
+            ledger, unreachable, storage, new_id, self._pass_gate, self._has_left
         )
         self._errors = errors
         self._handlers = dict(self._table())
@@ -421,7 +423,8 @@ class CommandHandler:
     def _loss(self, name: str) -> DataLoss | None:
         """Return what replacing the instance would cost now."""
         down = {*self._gate.down.current(type_of(name)), *self._gate.down.going()}
-        return loss_of(self._ledger.service, self._ledger.pods, down, self._unreachable.away, name)
+        ledger, away = self._ledger, self._unreachable.away
+        return loss_of(ledger.service, ledger.pods, down, away, name, ledger.replicas)
 
     def _restore(self, command: ev.RestoreVolume, now: float) -> str:
         """Give a retired volume back, if neither the others nor its check forbid that.
@@ -431,7 +434,9 @@ class CommandHandler:
         """
         insists = command.force
         if replicated.is_replicated(self._ledger, command.target):
-            return self._replicated.restore(command, now)
+            if (answer := self._replicated.restore(command, now)) is None:
+                raise _Deferred
+            return answer
         returning = self._restores.find(command.target, alone=insists)
         action = Action.RESTORE if len(returning) == 1 else Action.RESTORE_ALL
         pod = self._ledger.pods.get(returning[0].pod)

@@ -12,6 +12,12 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.replicated import orders
 from holdfast.core.replicated.failover import fail_over
 from holdfast.core.replicated.near_copy import pass_over
+from holdfast.core.replicated.runner import StorageRunner
+
+LOOK_SECONDS = 10.0
+"""So long a restore waits for a new answer of the storage before it stops an instance."""
+
+REMEMBERED_SECONDS = 3600.0
 
 PassGate = Callable[[Action, str, float, Container[Rule]], None]
 """Refuses or defers the command unless the instance may stop, apart from the given rules."""
@@ -24,6 +30,7 @@ class ReplicatedCommands:
         self,
         ledger: Ledger,
         unreachable: UnreachableAgents,
+        storage: StorageRunner,
         new_id: Callable[[], str],
         pass_gate: PassGate,
         has_left: Callable[[str, float], str],
@@ -31,6 +38,9 @@ class ReplicatedCommands:
         """`has_left` is told that an instance has left its agent, and returns what it waits for."""
         self._ledger, self._unreachable, self._new_id = ledger, unreachable, new_id
         self._pass_gate, self._has_left = pass_gate, has_left
+        self._storage = storage
+        self._began: dict[str, float] = {}
+        """By the id of a restore, when it was first tried."""
 
     def fail_over(self, command: ev.FailOverPod, now: float) -> str:
         """Have an instance start on another agent, without a word of its own."""
@@ -56,16 +66,37 @@ class ReplicatedCommands:
         pass_over(ledger, pod.reservation.agent_id, f"{name} has just failed over from it", now)
         return fail_over(ledger, name, ORDERED.text, self._new_id, now) + self._has_left(name, now)
 
-    def restore(self, command: ev.RestoreVolume, now: float) -> str:
-        """Have an instance start on a volume that it has left, or on a copy of a snapshot."""
+    def restore(self, command: ev.RestoreVolume, now: float) -> str | None:
+        """Have an instance start on a volume that it has left, or on a copy of a snapshot.
+
+        Return None while the storage is asked whether it still has that.
+        """
         name = orders.instance_of(self._ledger, command.target, now)
-        if not command.force and (ids := orders.together(self._ledger, command.target)):
-            return self._restore_all(ids, now)
+        ids = {} if command.force else orders.together(self._ledger, command.target)
         pod = self._ledger.pods.get(name)
         runs = pod is not None and not all(task.dead for task in pod.tasks)
+        if (runs or ids) and not self._has_looked(command, now):
+            return None
+        if ids:
+            return self._restore_all(ids, now)
         self._pass_gate(Action.RESTORE, name, now, FORCE_SKIPS if command.force or not runs else ())
         text = orders.restore(self._ledger, command.target, self._new_id, now)
         return text + self._has_left(name, now)
+
+    def _has_looked(self, command: ev.RestoreVolume, now: float) -> bool:
+        """Return whether the storage has told what it has since the command came."""
+        self._began = {id_: at for id_, at in self._began.items() if now - at < REMEMBERED_SECONDS}
+        began = self._began.setdefault(command.id, now)
+        storage = orders.storage_of(self._ledger, command.target, now)
+        is_over = now - began >= LOOK_SECONDS
+        if self._storage.has_answered(storage, began) or (is_over and command.force):
+            return True
+        if is_over:
+            raise Conflict(
+                f"storage {storage} has not confirmed in time that it has {command.target}. Nothing"
+                " was changed. Repeat the command, or go on without that with --force"
+            )
+        return False
 
     def _restore_all(self, ids: Mapping[str, str], now: float) -> str:
         """All stop, so neither budget nor checks apply, as when a backup was restored."""

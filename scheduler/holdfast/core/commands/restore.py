@@ -280,7 +280,7 @@ class VolumeRestores:
             why = reason or Cause(code, f"restored {ids} in its place")
             newer = Retired(self._new_id(), pod, why, now)
             ledger.put_retired(newer)
-            kept = what_is_kept(newer)
+            kept = what_is_kept(newer, ledger.replicas)
         elif last.id != left.id and last.reason.code in STARTS_EMPTY:
             # The empty volume that was to follow it was never made.
             text = f"{last.reason.text}; restored {ids} in its place"
@@ -298,7 +298,7 @@ class VolumeRestores:
             back = replace(back, moved=origin_of(pod))
             kept = ". ".join(filter(None, (gives_up(left, held), kept)))
         if pod is not None and pod.replicated and (moved or held is None):
-            kept = ". ".join(filter(None, (kept, replicated_are_kept(pod))))
+            kept = ". ".join(filter(None, (kept, replicated_are_kept(pod, ledger.replicas))))
         ledger.put_pod(
             back, reason or Cause(CauseCode.VOLUME_RESTORED, f"restored {ids} in its place")
         )

@@ -338,8 +338,8 @@ class Code(StrEnum):
         "storage-refuses",
         CRITICAL,
         "refuses the scheduler",
-        "The data is kept, but no instance starts or fails over. If its key has changed, the writes"
-        " of those that run can hang.",
+        "Holdfast destroys nothing, but cannot see whether the data is there. No instance starts or"
+        " fails over. If its key has changed, the writes of those that run can hang.",
     )
     STORAGE_INACTIVE = (
         "storage-inactive",

@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core.conditions.codes import Code
-from holdfast.core.conditions.condition import Condition
+from holdfast.core.conditions.condition import About, Condition
 from holdfast.core.view import View
-from holdfast.core.work.replicated import is_replicated
+from holdfast.core.work.replicated import is_replicated, replicated_of
 from holdfast.service.instance_names import type_of
 
 _FAILS_OVER = (
@@ -24,6 +24,8 @@ _DATA = {
 }
 _LOST = (Code.DISASTER, Code.DECISION_NEEDED, Code.AGENT_UNREACHABLE)
 _EXTERNAL = "The data is on external volumes. An instance that is replaced mounts the same ones."
+_OF_SEVERAL = (Code.TOO_MANY_DOWN, Code.DISASTER)
+_NOT_SEEN = "The storage refuses the scheduler, so it is not known whether the data is there."
 _SOME = "Those with replicated volumes keep their data in a failover."
 
 
@@ -31,7 +33,19 @@ def with_replicated_data(view: View, found: list[Condition]) -> list[Condition]:
     """Return the conditions, each with what it means for the data that its instances have."""
     damaged = {each.instance: each for each in found if each.code is Code.VOLUME_DAMAGED}
     found = [_not_started(each, damaged) for each in found] if damaged else found
-    return [_corrected(view, each) if each.code in _DATA else each for each in found]
+    found = [_corrected(view, each) if each.code in _DATA else each for each in found]
+    return [_without_promise(view, each) for each in found] if view.replicas.volumes else found
+
+
+def _without_promise(view: View, found: Condition) -> Condition:
+    """Only a storage that shows the volumes of an instance proves that they are kept."""
+    if found.subject.about is not About.INSTANCE and found.code not in _OF_SEVERAL:
+        return found
+    pods = filter(None, map(view.pods.get, found.instances))
+    ids = [each.id for pod in pods for each in replicated_of(view, pod) if each.created]
+    if lacking := view.replicas.lacking(ids):
+        return replace(found, other_data=f"The storage does not have volume {', '.join(lacking)}.")
+    return replace(found, other_data=_NOT_SEEN) if view.replicas.refused(ids) else found
 
 
 def _not_started(found: Condition, damaged: Mapping[str | None, Condition]) -> Condition:

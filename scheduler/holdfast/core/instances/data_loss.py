@@ -11,6 +11,7 @@ from holdfast.core.instances.copies import only_copy, serving
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
+from holdfast.core.records.replicated import NO_REPLICAS, Replicas
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 
@@ -24,7 +25,8 @@ class DataLoss:
     """The data on `hostname` that `pod` does without once it is replaced.
 
     `away_since` is when its agent got out of reach, None while it is there; `only_copy` why nobody
-    else may have the data, None when enough others do.
+    else may have the data, None when enough others do. `missing` are the replicated volumes that
+    their storage does not have.
     """
 
     pod: str
@@ -33,6 +35,7 @@ class DataLoss:
     away_since: float | None
     only_copy: str | None
     replicated: bool = False
+    missing: tuple[str, ...] = ()
 
     @property
     def must_be_named(self) -> bool:
@@ -41,6 +44,11 @@ class DataLoss:
 
     def words(self, now: float) -> str:
         """All that an operator should know before he agrees."""
+        if self.missing:
+            return (
+                f"{self.pod} starts with an EMPTY volume. Its storage does not have its volume"
+                f" {', '.join(self.missing)}: `holdfast conditions` tells what may bring that back."
+            )
         if self.replicated:
             verb = "move" if self.away_since is None else "failover"
             return (
@@ -66,6 +74,7 @@ def loss_of(
     down: Collection[str],
     away: Map[str, float],
     name: str,
+    known: Replicas = NO_REPLICAS,
 ) -> DataLoss | None:
     """Return what replacing the instance costs; None when it has no data.
 
@@ -75,7 +84,9 @@ def loss_of(
     held = pod.reservation if pod is not None else None
     if pod is not None and pod.replicated and not _has_only_a_part(pod):
         host, since = held.hostname if held else "", away_since(pod, away)
-        return DataLoss(name, host, pod.replicated, since, "its volume is replicated", True)
+        missing = tuple(known.lacking(pod.replicated))
+        why = "its volume is replicated"
+        return DataLoss(name, host, pod.replicated, since, why, True, missing)
     if pod is None or held is None or not held.volumes:
         return None
     if (not held.confirmed and never_started(pod)) or _has_only_a_part(pod):

@@ -17,6 +17,7 @@ from holdfast.core.records.pods import (
     Retired,
     Task,
 )
+from holdfast.core.records.replicated import NO_REPLICAS, Replicas
 from holdfast.core.records.sizes import OrderedSize, size_key
 from holdfast.core.records.step_status import RESTART
 from holdfast.service.instance_names import type_of
@@ -102,7 +103,8 @@ def replace_pod(
     )
     if not pod.replicated and not (pod.reservation and pod.reservation.volumes):
         return f"{name} is being replaced"
-    text = f"{name} is being replaced and starts with an EMPTY volume. {what_is_kept(retired)}"
+    text = f"{name} is being replaced and starts with an EMPTY volume. "
+    text += what_is_kept(retired, ledger.replicas)
     return text + before_last_move(ledger, name)
 
 
@@ -213,16 +215,16 @@ def being_restored(ledger: Ledger, name: str, source: BackupSource) -> str:
     text = f"{name} is being restored{to} from backup {source.snapshot}"
     volume = former_replicated(ledger.replicated.of_pod(name), name)
     if volume is not None and volume.left is not None:
-        return f"{text}. {_kept_in_storage(name, volume.left.together)}"
+        return f"{text}. {_kept_in_storage(name, volume.left.together, ledger.replicas)}"
     left = former_data(ledger.retired.values(), ledger.intents, name)
     return f"{text}. {what_is_kept(left)}" if left is not None else text
 
 
-def what_is_kept(left: Retired) -> str:
+def what_is_kept(left: Retired, known: Replicas = NO_REPLICAS) -> str:
     """Return where the data is that an instance has left, and how it gets that back; nothing
     without."""
     if left.former.replicated and left.reason.code not in (CauseCode.MOVED, CauseCode.FAILED_OVER):
-        return replicated_are_kept(left.former)
+        return replicated_are_kept(left.former, known)
     volumes = [volume.id for volume in left.reservation.volumes]
     if not volumes:
         return ""
@@ -242,12 +244,21 @@ def what_is_kept(left: Retired) -> str:
     )
 
 
-def replicated_are_kept(former: Pod) -> str:
+def replicated_are_kept(former: Pod, known: Replicas) -> str:
     """Return how an instance gets the replicated volumes back that it has left."""
-    return _kept_in_storage(former.name, former.replicated)
+    return _kept_in_storage(former.name, former.replicated, known)
 
 
-def _kept_in_storage(name: str, ids: Sequence[str]) -> str:
+def _kept_in_storage(name: str, ids: Sequence[str], known: Replicas) -> str:
+    if lacking := known.lacking(ids):
+        left = [each for each in ids if each not in lacking]
+        rest = f". It still has {', '.join(left)}" if left else ""
+        return f"Its storage does not have the former volume {', '.join(lacking)} of {name}{rest}"
+    if known.refused(ids):
+        return (
+            f"Its storage does not tell whether it has the former data of {name}, {', '.join(ids)}."
+            f" If it has, `holdfast volumes restore {ids[0]}` returns to it"
+        )
     return (
         f"The former data of {name} is kept in its storage as {', '.join(ids)}. To return to it,"
         f" type `holdfast volumes restore {ids[0]}`"

@@ -127,11 +127,11 @@ class TaskStopper:
             self.stop(pod, stop)
             return False
         self._gate.checks.done(pod.name)
-        kept = replicated_are_kept(pod) if pod.replicated else ""
+        kept = replicated_are_kept(pod, self._ledger.replicas) if pod.replicated else ""
         if pod.reservation is not None:
             left = Retired(self._new_id(), pod, DECOMMISSIONED, now)
             self._ledger.put_retired(left)
-            kept = what_is_kept(left)
+            kept = what_is_kept(left, self._ledger.replicas)
         self._ledger.drop_pod(pod.name, leaves=DECOMMISSIONED)
         orders = self._ledger.orders.get(DECOMMISSION, PlanOverrides(DECOMMISSION))
         forced = frozenset(each for each in orders.forced if each[0] != pod.name)

@@ -128,6 +128,22 @@ class Replicas:
         images = self.storages.get(volume.storage, StorageSeen()).images
         return images.get(volume.id) if images is not None else None
 
+    def lacking(self, ids: Iterable[str]) -> list[str]:
+        """Return those that were never created, or whose image is known to be missing."""
+
+        def lacks(volume: ReplicatedVolume) -> bool:
+            image = self.image_of(volume)
+            is_gone = image is not None and (image.size_mb is None or bool(image.displaced))
+            return is_gone or not volume.created
+
+        return [id_ for id_ in ids if id_ in self.volumes and lacks(self.volumes[id_])]
+
+    def refused(self, ids: Iterable[str]) -> list[str]:
+        """Return those whose storage refuses the scheduler, as it does without their pool."""
+        known = (self.volumes[id_] for id_ in ids if id_ in self.volumes)
+        troubles = ((v.id, self.storages.get(v.storage, StorageSeen()).trouble) for v in known)
+        return [id_ for id_, each in troubles if each is not None and each.fault is Fault.REFUSED]
+
     def left_with(self, volume: ReplicatedVolume) -> dict[str, ReplicatedVolume]:
         """Return by instance one volume of each that left its data together with this one."""
         group = volume.group
@@ -150,6 +166,9 @@ class Replicas:
             for id_, image in (seen.images or {}).items()
             if id_ not in self.volumes and image.claim is not None and not image.claim.removed
         }
+
+
+NO_REPLICAS = Replicas()
 
 
 class ReplicatedRecords:

@@ -204,6 +204,11 @@ def instance_of(ledger: Ledger, target: str, now: float) -> str:
     return volume.pod
 
 
+def storage_of(ledger: Ledger, target: str, now: float) -> str:
+    """Return the class of a volume or a snapshot."""
+    return _named(ledger, target.partition("@")[0], now).storage
+
+
 def together(ledger: Ledger, target: str) -> dict[str, str]:
     """Return by instance the volumes that must return with this one; see `Retired.group`.
 
@@ -253,13 +258,14 @@ def restore(
         returning = [volume, *(each for each in kept if each.id != id_)]
     given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
     ids, local = [each.id for each in returning], _local(ledger, volume.pod)
-    why = why or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} got the data of {target}", ids[0])
+    why = why or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} left it for {target}", ids[0])
     _begin_on(ledger, volume.pod, ids, given_up, left, why, new_id, now)
     for each in returning:
         ledger.replicated.put(replace(each, left=None))
         settle_found(ledger, each.pod, each.path)
     text = f"{volume.pod} starts on {f'a copy of {target}' if at else f'volume {id_}'}"
-    if not (given_up := given_up or local):
+    lacking = ledger.replicas.lacking(given_up)
+    if not (given_up := [each for each in given_up if each not in lacking] or local):
         return text
     if not local and (gone := ledger.replicated.volumes[given_up[0]].left) and gone.partial:
         return (

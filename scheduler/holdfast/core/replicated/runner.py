@@ -1,5 +1,6 @@
 """Asks the storage how it is, has the changes made that volumes need, and takes in the answers."""
 
+import math
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 
@@ -85,6 +86,8 @@ class StorageRunner:
         self._framework_id = ledger.framework_id
         self._asked: dict[str, _Asked] = {}
         self._inspect_at: dict[str, float] = {}
+        self._last_asked: dict[str, float] = {}
+        """By class, when the last inspection began that has shown its images."""
         self._retry_at: dict[str, float] = {}
         self._all_at = 0.0
         self._failed_at: dict[str, float] = {}
@@ -110,6 +113,13 @@ class StorageRunner:
         if why is None and self._ledger.pods.get(name) is not before:
             return "it continues with a volume that was found in its storage"  # so with other tasks
         return why
+
+    def has_answered(self, storage: str, since: float) -> bool:
+        """Return whether its images were looked at `since` then. If not, that is asked for."""
+        if self._last_asked.get(storage, -math.inf) >= since:
+            return True
+        self._inspect_at.pop(storage, None)
+        return False
 
     def prepare(self, now: float) -> bool:
         """Act on failed attaches before starts are decided. Return whether there was one."""
@@ -212,6 +222,7 @@ class StorageRunner:
         since = now if before.trouble or before.images is None else before.since
         seen = replace(seen, images=Map({**fresh, **kept}), trouble=None, since=since)
         self._records.note_storage(storage, seen)
+        self._last_asked[storage] = asked.at
         self._inspect_at[storage] = at + INSPECT_SECONDS
         if before.trouble is not None:
             self._out.log(f"storage {storage} can be used again")

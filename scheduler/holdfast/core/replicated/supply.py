@@ -115,8 +115,18 @@ def why_unusable(known: Replicas, pod: Pod | None) -> str | None:
         if not volume.created or volume.foreign:
             trouble, made = known.troubles.get(id_), "taken over" if volume.foreign else "created"
             state = f"cannot be {made}: {trouble.text}" if trouble else f"is being {made}"
-            return f"its volume {volume.path} in storage {volume.storage} {state}"
+            back = way_back(known, volume) if trouble else ""
+            return f"its volume {volume.path} in storage {volume.storage} {state}{back}"
     return None
+
+
+def way_back(known: Replicas, volume: ReplicatedVolume) -> str:
+    """Return a further sentence on the volume that its instance has left for this one, or ""."""
+    for each in known.volumes.values() if volume.left is None and not volume.created else ():
+        is_former = each.left is not None and each.left.reason.subject == volume.id
+        if is_former and not (each.destroy or known.lacking([each.id])):
+            return f". To return to its former data, type `holdfast volumes restore {each.id}`"
+    return ""
 
 
 def why_no_new_volume(known: Replicas, spec: PodSpec) -> str:

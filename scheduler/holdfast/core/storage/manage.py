@@ -108,7 +108,13 @@ def _clone(pool: ManagedPool, image: str, request: ask.Create, source: ask.Sourc
         refuse_another(pool, parent)
         if not source.snapshot:
             _take_snapshot(pool, parent, snapshot)
-        pool.clone(image, parent, snapshot)
+        try:
+            pool.clone(image, parent, snapshot)
+        except StorageError as error:  # Ceph says "image not found" for a snapshot, too
+            if error.fault is not Fault.MISSING or not pool.has_image(parent):
+                raise
+            text = f"the image {parent} exists, but has no snapshot {snapshot}"
+            raise StorageError(Fault.MISSING, text) from error
     if not source.snapshot:
         pool.remove_snapshot(parent, snapshot)
     pool.grow(image, request.size_mb)

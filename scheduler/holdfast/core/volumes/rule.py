@@ -10,11 +10,16 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Volume
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.storage.state import OVERHEAD, OVERHEAD_MB
 from holdfast.core.tasks.cause import instance_cause
 from holdfast.core.volumes.grow import have_grown
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import GrowthRule, VolumeKind
+from holdfast_executor.contract.volume_use import VolumeUse
+
+FOLLOWS_SECONDS = 180.0
+"""So long after an order to grow, a measurement may still be of the smaller file system."""
 
 LOOK_SECONDS = 5.0
 """How often it is looked for what is due."""
@@ -72,10 +77,22 @@ class GrowthRules:
                     continue
                 use = self._ledger.used.get(volume.id)
                 used = use.used if use else _told_full(pod, volume)
+                if use is not None and pod.replicated:
+                    used = max(used, self._taken(name, volume, use, now))
                 size = next_size(rule, volume.size_mb, used)
                 if size is not None and self._may_grow(pod, volume, rule, now):
                     why = f"volume {volume.path} of {name} uses {used:.0f} of {volume.size_mb:g} MB"
                     yield rule, ProposedGrowth(name, volume.path, size, why)
+
+    def _taken(
+        self, name: str, volume: Volume | ReplicatedVolume, use: VolumeUse, now: float
+    ) -> float:
+        """Return the MB of an image that are not free, also those that its file system needs."""
+        last = self._ledger.order_of(name, volume.path)
+        if not use.disk or (last is not None and now - last.at < FOLLOWS_SECONDS):
+            return 0.0
+        own = min(max(0.0, volume.size_mb - use.disk), OVERHEAD_MB + OVERHEAD * volume.size_mb)
+        return use.disk - use.free + own
 
     def _growable(self, pod: Pod) -> Iterator[Volume | ReplicatedVolume]:
         local = pod.reservation.volumes if pod.reservation else ()
