@@ -31,6 +31,7 @@ def presence(master: Master, service: ServiceSpec) -> Presence:
     known = master.framework_id or ""
     busy = any(task.used for task in master.tasks.values())
     connected = master.subscriber is not None and master.subscriber.open
+    away = not master.had_tasks.isdisjoint(master.unreachable)
     ended = known in master.completed
     seen = master.knows_framework or busy or ended
     held = [
@@ -40,7 +41,7 @@ def presence(master: Master, service: ServiceSpec) -> Presence:
         if message.get("reservations")
     ]
     return Presence(
-        (FrameworkSeen(known, service.name, connected, ended, busy),) if seen else (),
+        (FrameworkSeen(known, service.name, connected, ended, busy, away),) if seen else (),
         tuple(held),
         tuple(sorted(master.recovered)),
         (),

@@ -71,6 +71,8 @@ class Master:
         self.agents: dict[str, Known] = {}
         self.tasks: dict[str, MasterTask] = {}
         self.unreachable: set[str] = set()
+        self.had_tasks: set[str] = set()
+        """The agents that had tasks when this master last removed them."""
         self.recovered: set[str] = set()
         self.gone: set[str] = set()
         self.completed: set[str] = set()
@@ -251,9 +253,11 @@ class Master:
     def _remove(self, agent_id: str, state: str, reason: str = "REASON_AGENT_REMOVED") -> None:
         self.agents.pop(agent_id, None)
         self.allocator.rescind_all(agent_id)
+        self.had_tasks.discard(agent_id)
         for task in [task for task in self.tasks.values() if task.agent_id == agent_id]:
             del self.tasks[task.id]
             if task.state not in TERMINAL:
+                self.had_tasks.add(agent_id)
                 self._status(task.id, agent_id, state, reason)
         self._tell("FAILURE", (agent_id, None))
 
@@ -277,6 +281,7 @@ class Master:
             known.agent.close_session()
         self.agents.clear()
         self.tasks.clear()
+        self.had_tasks.clear()
         self.completed.clear()  # the registry knows agents, not frameworks
         self.knows_framework = False
         generation = self.generation

@@ -100,7 +100,7 @@ class FrameworkSeen:
     """A framework as the master knows it.
 
     `completed`: torn down, or its failover timeout expired. `busy`: its tasks or executors use
-    resources.
+    resources. `away`: it has tasks on unreachable agents, which is asked only if it looks idle.
     """
 
     id: str
@@ -108,6 +108,7 @@ class FrameworkSeen:
     connected: bool
     completed: bool
     busy: bool
+    away: bool = False
 
 
 @dataclass(frozen=True, slots=True)

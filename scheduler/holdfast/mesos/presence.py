@@ -7,6 +7,7 @@ everything, so the difference shows what is hidden.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
 
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory, ask_operator
@@ -31,8 +32,11 @@ def ask_presence(access: Access, master_url: str) -> Presence:
         agents = ask_operator(session, master_url, "GET_AGENTS")
         metrics = ask_operator(session, master_url, "GET_METRICS")
         master = ask_operator(session, master_url, "GET_MASTER")
+        known = frameworks.get("frameworks", ())
+        is_idle = any(not (one.get("connected") or one.get("allocated_resources")) for one in known)
+        tasks = ask_operator(session, master_url, "GET_TASKS") if is_idle else {}
     try:
-        return parse_presence(frameworks, agents, metrics, master)
+        return with_unreachable(parse_presence(frameworks, agents, metrics, master), tasks)
     except (KeyError, TypeError, ValueError) as error:
         raise NoInventory(f"cannot parse the answer of {master_url}: {error!r}") from error
 
@@ -53,6 +57,13 @@ def parse_presence(frameworks: Json, agents: Json, metrics: Json, master: Json) 
         hidden=tuple(_hidden(len(known), here, counts)),
         took_over=_took_over(master, counts["master/uptime_secs"]),
     )
+
+
+def with_unreachable(presence: Presence, tasks: Json) -> Presence:
+    """Add what the answer to GET_TASKS tells. Raises KeyError or TypeError."""
+    away = {task["framework_id"]["value"] for task in tasks.get("unreachable_tasks", ())}
+    frameworks = tuple(replace(one, away=one.id in away) for one in presence.frameworks)
+    return replace(presence, frameworks=frameworks)
 
 
 def _took_over(master: Json, uptime: float) -> float | None:

@@ -12,6 +12,7 @@ from holdfast.engine.exit import EXIT_ALREADY_THERE, EXIT_REFUSED_BY_MASTER, Fat
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory
 from holdfast.mesos.messages import FrameworkSeen, MasterInfo, Presence
+from holdfast.mesos.presence import with_unreachable
 
 NOTHING = Presence((), (), (), ())
 LIVING = Presence((FrameworkSeen("f1", "db", True, False, True),), (), (), ())
@@ -103,6 +104,15 @@ def test_what_lives_is_not_called_uninstalled(monkeypatch: pytest.MonkeyPatch) -
     start(monkeypatch, HIDING, uninstalls=True)
     with pytest.raises(Fatal, match="was not uninstalled"):
         start(monkeypatch, LIVING, uninstalls=True, ignored=("f1",))
+
+
+def test_tasks_on_unreachable_agents_are_not_called_uninstalled(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    idle = Presence((FrameworkSeen("f1", "db", False, False, False),), (), (), ())
+    away = with_unreachable(idle, {"unreachable_tasks": [{"framework_id": {"value": "f1"}}]})
+    with pytest.raises(Fatal, match="tasks on unreachable agents"):
+        start(monkeypatch, away, uninstalls=True)
 
 
 def test_an_abandoned_framework_is_no_obstacle_to_the_end_of_an_uninstall(

@@ -44,11 +44,14 @@ def claims(
             held.setdefault(owner, []).append(item)
     found = []
     for one in alike:
-        if one.completed or (begun and not one.busy and one.id not in held):
+        has_any = one.busy or one.away or one.id in held
+        if one.completed or (begun and not has_any):
             continue
         state = "is connected" if one.connected else "has no scheduler at the moment"
         runs = "tasks of it run" if one.busy else "no task of it runs"
-        abandoned = not (one.connected or one.busy or one.id in held)
+        if one.away and not one.busy:
+            runs = "it has tasks on unreachable agents"
+        abandoned = not (one.connected or has_any)
         parts = (f"it {state}, and {runs}", *_reserved(held.pop(one.id, ()), service))
         found.append(Claim(one.id, "; ".join(parts), abandoned))
     ended = "Mesos does not show it: it has ended, or is hidden"
