@@ -1,5 +1,6 @@
 """`holdfast storage`: sets up storage classes for the scheduler, and their driver on agents."""
 
+import json
 import subprocess
 import tempfile
 from pathlib import Path
@@ -16,8 +17,9 @@ if TYPE_CHECKING:
 CONF_ENDPOINT = "ceph.conf"
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
-_user = click.option("--user", default=names.DEFAULT, show_default=True, help="User of Ceph.")
-_pool = click.option("--pool", default=names.DEFAULT, show_default=True, help="Pool of the class.")
+_AS_BEFORE = f"Default: the one that the class has, or {names.DEFAULT}."
+_user = click.option("--user", help=f"User of Ceph. {_AS_BEFORE}")
+_pool = click.option("--pool", help=f"Pool of the class. {_AS_BEFORE}")
 _keyring = click.option("--keyring", type=FILE, help="Keyring with the key of that user.")
 _folder = click.option(
     "--folder",
@@ -65,8 +67,8 @@ def add(
     conf: Path | None,
     keyring: Path | None,
     secret: Path | None,
-    user: str,
-    pool: str,
+    user: str | None,
+    pool: str | None,
     services: tuple[str, ...],
     renew: bool,
 ) -> None:
@@ -78,17 +80,19 @@ def add(
     from holdfast.inputs.problems import InputError
     from holdfast.inputs.text import read_text
     from holdfast.storage import adding
-    from holdfast.storage.ceph.files import KEY_CHANGED, keyring_with, only_key_of
+    from holdfast.storage.ceph.files import KEY_CHANGED, keyring_with, only_key_of, user_for
     from holdfast.storage.classes import BadClasses
 
     if (keyring is None) == (secret is None):
         raise click.UsageError("expected either --keyring or --secret")
-    user = user.removeprefix("client.")
+    user = user and user.removeprefix("client.")
     for each, form in ((name, names.CLASS_NAME), (user, names.CEPH_NAME), (pool, names.CEPH_NAME)):
-        if not form.fullmatch(each):
+        if each is not None and not form.fullmatch(each):
             raise click.UsageError(f"{each!r} is no name: expected {names.ALLOWED}")
     try:
         text = read_text(keyring or secret or Path(), SETTINGS)
+        former = adding.class_in(file, name)
+        user = user_for(user, former.user if former and keyring else None, text)
         try:
             key = (
                 keyring_with(user, adding.key_of_secret(text))
@@ -103,7 +107,7 @@ def add(
             conf=settings,
             keyring=key,
             user=user,
-            pool=pool,
+            pool=pool or names.DEFAULT,
             services=services,
             renew=renew,
         )
@@ -125,6 +129,20 @@ def add(
         )
     elif has_changed:
         click.echo(f"\n{KEY_CHANGED}")
+    if former is not None and former.conf != added.conf:
+        click.echo("\nRestart the scheduler: systemd passes it the files only at its start.")
+    if pool not in (None, added.pool):
+        click.echo(
+            f"Warning: --renew has not changed the pool, which is {added.pool}. If the class has no"
+            f" volumes, write `pool: {pool}` below `{name}:` in {file}.",
+            err=True,
+        )
+    if (asked := {each.strip().strip("/") for each in services}) and asked != added.services:
+        click.echo(
+            "Warning: --renew has not changed who may use the class. To allow these services and no"
+            f" others, write `services: {json.dumps(services)}` below `{name}:` in {file}.",
+            err=True,
+        )
 
 
 def _conf_of_service(api: "Connection") -> str:

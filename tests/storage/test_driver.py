@@ -17,6 +17,7 @@ import pytest
 
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.faults import Fault, StorageError, error_in
+from holdfast.storage.program import PYTHON
 from holdfast_playground import processes
 from tests.cluster.running_service import wait_until
 from tests.heavy import ROOT
@@ -244,6 +245,58 @@ def test_a_clone_for_another_user_gets_the_files_of_the_former_one(pool, agents,
     assert found(there.mount(again)) == ids(former, former, former, former, third)
 
 
+SLOW_HAND_OVER = """\
+import os, sys, time
+sys.path.insert(0, {driver!r})
+sys.argv[0] = {driver!r}
+from holdfast.storage.ceph import dvdcli, main
+dvdcli.MOUNT_SECONDS, lchown = 8.0, os.lchown
+os.lchown = lambda *arguments: (lchown(*arguments), {then})
+main.main()
+"""
+
+
+@pytest.mark.long
+def test_a_hand_over_continues_on_its_agent_or_is_completed_for_any_user(pool, agents, tmp_path):
+    here, _ = agents
+    former, new = (pwd.getpwnam(name) for name in ("nobody", "daemon"))
+    volume = pool.create()
+    folder = here.mount(volume)
+    for name in "abc":
+        (folder / name).touch()
+        os.chown(folder / name, former.pw_uid, former.pw_gid)
+    here.unmount(volume)
+
+    def interrupted(launch, then):
+        driver, here.driver = here.driver, tmp_path / "slow"
+        here.driver.write_text(
+            f"#!{PYTHON}\n{SLOW_HAND_OVER.format(driver=str(driver), then=then)}"
+        )
+        here.driver.chmod(0o755)
+        done, here.driver = here.try_mount(replace(launch, owner="daemon")), driver
+        return error_in(done.stderr)
+
+    def owners(launch):
+        top = here.mount(launch)
+        found = {(each.st_uid, each.st_gid) for each in map(os.stat, (top, *top.iterdir()))}
+        assert not os.listxattr(top)
+        here.unmount(launch)
+        return found
+
+    volume = next_launch(volume)
+    assert interrupted(volume, "os._exit(1)").fault is Fault.AGENT
+    volume = next_launch(volume)
+    assert owners(volume) == {(former.pw_uid, former.pw_gid)}
+
+    error = interrupted(volume := next_launch(volume), "time.sleep(600)")
+    assert (error.fault, "their new user" in error.text) == (Fault.REPLAYING, True)
+    wait_until("it has unmounted", lambda: not here.leftovers())
+    pool.ceph.run("rbd", "export", f"{volume.pool}/{volume.image}", tmp_path / "copy")
+    with (tmp_path / "copy").open("rb") as copy:
+        assert f"u{new.pw_uid}\0".encode() in copy.read(120)[108:], "the label"
+    assert owners(replace(next_launch(volume), owner="daemon")) == {(new.pw_uid, new.pw_gid)}
+
+
 def test_an_agent_goes_by_the_monitors_of_its_latest_mount(ceph, pool, agents, tmp_path):
     here, _ = agents
     volume = pool.create()
@@ -275,6 +328,14 @@ def test_a_class_changes_its_user_while_a_volume_is_mounted(ceph, pool, agents, 
 
     keyring.write_text(ceph.keyring.read_text().replace("client.holdfast", f"client.{user}"))
     assert "The key differs" in here.install(ceph.conf, keyring, f"--user={user}")
+
+
+def test_a_client_in_user_space_encrypts_if_the_kernel_is_told_to(pool, agents, tmp_path):
+    conf = "[client]\nrbd_default_map_options = ms_mode=secure\n"
+    (tmp_path / "keys" / f"{CLASS}.conf").write_text(conf)
+    folder = agents[0].mount(pool.create())
+    write(folder / "log", "old\n")
+    assert "ms_client_mode = secure" in folder.with_name("ceph.conf").read_text()
 
 
 def test_a_short_blocklist_entry_is_no_fence(pool, agents):
@@ -449,7 +510,10 @@ def test_install_keeps_another_dvdcli_and_only_the_key_of_its_user(ceph, agents,
     keyring.write_text((ceph.directory / "admin.keyring").read_text() + ceph.keyring.read_text())
 
     def install(isolation, *more):
-        variables = {"PATH": f"{folder}:{os.defpath}", "MESOS_ISOLATION": isolation}
+        variables = here.variables | {
+            "PATH": f"{folder}:{os.defpath}",
+            "MESOS_ISOLATION": isolation,
+        }
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE, env=variables) as agent:
             return here.call("install", f"--folder={folder}", f"--agent-pid={agent.pid}", *more)
 

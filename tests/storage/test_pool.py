@@ -188,12 +188,43 @@ def test_an_erasure_coded_pool_gets_no_volume(ceph):
         pool.create()
 
 
-def test_a_full_pool_takes_claims_and_removals(ceph):
+def test_a_renamed_image_is_found_and_a_destroyed_one_is_not_in_the_trash(ceph):
+    with another_pool(ceph, "replicated", NAME) as pool:
+        volume = pool.create()
+        name = volume.pool
+        ceph.run("rbd", "rename", f"{name}/{volume.image}", f"{name}/put aside")
+        ceph.run(*shlex.split(pool.image(volume).displaced.split("`")[1]))
+        ceph.run("rbd", "config", "pool", "set", name, "rbd_move_to_trash_on_remove", "true")
+        assert pool.ask(ask.Remove(volume.volume_id, 0)).size_mb is None
+        assert ceph.run("rbd", "trash", "ls", "--all", name).strip() == ""
+
+
+BLOCKED = """\
+import sys
+from holdfast.storage.ceph.connection import Connection
+from holdfast.storage.ceph.pool import CephPool
+from holdfast.storage.ceph.processes import wait
+link = Connection(sys.argv[1], "holdfast", "holdfast", sys.argv[2])
+link.ask("osd blocklist", blocklistop="add", addr=link.cluster.get_addrs(), expire=60.0)
+wait(lambda: CephPool(link).read_claim("none")[0], 30)
+"""
+
+
+def test_a_client_in_the_blocklist_is_told_so(ceph):
+    path = os.pathsep.join(str(ROOT / each) for each in ("scheduler", "executor"))
+    command = [PYTHON, "-B", "-c", BLOCKED, ceph.conf, ceph.keyring]
+    done = subprocess.run(command, env={"PYTHONPATH": path}, capture_output=True, text=True)
+    assert "cannot read the claim of none: Ceph's blocklist cuts off" in done.stderr
+
+
+def test_a_full_pool_takes_claims_and_removals(ceph, agents):
     with another_pool(ceph, "replicated", NAME) as pool:
         volume = pool.create()
         ceph.run("ceph", "osd", "pool", "set-quota", pool.storage.pool, "max_objects", 1)
         wait_until("it is full", lambda: pool.state().full, 120, 1)
         assert (pool.state().used, pool.state().free_mb) == (1, 0)
+        own = f"--user={volume.user}", f"--pool={volume.pool}"
+        assert f"{volume.pool} is full" in agents[0].install(ceph.conf, pool.storage.keyring, *own)
         adopted = pool.ask(ask.Adopt(volume.volume_id, "a framework with a longer id"))
         assert adopted.claim.owner.framework_id == "a framework with a longer id"
         assert pool.ask(ask.Remove(volume.volume_id, 0)).size_mb is None

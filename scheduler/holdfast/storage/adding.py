@@ -8,6 +8,7 @@ import re
 import struct
 import tempfile
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from holdfast.inputs.limits import SETTINGS
@@ -15,6 +16,9 @@ from holdfast.inputs.text import read_text
 from holdfast.storage.ceph.files import renewed, replace_file
 from holdfast.storage.ceph.former_settings import with_former_settings
 from holdfast.storage.classes import ENGINE, BadClasses, StorageClass, read_classes
+
+CREDENTIAL = "holdfast_"
+"""systemd puts this before the name of each file that it passes to the scheduler."""
 
 _TOP = re.compile(r"^storage:[ \t]*(\{\})?[ \t]*(#.*)?$\n?", re.MULTILINE)
 _FIRST_CHILD = re.compile(r"^( +)[^\s#]", re.MULTILINE)
@@ -56,7 +60,7 @@ def add_class(
         text = _with_entry(file, known, name, values)
     elif not renew:
         raise NotAdded(f"{file} has the class {name}. To renew its conf and key, add --renew")
-    elif (known[name].conf, known[name].keyring) != tuple(own.values()):
+    elif not all(map(_is_file, (known[name].conf, known[name].keyring), own.values())):
         raise NotAdded(f"the class {name} uses other files than {own['conf']}. Change those")
     has_changed = False
     if name in known:
@@ -70,7 +74,19 @@ def add_class(
         _write(path, content, like=file, mode=0o600)
     if text is not None:
         _write(file, text, like=file, mode=file.stat().st_mode & 0o777 if file.exists() else 0o644)
-    return read_classes(file)[0][name], has_changed
+    added = read_classes(file)[0][name]
+    return replace(added, conf=own["conf"], keyring=own["keyring"]), has_changed
+
+
+def class_in(file: Path, name: str) -> StorageClass | None:
+    """Return the class as the file has it now. Raises BadClasses."""
+    return read_classes(file.resolve())[0].get(name) if file.exists() else None
+
+
+def _is_file(named: Path | None, own: Path) -> bool:
+    """Return whether the scheduler reads `own` where its file has `named`."""
+    passed = own.with_name(CREDENTIAL + own.name)
+    return named == own or (named == passed and not passed.exists())
 
 
 def _with_entry(

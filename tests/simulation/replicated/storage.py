@@ -80,6 +80,8 @@ class Cluster:
 
     def __init__(self, clock: Clock, watch: Watch) -> None:
         self.images: dict[str, Image] = {}
+        self.remembered: dict[str, str] = {}
+        """The list of volumes, each with the class that has entered it."""
         self.trash: dict[str, Image] = {}
         self.ids = (f"id{number}" for number in itertools.count(1))
         self.claims: dict[str, tuple[bytes, int]] = {}
@@ -223,6 +225,9 @@ class Pool:
     def is_in_trash(self, image_id: str) -> bool:
         return image_id in self._cluster.trash
 
+    def name_of(self, image_id: str) -> str | None:
+        return next((name for name, i in self._cluster.images.items() if i.id == image_id), None)
+
     def block(self, address: str, seconds: float) -> None:
         cluster = self._monitors()
         cluster.watch.blocking(cluster.clients[address])
@@ -262,6 +267,12 @@ class Pool:
         )
         return sorted(each.name for each in seen if each.name.startswith(prefix))
 
+    def remembered(self, prefix: str, names: Sequence[str]) -> list[str]:
+        cluster = self._disks()
+        cluster.remembered |= dict.fromkeys(names, self.storage)
+        own = (n for n, of in cluster.remembered.items() if of == self.storage or not cluster.apart)
+        return sorted(name for name in own if name.startswith(prefix))
+
     def image(self, image: str) -> ImageState:
         found, (claim, _) = self._disks().images.get(image), self._claim(image)
         if found is None or is_another(claim, found.id):
@@ -291,6 +302,10 @@ class Pool:
         found = self._existing(image, needs_room=True)
         found.size_mb = max(found.size_mb, size_mb)
 
+    def snapshot_names(self, image: str) -> list[str]:
+        found = self._cluster.images.get(image)
+        return list(found.snapshots) if found else []
+
     def take_snapshot(self, image: str, name: str) -> None:
         found = self._existing(image, needs_room=True)
         if name not in found.snapshots:
@@ -311,3 +326,4 @@ class Pool:
         if image in images:
             self._cluster.watch.removing(images[image], self._claim(image)[0])
             del images[image]
+        self._cluster.remembered.pop(image, None)

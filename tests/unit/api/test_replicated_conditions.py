@@ -68,6 +68,8 @@ CASES = {
     "no spare copy": (
         made.with_pool(WELL, degraded=3, fewest_copies=2), Code.STORAGE_DEGRADED, ERROR
     ),
+    "unfound": (made.with_pool(WELL, degraded=1, unfound=1), Code.STORAGE_DEGRADED, CRITICAL),
+    "copies differ": (made.with_pool(WELL, inconsistent=1), Code.STORAGE_DEGRADED, ERROR),
     "filling": (made.with_pool(WELL, "filling", used=0.78), Code.STORAGE_FILLING, WARNING),
     "almost full": (made.with_pool(WELL, "filling", used=0.96), Code.STORAGE_FILLING, ERROR),
     "a full disk": (made.with_pool(WELL, "filling", full=True), Code.STORAGE_FULL, CRITICAL),
@@ -229,3 +231,10 @@ def test_a_silent_executor_may_be_dead_and_a_failover_is_named():
     assert "`holdfast pod failover etcd-0 --force`" in only(silent(151)).text
     just_subscribed = replace(silent(400).evidence, listening=AT - 100)
     assert not conditions(replace(WELL, evidence=just_subscribed))
+
+
+@pytest.mark.parametrize(("case", "word"), [("unfound",) * 2, ("copies differ", "inconsistent")])
+def test_damaged_copies_are_named_and_promise_no_data(case, word):
+    found = only(CASES[case][0])
+    assert f"({word})" in found.text
+    assert "No data is lost" not in found.data

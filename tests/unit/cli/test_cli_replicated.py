@@ -243,6 +243,8 @@ def test_maintenance_knows_which_hosts_the_storage_needs(run, source):
         assert "vol0" not in run("agents", "host-1", at=url).output
         source.view = made.with_pool(WELL, degraded=4, fewest_copies=2)
         assert run("maintenance", "check", "host-8", at=url).exit_code == 1
+        source.view = made.with_pool(WELL, degraded=4, fewest_copies=0)
+        assert "may have only 0 of" in run("maintenance", "check", "host-8", at=url).output
 
 
 @pytest.mark.parametrize(

@@ -139,3 +139,27 @@ def test_add_changes_nothing_that_it_cannot_do_right(file):
     file.write_text('{"storage": {}}')
     assert "Add this yourself" in add(file, "slow").output
     assert not list(file.parent.glob("slow*"))
+
+
+def test_a_renewal_takes_the_names_of_systemd_for_its_own_files(file):
+    add(file, "slow")
+    file.write_text(file.read_text().replace('"slow.', '"holdfast_slow.'))
+    file.with_name("ceph.conf").write_text("[global]\nmon_host = 127.0.0.1:2\n")
+    done = add(file, "slow", "--renew")
+    assert f"Copy {file.with_name('slow.conf')} and" in done.output
+    assert "Restart the scheduler" in done.output
+    assert "127.0.0.1:2" in file.with_name("slow.conf").read_text()
+    file.with_name("holdfast_slow.conf").touch()
+    assert "uses other files" in add(file, "slow", "--renew").output
+
+
+def test_a_renewal_keeps_the_class_and_warns_of_values_that_differ(file):
+    key = f"[client.holdfast]\nkey = {KEY}\n[client.next]\nkey = {KEY}\n"
+    add(file, "slow", "--user=next", "--pool=ssd", "--service=db", key=key)
+    before = file.read_text()
+    said = add(file, "slow", "--renew", "--service=/db", key=key).output
+    assert said.endswith("--user next --pool ssd\n")
+    done = add(file, "slow", "--renew", "--pool=hdd", "--service=*", key=key)
+    assert (done.exit_code, file.read_text()) == (0, before)
+    assert "write `pool: hdd` below `slow:`" in done.output
+    assert 'write `services: ["*"]` below `slow:`' in done.output

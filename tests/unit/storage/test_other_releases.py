@@ -1,6 +1,7 @@
 """What the driver does about releases of Ceph, Linux and xfsprogs that differ between machines."""
 
 import base64
+import os
 import struct
 from dataclasses import replace
 
@@ -9,6 +10,8 @@ import pytest
 from holdfast.storage.ceph import host, kernel_client, xfs
 from holdfast.storage.ceph.files import keyring_with, only_key_of
 from holdfast.storage.ceph.pool_state import flaws_of
+from holdfast.storage.ceph.processes import find, run
+from holdfast.storage.ceph.settings import conf_text
 from tests.unit.storage.test_program import WANTED
 
 
@@ -74,3 +77,41 @@ def test_a_cluster_before_ceph_16_is_not_safe(listed, release, is_old):
 def test_a_large_volume_has_no_longer_log_than_a_small_one():
     assert xfs.log_options(512 << 20) == []
     assert xfs.log_options(4 << 40) == ["-l", "size=64m"]
+
+
+@pytest.mark.parametrize(
+    ("monitors", "mode", "release", "kind", "v1"),
+    [
+        (WANTED.monitors, "", (5, 10), "kernel", ["10.0.0.1:6789"]),
+        ("[v2:[fd00::1]:3300,v1:[fd00::1]:6789]", "", (6, 1), "kernel", ["[fd00::1]:6789"]),
+        (WANTED.monitors, "secure", (5, 10), "user-space", []),
+        (WANTED.monitors, "secure", (5, 11), "kernel", []),
+        ("[v2:10.0.0.1:3300]", "", (5, 10), "user-space", []),
+    ],
+)
+def test_the_kernel_gets_only_a_protocol_that_it_knows(
+    tmp_path, monkeypatch, monitors, mode, release, kind, v1
+):
+    conf = mode and f"[client]\nrbd_default_map_options = ms_mode={mode}\n"
+    (tmp_path / "fast.conf").write_text(conf)
+    (tmp_path / "fast.keyring").touch()
+    monkeypatch.setenv("HOLDFAST_STORAGE_KEYS", str(tmp_path))
+    monkeypatch.setenv("HOLDFAST_STORAGE_CLIENT", "")
+    monkeypatch.setattr(kernel_client, "BUS", tmp_path)
+    monkeypatch.setattr(kernel_client, "kernel", lambda: release)
+    assert host.client_kind([tmp_path / "fast.keyring"], monitors)[0] == kind
+    assert kernel_client.v1_monitors(monitors, conf) == v1
+    assert ("ms_client_mode = secure" in conf_text(WANTED)) == bool(mode)
+
+
+@pytest.mark.skipif(not find("mkfs.xfs"), reason="needs xfsprogs")
+@pytest.mark.parametrize(("bigtime", "inobtcount"), [(0, 0), (0, 1), (1, 0)])
+def test_a_file_system_tells_whether_it_is_too_new_for_a_kernel(tmp_path, bigtime, inobtcount):
+    device = tmp_path / "device"
+    device.touch()
+    assert not xfs.is_too_new(str(device), (5, 4))
+    os.truncate(device, 512 << 20)
+    run("mkfs.xfs", "-q", "-m", f"bigtime={bigtime},inobtcount={inobtcount}", device)
+    found = [xfs.is_too_new(str(device), release) for release in ((5, 4), (5, 10))]
+    device.unlink()
+    assert found == [bool(bigtime or inobtcount), False]

@@ -95,7 +95,7 @@ def _health(view: View, name: str, pool: PoolState | None) -> StorageHealth:
         return StorageHealth.UNKNOWN
     if is_full(pool):
         return StorageHealth.FULL
-    if pool.degraded:
+    if pool.degraded or pool.unfound or pool.inconsistent:
         return StorageHealth.DEGRADED
     return StorageHealth.UNSAFE if why_unfit(pool) else StorageHealth.HEALTHY
 

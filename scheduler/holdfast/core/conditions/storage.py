@@ -1,6 +1,7 @@
 """Conditions of the storage classes that keep replicated volumes."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from holdfast.core.conditions.codes import CRITICAL, ERROR, INFO, WARNING, Code, Severity
 from holdfast.core.conditions.condition import About, Condition, Subject, condition
@@ -24,6 +25,8 @@ ALMOST_FULL = 0.95
 LIST = "holdfast volumes list"
 _ASK_CEPH = "`ceph health detail` tells why"
 _RENEW = "If its monitors have other addresses now, repeat `holdfast storage add` with --renew"
+_UNFOUND = "Reads and writes of that data hang. It is lost unless an OSD that has it comes back."
+_INCONSISTENT = "At least one copy of some data is damaged, and a read may get that one."
 
 
 def of_storages(view: View) -> Iterator[Condition]:
@@ -76,16 +79,15 @@ def _of_pool(
         text = f"is not safe, because {why}"
         text += f". {waiting} gets no volume until then" if waiting else ""
         yield told(Code.STORAGE_UNSAFE, "unfit", text, CRITICAL if waiting else WARNING)
-    if pool.degraded:
-        text = f"has {pool.degraded} of {pool.groups} placement groups that lack copies"
-        fewest = pool.fewest_copies
-        is_last = fewest is not None and fewest <= pool.copies_for_writes
-        if fewest is not None:
-            text += f"; the worst has {fewest} of {pool.copies}"
-        if fewest == pool.copies_for_writes:
-            text += ". One more loss stops writes"
-        text = f"{text}. {_ASK_CEPH}"
-        yield told(Code.STORAGE_DEGRADED, "degraded", text, ERROR if is_last else WARNING)
+    if faults := list(_of_copies(pool)):
+        text = f"{'. It '.join(faults)}. {_ASK_CEPH}"
+        is_last = pool.fewest_copies is not None and pool.fewest_copies <= pool.copies_for_writes
+        found = told(Code.STORAGE_DEGRADED, "degraded", text, ERROR if is_last else WARNING)
+        if pool.unfound:
+            found = replace(found, severity=CRITICAL, other_data=_UNFOUND)
+        elif pool.inconsistent:
+            found = replace(found, severity=ERROR, other_data=_INCONSISTENT)
+        yield found
     room = "Add disks to the storage, or destroy retired volumes and snapshots"
     if is_full(pool):
         yield told(Code.STORAGE_FULL, "full", f"is full. {room}")
@@ -94,6 +96,22 @@ def _of_pool(
         yield told(
             Code.STORAGE_FILLING, "filling", text, ERROR if pool.used >= ALMOST_FULL else None
         )
+
+
+def _of_copies(pool: PoolState) -> Iterator[str]:
+    """Yield what is wrong with the copies, the worst first."""
+    groups = f"of {pool.groups} placement groups"
+    if pool.unfound:
+        yield f"has {pool.unfound} {groups} with data that no running OSD has (unfound)"
+    if pool.inconsistent:
+        yield f"has {pool.inconsistent} {groups} whose copies differ (inconsistent)"
+    if pool.degraded:
+        text = f"has {pool.degraded} {groups} that lack copies"
+        if pool.fewest_copies is not None:
+            text += f"; the worst has {pool.fewest_copies} of {pool.copies}"
+        if pool.fewest_copies == pool.copies_for_writes:
+            text += ". One more loss stops writes"
+        yield text
 
 
 def _without_volume(view: View, storage: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import replace
 
 from holdfast.core.storage.claim import Claim
@@ -25,8 +26,14 @@ def why_displaced(pool: Pool, image: str, claim: Claim | None, found: str | None
         text = "the volume was destroyed, and another image has its name"
         return f"{text}. To keep that apart, type `{rename}`" if found else ""
     is_in_trash = pool.is_in_trash(claim.image_id)
+    name = None if is_in_trash else pool.name_of(claim.image_id)
+    back = ""
+    if name not in (None, image):
+        back = f"rbd rename {shlex.quote(f'{pool.name}/{name}')} {pool.name}/{image}"
+    if found is None and is_in_trash:
+        return f"its image is in the trash. Type `{restore}`"
     if found is None:
-        return f"its image is in the trash. Type `{restore}`" if is_in_trash else ""
+        return back and f"its image was renamed. Type `{back}`"
     accept = (
         "To give up its data for that of the other image, type `holdfast storage accept"
         f" {pool.storage} {image} --yes` on an agent"
@@ -36,9 +43,14 @@ def why_displaced(pool: Pool, image: str, claim: Claim | None, found: str | None
             "another image has its name, and its own is in the trash. To return to that, type"
             f" `{rename}` and `{restore}`. {accept}"
         )
+    if back:
+        return (
+            "another image has its name, and its own was renamed. To return to that, type"
+            f" `{rename}` and `{back}`. {accept}"
+        )
     return (
-        f"another image has its name. Its own has the id {claim.image_id}: if that was renamed,"
-        f" type `{rename}`, and give it its name again. {accept}"
+        f"another image has its name, and its own (id {claim.image_id}) is not in the pool."
+        f" {accept}"
     )
 
 

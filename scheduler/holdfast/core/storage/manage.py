@@ -11,7 +11,7 @@ from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import change_claim, existing_claim, fence
 from holdfast.core.storage.identity import refuse_another
 from holdfast.core.storage.ports import ManagedPool
-from holdfast.core.storage.state import ImageState, StorageState, why_unfit
+from holdfast.core.storage.state import MOST_SNAPSHOTS, ImageState, StorageState, why_unfit
 
 FOR_CLONE = "clone-"
 """What the name of a snapshot begins with that is taken only to be cloned."""
@@ -143,7 +143,17 @@ def _latest(pool: ManagedPool, source: ask.Source, like: Owner) -> str:
 def _take_snapshot(pool: ManagedPool, image: str, name: str) -> None:
     if not existing_claim(pool, image)[0].formatted:
         raise StorageError(Fault.REFUSED, f"{image} has no file system yet")
+    taken = pool.snapshot_names(image)
+    if len(taken) >= MOST_SNAPSHOTS and name not in taken:
+        raise StorageError(Fault.REFUSED, too_many_snapshots(image.rpartition(".")[2], len(taken)))
     pool.take_snapshot(image, name)
+
+
+def too_many_snapshots(volume_id: str, count: int) -> str:
+    return (
+        f"volume {volume_id} has {count} snapshots, and Linux cannot attach one with more than 510."
+        f" Type `holdfast volumes destroy {volume_id}@NAME` for some, or lower `keep`"
+    )
 
 
 def _remove(pool: ManagedPool, image: str, request: ask.Remove) -> None:

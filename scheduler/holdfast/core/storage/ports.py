@@ -29,6 +29,9 @@ class Pool(Protocol):
 
     def is_in_trash(self, image_id: str) -> bool: ...
 
+    def name_of(self, image_id: str) -> str | None:
+        """Return the name that the image has now; None if it is gone, or in the trash."""
+
     def block(self, address: str, seconds: float) -> None:
         """Cut off that client for so long. An earlier entry stays as it is, also a shorter one.
 
@@ -61,6 +64,8 @@ class ManagedPool(Pool, Protocol):
 
     def grow(self, image: str, size_mb: int) -> None:
         """An image never shrinks."""
+
+    def snapshot_names(self, image: str) -> list[str]: ...
 
     def take_snapshot(self, image: str, name: str) -> None: ...
 

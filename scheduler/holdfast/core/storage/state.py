@@ -10,6 +10,9 @@ from holdfast.core.storage.claim import Claim
 LEAST_COPIES = 3
 LEAST_FOR_WRITES = 2
 
+MOST_SNAPSHOTS = 505
+"""Linux maps no image with more than 510. Backups, and clones without their own copy, hold some."""
+
 OVERHEAD_MB, OVERHEAD = 96, 0.06
 """A file system is smaller than its image by at most its journal and this share."""
 
@@ -34,6 +37,9 @@ class PoolState:
     those that are `inactive` take no reads or writes. `fewest_copies` is what the worst one has
     now; None if that is not known. `zones` has their shares, as in `HostCopy`. `used` is from 0 to
     1, and at 1 writes stop. `flaws` are further settings that break the promise, with the remedy.
+
+    In groups that are `unfound`, no running disk has the latest state of some data. In those that
+    are `inconsistent`, a scrub has found copies that differ.
     """
 
     cluster: str
@@ -53,6 +59,8 @@ class PoolState:
     hosts: tuple[HostCopy, ...] = ()
     zones: Mapping[str, float] = field(default_factory=dict)
     flaws: tuple[str, ...] = ()
+    unfound: int = 0
+    inconsistent: int = 0
 
 
 @dataclass(frozen=True)
@@ -69,8 +77,8 @@ class ImageState:
     """`size_mb` is None if the image does not exist. `claim` is None without a claim, or with the
     reason why it is `unreadable`. A clone `has_parent` until it has its own copy of all data.
 
-    `displaced` says that another image has the volume's name, or that its own is in the trash.
-    `flaw` says that it has a feature that weakens the fence. Both have the remedy.
+    `displaced` says that another image has the volume's name, or that its own is renamed or in the
+    trash. `flaw` says that it has a feature that weakens the fence. Both have the remedy.
     """
 
     claim: Claim | None

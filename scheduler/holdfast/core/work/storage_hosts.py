@@ -49,7 +49,8 @@ def stopped_writes(view: View, hosts: Collection[str], as_it_is: bool = True) ->
             continue
         has = pool.copies
         if as_it_is and pool.degraded:
-            has = pool.fewest_copies or min(pool.copies - 1, pool.copies_for_writes)
+            guess = min(pool.copies - 1, pool.copies_for_writes)
+            has = guess if pool.fewest_copies is None else pool.fewest_copies
         by_zone = pool.failure_domain not in ("host", "osd")
         lost = len({(by_zone and each.zone) or each.name for each in there.values()})
         if has - lost < pool.copies_for_writes:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import os
 import shutil
 from pathlib import Path
-from typing import Iterator
+from typing import Iterator, Mapping
 
+from holdfast import __version__
 from holdfast.storage.ceph.dvdcli import is_ours
 from holdfast.storage.ceph.findings import FAILED, OK, WARNING, Finding
+from holdfast.storage.ceph.places import keys_folder, own_file, run_folder
 
 ISOLATORS = ("filesystem/linux", "docker/volume")
 SUBJECT = "Mesos agent"
@@ -48,7 +50,29 @@ def _judged(pid: int) -> Finding:
             f"it calls {called or 'no dvdcli'}, because its PATH is {path}. Type `holdfast storage"
             " install --folder FOLDER` with the first folder of those",
         )
+    own = _settings(os.environ)
+    if other := [f"{key}={each}" for key, each in _settings(variables).items() if each != own[key]]:
+        return Finding(
+            WARNING if any(keys_folder(variables).glob("*.keyring")) else FAILED,
+            SUBJECT,
+            f"it has {' '.join(other)}, unlike this check. Repeat the command with that",
+        )
+    if Path(called).read_bytes() != own_file().read_bytes():
+        return Finding(
+            *(WARNING, SUBJECT),
+            f"it calls {called}, which is not that of Holdfast {__version__}. Type `holdfast"
+            f" storage install --folder {Path(called).parent}`",
+        )
     return Finding(OK, SUBJECT, f"it has the isolators, and calls {called}")
+
+
+def _settings(variables: Mapping[str, str]) -> dict[str, object]:
+    """Return what a driver with these variables goes by."""
+    return {
+        "HOLDFAST_STORAGE_KEYS": keys_folder(variables).resolve(),
+        "HOLDFAST_STORAGE_RUN": run_folder(variables),
+        "HOLDFAST_STORAGE_CLIENT": variables.get("HOLDFAST_STORAGE_CLIENT", ""),
+    }
 
 
 def _program(pid: int) -> str:

@@ -11,13 +11,13 @@ from typing import Iterator, Sequence
 from holdfast import __version__
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.state import why_unfit
-from holdfast.storage.ceph import installed, kernel_client, monitors, processes, user_client
+from holdfast.storage.ceph import installed, kernel_client, monitors, processes, user_client, xfs
 from holdfast.storage.ceph.agent_process import agent_findings
 from holdfast.storage.ceph.dvdcli import is_ours
 from holdfast.storage.ceph.findings import FAILED, OK, WARNING, Finding
 from holdfast.storage.ceph.host import client_kind
 from holdfast.storage.ceph.places import keys_folder, own_file, run_folder
-from holdfast.storage.ceph.settings import key_digest
+from holdfast.storage.ceph.settings import key_digest, keyring_of, own_conf
 
 EXIT_FAILED, EXIT_WARNING = 6, 11
 """Those of `holdfast`."""
@@ -69,7 +69,13 @@ def report(folder: Path, agent_pid: int | None) -> int:
 
 def _findings(folder: Path, agent_pid: int | None) -> Iterator[Finding]:
     yield _driver(folder / "dvdcli")
+    of_classes = list(_classes())  # first, because the kind of client depends on their monitors
     yield from _machine()
+    yield from of_classes
+    yield from agent_findings(agent_pid)
+
+
+def _classes() -> Iterator[Finding]:
     classes = sorted(file.stem for file in keys_folder().glob("*.keyring"))
     if not classes:
         remedy = "Type `holdfast storage install NAME --conf FILE --keyring FILE`"
@@ -79,7 +85,6 @@ def _findings(folder: Path, agent_pid: int | None) -> Iterator[Finding]:
             yield from _storage(name)
         except StorageError as error:
             yield Finding(FAILED, f"storage {name}", error.text)
-    yield from agent_findings(agent_pid)
 
 
 def _driver(file: Path) -> Finding:
@@ -114,6 +119,8 @@ def _machine() -> Iterator[Finding]:
             processes.run("modprobe", "xfs")
         except StorageError as error:
             yield Finding(FAILED, "file system", f"the kernel has no XFS: {error.text}")
+    if kernel_client.kernel() < xfs.LEAST_KERNEL:
+        yield Finding(WARNING, "file system", xfs.TOO_OLD)
 
 
 def _storage(name: str) -> Iterator[Finding]:
@@ -140,6 +147,13 @@ def _storage(name: str) -> Iterator[Finding]:
     if state.inactive:
         text = f"{state.inactive} placement groups are inactive. See `ceph health detail`"
         raise StorageError(Fault.UNREACHABLE, text)
+    if state.full or state.used >= 1:
+        raise StorageError(
+            Fault.REFUSED,
+            f"the pool {pool} is full, so writes to a volume hang. See `ceph df`, and `ceph osd"
+            f" pool get-quota {pool}`",
+        )
+    _require_monitor_for_kernel(name, " ".join(state.monitors))
     if silent := silent_osds(link):
         raise StorageError(
             Fault.UNREACHABLE,
@@ -156,6 +170,19 @@ def _storage(name: str) -> Iterator[Finding]:
     if isinstance(answer, StorageError) and answer.fault is Fault.REFUSED:
         text = "the key lacks `mgr 'allow r'`, so a scheduler with it cannot tell stale copies"
         yield Finding(WARNING, subject, text)
+
+
+def _require_monitor_for_kernel(name: str, addresses: str) -> None:
+    """The check's own client prefers Ceph's second protocol, and the kernel the first one."""
+    if client_kind([keyring_of(name)], addresses)[0] != kernel_client.KernelClient.KIND:
+        return
+    used = kernel_client.v1_monitors(addresses, own_conf(name))
+    if used and not any(map(monitors.listens, used)):
+        raise StorageError(
+            Fault.UNREACHABLE,
+            f"the kernel's driver reaches no monitor at {', '.join(used)}. Look at the network and"
+            " firewall from here to there",
+        )
 
 
 def _with_another_key(name: str, digest: str) -> list[str]:

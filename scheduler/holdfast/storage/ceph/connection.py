@@ -39,14 +39,21 @@ _SETTINGS = {
     "rbd_cache": "false",
     "rbd_default_clone_format": 2,  # a snapshot with clones can be removed
     "rbd_default_data_pool": "",
+    "rbd_move_to_trash_on_remove": "false",
     "rbd_quiesce_notification_attempts": 2,  # each waits 5 s for a client that is dead
 }
-_AWAY = (errno.ETIMEDOUT, errno.ENOTCONN, errno.ESHUTDOWN, errno.EAGAIN, errno.EINTR)
+_AWAY = (errno.ETIMEDOUT, errno.ENOTCONN, errno.EAGAIN, errno.EINTR)
 _DENIED = (errno.EPERM, errno.EACCES)
 
 
 def error_of(number: int, doing: str, text: str = "") -> StorageError:
     """Return the error for an error number of Ceph. `doing` completes "cannot ..."."""
+    if number == errno.ESHUTDOWN:
+        why = (
+            f"Ceph's blocklist cuts off {os.uname().nodename}. Look in `ceph osd blocklist ls` for"
+            " its address with `:0/0`, or for a range. Remove only that: the others are fences"
+        )
+        return StorageError(Fault.UNREACHABLE, f"cannot {doing}: {why}")
     if number in _AWAY:
         why = "Ceph does not answer in time. Look at `ceph status`, and at the network"
         return StorageError(Fault.UNREACHABLE, f"cannot {doing}: {why}")

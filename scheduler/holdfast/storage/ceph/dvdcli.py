@@ -15,7 +15,7 @@ from holdfast.core.storage.attach import attach, leave_claim
 from holdfast.core.storage.attachment import Attachment
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph import monitors, mounts, options, replay
-from holdfast.storage.ceph.host import REPLAYS, AgentHost, Folder
+from holdfast.storage.ceph.host import HANDS_OVER, REPLAYS, AgentHost, Folder
 from holdfast.storage.ceph.limited import within
 from holdfast.storage.ceph.places import log, own_file
 from holdfast_executor.contract.replicated import DRIVER
@@ -64,7 +64,7 @@ def mount(wanted: Attachment) -> Path:
     replay.await_earlier(wanted.volume_id, unmount)
     with folder.locked(MOUNT_SECONDS):
         if folder.replay.pid() is not None:  # the call that had the lock has just begun it
-            raise replay.unfinished()
+            raise replay.unfinished(folder)
         is_new = not mounts.is_mounted(folder.mount_point)
         if not is_new and folder.wanted().launch != wanted.launch:
             raise StorageError(Fault.STALE, f"another launch has mounted {wanted.name} here")
@@ -75,9 +75,10 @@ def mount(wanted: Attachment) -> Path:
             within(left, "mount the volume", steps, lambda: folder.read("busy") if is_new else "")
         except StorageError as error:
             log(f"{wanted.name}: not mounted: {error.fault.value}: {error.text}")
-            if is_new and error.fault is Fault.UNREACHABLE and folder.read("busy") == REPLAYS:
+            is_slow = folder.read("busy") in (REPLAYS, HANDS_OVER)
+            if is_new and error.fault is Fault.UNREACHABLE and is_slow:
                 folder.continue_replay()
-                raise replay.unfinished() from error
+                raise replay.unfinished(folder) from error
             if is_new:
                 if (address := folder.release()) is not None:
                     log(f"{wanted.name}: {_leave(folder, address, LATE_LEAVE_SECONDS)}")

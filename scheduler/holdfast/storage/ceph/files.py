@@ -7,6 +7,8 @@ import os
 import re
 from pathlib import Path
 
+from holdfast.storage.ceph.names import DEFAULT
+
 _KEY = re.compile(r"\s*key\s*=\s*\"?([A-Za-z0-9+/]{20,200}={0,2})\"?\s*")
 _AES256K = 2
 """The first byte of such a key. New clusters make them since Ceph 19.2.6 and 20.2.4."""
@@ -20,6 +22,15 @@ KEY_CHANGED = (
 
 def keyring_with(user: str, key: str) -> str:
     return f"[client.{user}]\nkey = {key}\n"
+
+
+def user_for(given: str | None, former: str | None, keyring: str) -> str:
+    """Return the user whose key is meant. A class keeps its `former` one unless one is `given`, or
+    the keyring has only the key of the default user."""
+    if given is not None:
+        return given[len("client.") :] if given.startswith("client.") else given
+    keys = keys_in(keyring)
+    return former if former and (former in keys or DEFAULT not in keys) else DEFAULT
 
 
 def only_key_of(user: str, keyring: str) -> str:

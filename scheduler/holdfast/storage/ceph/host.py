@@ -20,9 +20,16 @@ from typing import TYPE_CHECKING, Iterator, Sequence
 from holdfast.core.storage.attachment import Attachment, attachment_of
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph import cached_replay, kernel_client, mounts, ownership, places, xfs
+from holdfast.storage.ceph import monitors as known_monitors
 from holdfast.storage.ceph.kernel_client import KernelClient
 from holdfast.storage.ceph.processes import Daemon, as_daemon, run, start, wait
-from holdfast.storage.ceph.settings import conf_text, key_digest, keyring_of, latest_monitors
+from holdfast.storage.ceph.settings import (
+    conf_text,
+    key_digest,
+    keyring_of,
+    latest_monitors,
+    own_conf,
+)
 from holdfast.storage.ceph.user_client import UserClient
 
 if TYPE_CHECKING:
@@ -32,17 +39,22 @@ if TYPE_CHECKING:
 MOUNT_OPTIONS = "nouuid,nosuid,nodev"
 
 REPLAYS = "it was attached, but `mount` did not end in time"
-_HANDS_OVER = "its files are still being given to their new user. The next try continues that"
+HANDS_OVER = "its files are still being given to their new user"
 
 
-def client_kind(keyrings: Sequence[Path]) -> tuple[str, str]:
-    """Return how this machine attaches images with these keys, and why not with the kernel."""
+def client_kind(keyrings: Sequence[Path], monitors: str = "") -> tuple[str, str]:
+    """Return how this machine attaches images with these keys, and why not with the kernel.
+
+    Without `monitors`, the latest ones of each class count.
+    """
     asked = os.environ.get("HOLDFAST_STORAGE_CLIENT")
     if asked == UserClient.KIND:
         return UserClient.KIND, "HOLDFAST_STORAGE_CLIENT asks for it"
     why = kernel_client.why_unusable()
     for keyring in keyrings if asked != KernelClient.KIND else ():
-        why = why or kernel_client.why_not_with(keyring, kernel_client.kernel())
+        release, addresses = kernel_client.kernel(), monitors or known_monitors.latest(keyring.stem)
+        why = why or kernel_client.why_not_with(keyring, release)
+        why = why or kernel_client.why_not_to(addresses, own_conf(keyring.stem), release)
     return UserClient.KIND if why else KernelClient.KIND, why
 
 
@@ -177,7 +189,8 @@ class AgentHost:
 
     def map(self, attachment: Attachment) -> str:
         self._done("claim and fence")
-        self._folder.write("kind", client_kind([keyring_of(attachment.storage)])[0])
+        kind, _ = client_kind([keyring_of(attachment.storage)], attachment.monitors)
+        self._folder.write("kind", kind)
         client = self._folder.client()
         address = client.start(attachment, lambda: self._pool.watchers(attachment.image))
         self._folder.write("address", address)
@@ -212,7 +225,7 @@ class AgentHost:
             grow(self._folder)
         except StorageError as error:  # the watcher tries again, and the data is usable meanwhile
             places.log(f"{self._folder.name}: {error.text}")
-        self._folder.write("busy", _HANDS_OVER)
+        self._folder.write("busy", HANDS_OVER)
         ownership.hand_over(point, user)
         self._done("mount")
         places.log(f"{self._folder.name}: {', '.join(self._took)}")
@@ -248,6 +261,9 @@ class AgentHost:
         if self._pool.blocked_for(self._folder.read("address")):
             return StorageError(Fault.STALE, "a later launch took the volume during the mount")
         places.log(f"{self._folder.name}: {error.text}")
+        device = self._folder.client().device()
+        if device is not None and xfs.is_too_new(device, kernel_client.kernel()):
+            return StorageError(Fault.AGENT, xfs.TOO_OLD)
         return StorageError(
             Fault.DAMAGED,
             f"the file system of {attachment.volume_id} cannot be mounted, and is left as it is."

@@ -92,6 +92,10 @@ class ManagedCephPool(CephPool):
             if opened.size() < size_mb << 20:
                 opened.resize(size_mb << 20, allow_shrink=False)
 
+    def snapshot_names(self, image: str) -> list[str]:
+        with self._opened(image, f"list the snapshots of {image}") as opened:
+            return [each["name"] for each in _snapshots(opened)]
+
     def take_snapshot(self, image: str, name: str) -> None:
         """A client that has not heard of a snapshot writes into it. Ceph tells those that watch
         the image, and fails if one does not answer. But it drops a silent one after 30 s."""
@@ -137,7 +141,7 @@ class ManagedCephPool(CephPool):
     def remove(self, image: str) -> None:
         for copy in self.names(f"{image}.{FOR_BACKUP}"):  # of a backup whose agent was lost
             self.remove(copy)
-        if self.has_image(image):
+        if (id_ := self.image_id(image)) is not None:
             with self._opened(image, f"remove the snapshots of {image}") as opened:
                 self._refuse_cloned(opened, image)
                 snapshots = [each["name"] for each in _snapshots(opened)]
@@ -149,15 +153,26 @@ class ManagedCephPool(CephPool):
             self._create_trash()
             try:
                 rbd.RBD().remove(self.objects, image)
+                if id_ is not None and self.is_in_trash(id_):
+                    self._remove_from_trash(image, id_)
             except rbd.ImageBusy:
                 clients = ", ".join(self.watchers(image).values()) or "a client"
                 text = f"cannot remove the image {image}: {clients} has it open"
                 raise StorageError(Fault.REFUSED, text) from None
-        if self.has_image(image):  # Ceph reports some failures as "not found"
+        if self.has_image(image) or (id_ and self.is_in_trash(id_)):
+            # Ceph reports some failures as "not found".
             text = (
                 f"Ceph has not removed {image}. `rbd rm {self.connection.pool}/{image}` tells why"
             )
             raise StorageError(Fault.REFUSED, text)
+
+    def _remove_from_trash(self, image: str, id_: str) -> None:
+        """A pool's own `rbd_move_to_trash_on_remove` overrides that of the client."""
+        try:
+            rbd.RBD().trash_remove(self.objects, id_, force=True)
+        except rbd.ImageBusy:
+            rbd.RBD().trash_restore(self.objects, id_, image)  # so that the next try finds it
+            raise
 
     def _refuse_cloned(self, opened: Any, image: str) -> None:
         """A scheduler gives the clones of its volumes their own copy, and nobody else's."""

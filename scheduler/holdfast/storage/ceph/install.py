@@ -12,7 +12,7 @@ from typing import Sequence
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph import check, names
 from holdfast.storage.ceph.dvdcli import FORMER, is_ours
-from holdfast.storage.ceph.files import KEY_CHANGED, only_key_of, renewed, replace_file
+from holdfast.storage.ceph.files import KEY_CHANGED, only_key_of, renewed, replace_file, user_for
 from holdfast.storage.ceph.former_settings import with_former_settings
 from holdfast.storage.ceph.places import keys_folder, own_file
 
@@ -24,8 +24,8 @@ def run(arguments: Sequence[str]) -> int:
     parser.add_argument("name", metavar="NAME", nargs="?")
     parser.add_argument("--conf", type=Path, help="the ceph.conf of the cluster")
     parser.add_argument("--keyring", type=Path, help="a keyring with the key of the user")
-    parser.add_argument("--user", default=names.DEFAULT)
-    parser.add_argument("--pool", default=names.DEFAULT)
+    parser.add_argument("--user", help=f"default: the installed one, or {names.DEFAULT}")
+    parser.add_argument("--pool", help=f"default: the installed one, or {names.DEFAULT}")
     given = parser.parse_args(arguments)
     if len({each is None for each in (given.name, given.conf, given.keyring)}) > 1:
         parser.error("NAME, --conf and --keyring must be given together")
@@ -54,19 +54,31 @@ def run(arguments: Sequence[str]) -> int:
 
 
 def _files_of_class(given: argparse.Namespace) -> dict[str, str]:
-    user = given.user[len("client.") :] if given.user.startswith("client.") else given.user
-    forms = ((given.name, names.CLASS_NAME), (user, names.CEPH_NAME), (given.pool, names.CEPH_NAME))
+    former = _installed(given.name) if names.CLASS_NAME.fullmatch(given.name) else {}
+    keys = _text(given.keyring)
+    user = user_for(given.user, former.get("user"), keys)
+    pool = former.get("pool", names.DEFAULT) if given.pool is None else given.pool
+    forms = ((given.name, names.CLASS_NAME), (user, names.CEPH_NAME), (pool, names.CEPH_NAME))
     for name in (name for name, form in forms if not form.fullmatch(name)):
         raise StorageError(Fault.REFUSED, f"{name!r} is no name: expected {names.ALLOWED}")
     try:
-        keyring = only_key_of(user, _text(given.keyring))
+        keyring = only_key_of(user, keys)
     except ValueError as error:
         raise StorageError(Fault.REFUSED, f"{given.keyring} {error}") from None
     return {
         f"{given.name}.conf": _text(given.conf),
-        f"{given.name}.json": json.dumps({"user": user, "pool": given.pool}),
+        f"{given.name}.json": json.dumps({"user": user, "pool": pool}),
         f"{given.name}.keyring": keyring,
     }
+
+
+def _installed(name: str) -> dict[str, str]:
+    """Return user and pool of the class. `install` is also the remedy for a damaged file."""
+    try:
+        facts = json.loads((keys_folder() / f"{name}.json").read_text())
+        return {key: str(facts[key]) for key in ("user", "pool")}
+    except (OSError, ValueError, KeyError, TypeError):
+        return {}
 
 
 def _text(file: Path) -> str:

@@ -12,7 +12,7 @@ from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph.files import has_long_key
 from holdfast.storage.ceph.places import log
 from holdfast.storage.ceph.processes import run
-from holdfast.storage.ceph.settings import location
+from holdfast.storage.ceph.settings import location, protocol_in
 
 TOOLS = {"rbd": "ceph-common"}
 """With their Debian packages."""
@@ -20,10 +20,11 @@ BUS = Path("/sys/bus/rbd")
 LEAST_KERNEL = (5, 1)
 """It brought `deep-flatten`."""
 NEAR_READS_SINCE = (5, 8)
+MODES_SINCE = (5, 11)
 LONG_KEYS_SINCE = (7, 0)
 END_SECONDS = 10.0
 
-_MODE = re.compile(r"^[^#;\n]*\bms_mode=", re.MULTILINE)
+_V1 = re.compile(r"v1:((?:\[[^]]*\]|[^:,\s]*):\d+)")
 
 
 def kernel() -> tuple[int, ...]:
@@ -50,13 +51,30 @@ def why_not_with(keyring: Path, release: tuple[int, ...]) -> str:
     return f"the key of storage {keyring.stem} has the type aes256k, which needs Linux {since}"
 
 
+def why_not_to(monitors: str, conf: str, release: tuple[int, ...]) -> str:
+    """Return why the kernel's driver cannot speak the protocol that is needed; "" if it can."""
+    if release >= MODES_SINCE or not (protocol_in(conf) or _lack_v1(monitors)):
+        return ""
+    what = "`ms_mode` in the conf" if protocol_in(conf) else "a cluster without the protocol v1"
+    return f"{what} needs Linux {'.'.join(map(str, MODES_SINCE))}"
+
+
+def v1_monitors(monitors: str, conf: str) -> list[str]:
+    """Return HOST:PORT of each monitor if the kernel's driver would use the protocol v1."""
+    return _V1.findall(monitors) if protocol_in(conf) in ("", "legacy") else []
+
+
+def _lack_v1(monitors: str) -> bool:
+    return "v1:" not in monitors and "v2:" in monitors
+
+
 def map_options(wanted: Attachment, release: tuple[int, ...], conf: str = "") -> str:
     """With `noshare` the image has a client of its own, so a fence hits no other volume.
 
     A protocol that `conf` chooses in `rbd_default_map_options` stays: it may be the encrypted one.
     """
     options = ["noshare"]
-    if "v1:" not in wanted.monitors and "v2:" in wanted.monitors and not _MODE.search(conf):
+    if _lack_v1(wanted.monitors) and not protocol_in(conf):
         options.append("ms_mode=prefer-crc")
     if (places := location(wanted)) and release >= NEAR_READS_SINCE:
         where = "|".join(f"{kind}:{name}" for kind, name in places)

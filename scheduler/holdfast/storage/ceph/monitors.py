@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import socket
 from pathlib import Path
 
 from holdfast.storage.ceph.files import replace_file
 from holdfast.storage.ceph.places import keys_folder, log
+
+CONNECT_SECONDS = 3.0
 
 
 def remember(storage: str, cluster: str, monitors: str) -> None:
@@ -24,6 +27,16 @@ def latest(storage: str, cluster: str = "") -> str:
     except FileNotFoundError:
         return ""
     return monitors if cluster in ("", found) else ""
+
+
+def listens(address: str) -> bool:
+    """Return whether HOST:PORT takes a connection from here."""
+    host, _, port = address.rpartition(":")
+    try:
+        socket.create_connection((host.strip("[]"), int(port)), CONNECT_SECONDS).close()
+    except OSError:
+        return False
+    return True
 
 
 def _file(storage: str) -> Path:

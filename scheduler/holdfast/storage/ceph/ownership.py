@@ -1,7 +1,8 @@
 """Gives a volume that has just been mounted to the user of its tasks.
 
 The label of the file system has the id of that user. So a clone knows whose files it has, also if
-a task has given the top folder to somebody else.
+a task has given the top folder to somebody else. The label has no room for a second id, so an
+attribute of the top folder names the users who have got only a part of the files.
 """
 
 from __future__ import annotations
@@ -13,12 +14,14 @@ import pwd
 import re
 import stat
 from pathlib import Path
+from typing import Container
 
 from holdfast.core.storage.faults import Fault, StorageError
 
 # Linux: include/uapi/linux/fs.h
 _GETFSLABEL, _SETFSLABEL, _LABEL_BYTES = 0x81009431, 0x41009432, 256
 _LABEL = re.compile(rb"u(\d+)\0")
+_BEGUN = "trusted.holdfast.users"
 
 
 def user_named(owner: str) -> pwd.struct_passwd:
@@ -36,19 +39,27 @@ def label_of(user: pwd.struct_passwd) -> str:
 def hand_over(top: Path, user: pwd.struct_passwd) -> None:
     """The user gets the top folder, and all files of a former user. Nothing else may use the mount.
 
-    The label changes last, so the next mount continues what was interrupted.
+    The notes change last, so the next mount completes what was interrupted, for whichever user.
     """
     try:
         handle = os.open(top, os.O_RDONLY | os.O_DIRECTORY)
         try:
             former, facts = _former_user(handle), os.fstat(handle)
             is_new = former is not None and former != user.pw_uid
-            if former is not None and is_new:
-                _give_files(top, former, facts.st_gid, user)
+            begun = _begun(handle)
+            owners = (former, *(uid for uid, _ in begun))
+            users = {uid for uid in owners if uid is not None and uid != user.pw_uid}
+            if users:
+                begun.add((user.pw_uid, user.pw_gid))
+                os.setxattr(handle, _BEGUN, " ".join(f"{u}:{g}" for u, g in begun).encode())
+                os.fsync(handle)
+                _give_files(top, users, {facts.st_gid, *(gid for _, gid in begun)}, user)
             if (facts.st_uid, facts.st_gid) != (user.pw_uid, user.pw_gid):
                 os.fchown(handle, user.pw_uid, user.pw_gid)
             if is_new:
                 fcntl.ioctl(handle, _SETFSLABEL, label_of(user).encode().ljust(_LABEL_BYTES, b"\0"))
+            if begun:
+                os.removexattr(handle, _BEGUN)
         finally:
             os.close(handle)
     except OSError as error:
@@ -66,8 +77,16 @@ def _former_user(handle: int) -> int | None:
     return int(found[1]) if found else None
 
 
-def _give_files(top: Path, former: int, group: int, user: pwd.struct_passwd) -> None:
-    """Links are not followed. A file keeps its group, unless that is the top folder's."""
+def _begun(handle: int) -> set[tuple[int, int]]:
+    """Return user and group of each hand-over that was interrupted."""
+    noted = os.getxattr(handle, _BEGUN) if _BEGUN in os.listxattr(handle) else b""
+    return {(int(uid), int(gid)) for uid, gid in re.findall(rb"(\d+):(\d+)", noted)}
+
+
+def _give_files(
+    top: Path, users: Container[int], groups: Container[int], user: pwd.struct_passwd
+) -> None:
+    """Links are not followed. A file keeps its group, unless that is one of `groups`."""
     folders = [str(top)]
     while folders:
         with os.scandir(folders.pop()) as entries:
@@ -75,5 +94,6 @@ def _give_files(top: Path, former: int, group: int, user: pwd.struct_passwd) -> 
                 facts = entry.stat(follow_symlinks=False)
                 if stat.S_ISDIR(facts.st_mode):
                     folders.append(entry.path)
-                if facts.st_uid == former:
-                    os.lchown(entry.path, user.pw_uid, user.pw_gid if facts.st_gid == group else -1)
+                if facts.st_uid in users:
+                    group = user.pw_gid if facts.st_gid in groups else -1
+                    os.lchown(entry.path, user.pw_uid, group)

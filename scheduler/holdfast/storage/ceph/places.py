@@ -7,18 +7,19 @@ import socket
 import sys
 import time
 from pathlib import Path
+from typing import Mapping
 
 _LOG_BYTES = 1 << 20
 
 
-def keys_folder() -> Path:
+def keys_folder(variables: Mapping[str, str] = os.environ) -> Path:
     """Return the folder with CLASS.keyring, and with CLASS.conf for further settings of Ceph."""
-    return Path(os.environ.get("HOLDFAST_STORAGE_KEYS") or "/etc/holdfast/storage")
+    return Path(variables.get("HOLDFAST_STORAGE_KEYS") or "/etc/holdfast/storage")
 
 
-def run_folder() -> Path:
+def run_folder(variables: Mapping[str, str] = os.environ) -> Path:
     """Return the folder with the state of each attachment. A reboot must empty it."""
-    return Path(os.environ.get("HOLDFAST_STORAGE_RUN") or "/run/holdfast-storage").resolve()
+    return Path(variables.get("HOLDFAST_STORAGE_RUN") or "/run/holdfast-storage").resolve()
 
 
 def host_name() -> str:

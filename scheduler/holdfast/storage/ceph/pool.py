@@ -83,6 +83,11 @@ class CephPool:
             except rbd.ImageNotFound:
                 return False
 
+    def name_of(self, image_id: str) -> str | None:
+        with explained("list the images"):
+            found = (each for each in rbd.RBD().list2(self.objects) if each["id"] == image_id)
+            return next((str(each["name"]) for each in found), None)
+
     def size_of(self, image_id: str) -> int | None:
         """Return the bytes of the image, whatever its name is now; None if it does not exist."""
         with explained(f"open the image with the id {image_id}"):

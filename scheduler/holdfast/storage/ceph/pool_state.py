@@ -14,6 +14,7 @@ Ask = Callable[..., Any]
 """Sends a command with its arguments to the monitors."""
 
 _REPLICATED = 1
+_UNFOUND = frozenset({"recovery_unfound", "backfill_unfound"})
 
 
 class _Group(NamedTuple):
@@ -23,6 +24,13 @@ class _Group(NamedTuple):
     holders: frozenset[int]
     active: bool
     certain: bool
+    states: frozenset[str]
+
+    def copies(self, wanted: int) -> int:
+        """A group that Ceph calls degraded lacks one, also if its report does not tell which."""
+        return (
+            min(len(self.holders), wanted - 1) if "degraded" in self.states else len(self.holders)
+        )
 
 
 def pool_state(ask: Ask, reports: Sequence[Json], name: str, user: str) -> PoolState:
@@ -37,6 +45,7 @@ def pool_state(ask: Ask, reports: Sequence[Json], name: str, user: str) -> PoolS
     is_full = any(flag.startswith("full") for flag in pool["flags_names"].split(","))
     used, free = _use(ask("df"), pool)
     is_certain = all(group.certain for group in groups)
+    copies = [group.copies(pool["size"]) for group in groups]
     return PoolState(
         cluster=osd_map["fsid"],
         pool=name,
@@ -46,15 +55,17 @@ def pool_state(ask: Ask, reports: Sequence[Json], name: str, user: str) -> PoolS
         copies_for_writes=pool["min_size"],
         failure_domain=domain,
         groups=len(groups),
-        degraded=sum(len(group.holders) < pool["size"] for group in groups),
+        degraded=sum(each < pool["size"] for each in copies),
         inactive=sum(not group.active for group in groups),
-        fewest_copies=min(len(group.holders) for group in groups) if is_certain else None,
+        fewest_copies=min(copies) if is_certain else None,
         used=1.0 if is_full else used,
         free_mb=0 if is_full else free >> 20,
         full=is_full,
         hosts=hosts,
         zones=zones,
         flaws=flaws_of(pool, osd_map),
+        unfound=sum(not _UNFOUND.isdisjoint(group.states) for group in groups),
+        inconsistent=sum("inconsistent" in group.states for group in groups),
     )
 
 
@@ -66,13 +77,14 @@ def _groups(ask: Ask, reports: Sequence[Json], osd_map: Json, pool: Json) -> lis
     groups = []
     for id_ in (f"{pool['pool']}.{number:x}" for number in range(pool["pg_num"])):
         report = by_id.get(id_)
-        states = report["state"].split("+") if report else ["active"]
+        states = frozenset(report["state"].split("+") if report else ["active"])
         acting = holders = running.intersection((report or ask("pg map", pgid=id_))["acting"])
-        if report and "degraded" in states and report.get("avail_no_missing"):
+        has_counted = not states.isdisjoint({"active", "peered"})  # until then the list is empty
+        if report and "degraded" in states and has_counted and "avail_no_missing" in report:
             whole = {int(str(each).partition("(")[0]) for each in report["avail_no_missing"]}
             holders = running & whole
         is_active = "active" in states and len(acting) >= pool["min_size"] and not is_paused
-        groups.append(_Group(frozenset(holders), is_active, report is not None))
+        groups.append(_Group(frozenset(holders), is_active, report is not None, states))
     return groups
 
 

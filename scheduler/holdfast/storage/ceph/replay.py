@@ -5,19 +5,22 @@ waits for the `mount` that was killed, because Linux completes a replay that has
 mounted nothing, it mounts once more. Then it unmounts, and the next launch finds a clean log.
 If the replay fails or stalls, the next launch fails with that cause.
 
+The same process finishes giving the files to a new user, if that is what has taken so long.
+
 The client stays in the claim meanwhile, and a launch on another agent fences it like any other.
 """
 
 from __future__ import annotations
 
 import tempfile
+import threading
 import time
 from pathlib import Path
 from typing import Callable
 
 from holdfast.core.storage.faults import Fault, StorageError, error_in
-from holdfast.storage.ceph import mounts
-from holdfast.storage.ceph.host import MOUNT_OPTIONS, Folder
+from holdfast.storage.ceph import mounts, ownership
+from holdfast.storage.ceph.host import HANDS_OVER, MOUNT_OPTIONS, Folder
 from holdfast.storage.ceph.places import run_folder
 from holdfast.storage.ceph.processes import last_words, start, wait
 
@@ -30,10 +33,13 @@ TOLD_SECONDS = 3600.0
 """An older failure is told to no launch: the volume may have been repaired, or used elsewhere."""
 
 
-def unfinished() -> StorageError:
+def unfinished(folder: Folder) -> StorageError:
+    what = "XFS still replays its log"
+    if folder.read("busy") == HANDS_OVER:
+        what = "the files are still being given to their new user"
     return StorageError(
         Fault.REPLAYING,
-        "XFS still replays its log, or Ceph is slow. That continues on this agent, and the instance"
+        f"{what}, or Ceph is slow. That continues on this agent, and the instance"
         " starts there afterwards. A failover would begin it anew",
     )
 
@@ -45,7 +51,7 @@ def await_earlier(volume_id: str, unmount: Callable[[str], None]) -> None:
     """
     folders = [Folder(each.parent.name) for each in run_folder().glob(f"{volume_id}.*/replay.pid")]
     if not wait(lambda: all(each.replay.pid() is None for each in folders), WAIT_SECONDS):
-        raise unfinished()
+        raise unfinished(folders[-1])
     for folder in folders:
         if folder.replay.pid_file.exists():  # its process has died before it could unmount
             unmount(folder.name)
@@ -84,6 +90,8 @@ def finish(folder: Folder) -> None:
 
     await_(lambda: mounts.is_mounted(point) or mounts.is_free(device))
     if mounts.is_mounted(point):
+        if folder.read("busy") == HANDS_OVER:
+            _hand_over(folder, await_)
         return
     with tempfile.TemporaryFile() as output:
         process = start(["mount", "-t", "xfs", "-o", MOUNT_OPTIONS, device, point], output)
@@ -95,3 +103,21 @@ def finish(folder: Folder) -> None:
         words = last_words(output.read().decode(errors="replace"))
     if process.returncode:
         raise StorageError(Fault.DAMAGED, f"mount failed: {words or process.returncode}")
+
+
+def _hand_over(folder: Folder, await_: Callable[[Callable[[], bool]], None]) -> None:
+    """In a thread, because it hangs for as long as Ceph does."""
+    user = ownership.user_named(folder.wanted().owner)
+    failures: list[StorageError] = []
+
+    def give() -> None:
+        try:
+            ownership.hand_over(folder.mount_point, user)
+        except StorageError as error:
+            failures.append(error)
+
+    thread = threading.Thread(target=give, daemon=True)
+    thread.start()
+    await_(lambda: not thread.is_alive())
+    if failures:
+        raise failures[0]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from pathlib import Path
 
 from holdfast.core.storage.attachment import Attachment
@@ -11,6 +12,8 @@ from holdfast.storage.ceph import monitors
 from holdfast.storage.ceph.files import keys_in
 from holdfast.storage.ceph.places import keys_folder
 from holdfast.storage.ceph.topology import ZONE_TYPES
+
+_MODE = re.compile(r"^[^#;\n]*\bms_mode=([\w-]*)", re.MULTILINE)
 
 
 def keyring_of(storage: str) -> Path:
@@ -23,6 +26,17 @@ def keyring_of(storage: str) -> Path:
             " install` there",
         )
     return keyring
+
+
+def own_conf(storage: str) -> str:
+    """Return the operator's settings for that class on this agent."""
+    file = keys_folder() / f"{storage}.conf"
+    return file.read_text() if file.exists() else ""
+
+
+def protocol_in(conf: str) -> str:
+    """Return the `ms_mode` that a ceph.conf gives to the kernel's driver; "" without one."""
+    return str(["", *_MODE.findall(conf)][-1])
 
 
 def key_digest(storage: str, user: str) -> str:
@@ -55,6 +69,8 @@ def conf_text(wanted: Attachment) -> str:
     if places := location(wanted):
         settings["crush_location"] = " ".join(f"{kind}={name}" for kind, name in places)
         settings["rbd_read_from_replica_policy"] = "localize"
-    further = keys_folder() / f"{wanted.storage}.conf"
-    lines = [further.read_text() if further.exists() else "", f"[client.{wanted.user}]"]
+    further = own_conf(wanted.storage)
+    if protocol_in(further) == "secure":  # a client in user space must not encrypt less
+        settings["ms_client_mode"] = "secure"
+    lines = [further, f"[client.{wanted.user}]"]
     return "\n".join([*lines, *(f"{key} = {value}" for key, value in settings.items()), ""])

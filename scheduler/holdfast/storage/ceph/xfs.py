@@ -19,6 +19,17 @@ _WITHOUT_MOUNTS = 'mount -t tmpfs none /proc && : > /proc/mounts && exec "$@"'
 _NEWER = {"nrext64": "-i", "exchange": "-i", "parent": "-n", "metadir": "-m"}
 """The features that Linux 5.10 cannot mount, with their options."""
 
+LEAST_KERNEL = (5, 10)
+TOO_OLD = (
+    "a kernel before 5.10 cannot mount a volume that xfsprogs 5.15 or later has made. Upgrade the"
+    " kernel of this agent"
+)
+
+# Linux: fs/xfs/libxfs/xfs_format.h
+_SUPERBLOCK = struct.Struct(">4s208xII")
+"""sb_magicnum, sb_features_ro_compat and sb_features_incompat."""
+_INOBTCOUNT = _BIGTIME = 1 << 3
+
 # Linux: fs/xfs/libxfs/xfs_fs.h. The numbers are those of 64-bit x86 and ARM.
 _FSGEOMETRY_V1, _GEOMETRY_BYTES = 0x80705864, 112
 _GEOMETRY = struct.Struct("=I24xIQ")
@@ -53,6 +64,16 @@ def common_features(usage: str) -> list[str]:
     """
     off = ((flag, f"{name}=0") for name, flag in _NEWER.items() if f"{name}=0|1" in usage)
     return ["-m", "reflink=1", *(word for option in off for word in option)]
+
+
+def is_too_new(device: str, release: tuple[int, ...]) -> bool:
+    """Return whether the file system has a feature that came after that kernel."""
+    if release >= LEAST_KERNEL:
+        return False
+    with open(device, "rb") as stream:
+        start = stream.read(_SUPERBLOCK.size).ljust(_SUPERBLOCK.size, b"\0")
+    magic, for_writing, for_reading = _SUPERBLOCK.unpack(start)
+    return magic == b"XFSB" and bool(for_writing & _INOBTCOUNT or for_reading & _BIGTIME)
 
 
 def grow(mount_point: Path, size: int) -> None:
