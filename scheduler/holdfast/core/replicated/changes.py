@@ -18,7 +18,7 @@ from holdfast.core.replicated.hanging import is_stuck
 from holdfast.core.replicated.supply import OLDER, wanted_size
 from holdfast.core.storage import requests as ask
 from holdfast.core.storage.claim import Owner
-from holdfast.core.storage.state import ImageState
+from holdfast.core.storage.state import MOST_SNAPSHOTS, ImageState
 from holdfast.mesos.messages import TaskState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ReplicatedVolumeSpec, ServiceSpec
@@ -74,14 +74,15 @@ def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> 
     spec, image = spec_of(ledger.service, volume), ledger.replicas.image_of(volume)
     if spec is None or spec.snapshots is None or image is None or not volume.used:
         return volume
-    if any(name.startswith(SCHEDULED) for name in volume.take):
+    is_ordered = any(name.startswith(SCHEDULED) for name in volume.take)
+    if is_ordered and len(image.snapshots) < MOST_SNAPSHOTS:  # else it waits for a removal
         return volume
     last = max(volume.scheduled, volume.at)
     if last > now:  # a clock was ahead
         return replace(volume, scheduled=now, at=min(volume.at, now))
     if not is_known_good(ledger, volume, now):
         return volume
-    if now >= next_time(spec.snapshots.schedule, last):
+    if not is_ordered and now >= next_time(spec.snapshots.schedule, last):
         return replace(volume, take=(*volume.take, SCHEDULED + stamp(now)), scheduled=now)
     taken = [each.name for each in sorted(image.snapshots, key=lambda each: (each.at, each.name))]
     old = [name for name in taken if name.startswith(SCHEDULED)][: -spec.snapshots.keep]

@@ -23,9 +23,9 @@ from holdfast.core.replicated.supply import (
     volume_at,
     why_missing,
 )
-from holdfast.core.storage.manage import FOR_CLONE
+from holdfast.core.storage.manage import FOR_CLONE, too_many_snapshots
 from holdfast.core.storage.requests import Source
-from holdfast.core.storage.state import ImageState
+from holdfast.core.storage.state import MOST_SNAPSHOTS, ImageState
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import ReplicatedVolumeSpec
 
@@ -159,6 +159,9 @@ def snapshot(ledger: Ledger, target: str, name: str, now: float) -> str:
         _require_whole(volume)
         if name in (*volume.take, *(each.name for each in _image(ledger, volume).snapshots)):
             raise Conflict(f"volume {volume.id} has a snapshot {name} already. {_UNCHANGED}")
+        count = len(_image(ledger, volume).snapshots) + len(volume.take)
+        if count >= MOST_SNAPSHOTS - 2:  # the schedule and a clone each need one for a moment
+            raise Conflict(f"{too_many_snapshots(volume.id, count)}. {_UNCHANGED}")
         if not volume.used:
             raise Conflict(f"{volume.pod} has not started on its volume yet. {_UNCHANGED}")
     for volume in volumes:

@@ -276,7 +276,7 @@ class StorageRunner:
 
 def _began(pool: PoolState, before: StorageSeen, now: float) -> Map[str, float]:
     states = {
-        "degraded": pool.degraded > 0,
+        "degraded": bool(pool.degraded or pool.unfound or pool.inconsistent),
         "unfit": bool(why_unfit(pool)),
         "full": is_full(pool),
         "filling": pool.used >= (EMPTIED if "filling" in before.began else FILLING),
