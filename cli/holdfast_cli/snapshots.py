@@ -41,14 +41,18 @@ def take_snapshot(
     its volume, so it is no backup.
     """
     query = None if name is None else {"name": name}
-    ids = api.post("volumes", target, "snapshot", query=query).data["snapshots"]
+    ordered = api.post("volumes", target, "snapshot", query=query).data
     with goes_on(_STAYS):
-        taken = _wait_for(api, ids, timeout)
+        taken = _wait_for(api, ordered["snapshots"], timeout)
     if as_json:
         output.show_json(reply_of({"snapshots": taken}))
-        return
-    for each in taken:
+    for each in () if as_json else taken:
         click.echo(f"Took {each['id']} of volume {each['path']} of {each['pod']}.")
+    if skipped := ordered.get("skipped"):
+        raise Trouble(
+            f"NO snapshot was taken of {', '.join(skipped)}: local volumes have none. `holdfast"
+            " backup now` saves them."
+        )
 
 
 def _wait_for(api: Connection, ids: Collection[str], seconds: float) -> list[dict[str, Any]]:

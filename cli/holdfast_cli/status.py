@@ -188,11 +188,15 @@ def _fullest(volumes: Sequence[Body], now: float) -> str:
     """Return the use of the volume that is fullest."""
     if not volumes:
         return "-"
-    fullest = max(volumes, key=lambda each: (each["used_mb"] or 0) / each["size_mb"])
+    fullest = max(volumes, key=_filled)
     size, used = fullest["size_mb"], fullest["used_mb"]
-    share = "?" if used is None else f"{used / size:.0%}"
+    share = "?" if used is None else f"{_filled(fullest):.0%}"
     age = output.outdated(fullest.get("used_as_of"), now)
     return f"{share} of {_size(size)}{age}{f' +{len(volumes) - 1}' if volumes[1:] else ''}"
+
+
+def _filled(volume: Body) -> float:
+    return float(volume.get("filled", (volume["used_mb"] or 0) / volume["size_mb"]))
 
 
 def _size(megabytes: float) -> str:

@@ -210,13 +210,15 @@ def restore_volume(api: Connection, id: str, yes: bool, force: bool) -> Reply:
     if snapshot is not None and not yes:
         text = (
             f"{snapshots.description(snapshot)}\n{volume['pod']} stops, if it runs, and starts on a"
-            f" copy of it, without what was written since.{_what_is_kept(api, volume)}"
+            f" copy of it, without what was written since.{_what_is_kept(api, volume, snapshot)}"
         )
         output.confirm(text, "Return to it?", "--yes")
     elif not yes and volume["state"] in returns and not is_partial:
         output.confirm(_what_restoring_means(api, volume), "Give it back?", "--yes")
     elif "gives_up" in volume:
         output.warn(_lost_writes(volume))
+    if yes and (stays := (snapshot or volume).get("stays")):
+        output.warn(f"NOT returned, and still in use with the present data: {', '.join(stays)}")
     return api.post("volumes", id, "restore", query={"force": "true"} if force else None)
 
 
@@ -246,16 +248,28 @@ def _what_restoring_means(api: Connection, volume: dict[str, Any]) -> str:
     return f"{text}\n{_lost_writes(volume)}" if "gives_up" in volume else text
 
 
-def _what_is_kept(api: Connection, volume: dict[str, Any]) -> str:
-    """Return a line on the volumes that its instance has now; "" without any."""
+def _what_is_kept(
+    api: Connection, volume: dict[str, Any], snapshot: dict[str, Any] | None = None
+) -> str:
+    """Return lines on the volumes that its instance has now; "" without any."""
     listed = api.get("volumes").data
     present = [v for v in listed if (v["pod"], v["state"]) == (volume["pod"], "in-use")]
     if any(one.get("half_restored") for one in present):
         return "\nIts present volumes are half restored. They are kept until you destroy them."
-    kept = ", ".join(f"{one['id']} {replicated.place(one)}" for one in present)
-    return kept and (
+    stays = volume.get("stays", ())
+    if snapshot is not None:  # a scheduler of 0.11.0 does not tell, and returns only one
+        others = [v["id"] for v in present if "replicated" in v and v["path"] != volume["path"]]
+        stays = snapshot.get("stays", others)
+    kept = ", ".join(f"{v['id']} {replicated.place(v)}" for v in present if v["id"] not in stays)
+    told = kept and (
         f"\nNewer data is on {kept}. It is kept as a retired volume, which you can restore in the"
         " same way."
+    )
+    return told + "".join(
+        f"\nIts volume {v['path']} ({v['id']}) is NOT returned. It stays in use with its present"
+        " data, which may not fit."
+        for v in present
+        if v["id"] in stays
     )
 
 
@@ -384,8 +398,8 @@ def forget_volumes(api: Connection, name: str, yes: bool) -> Reply:
 _STAYS = "It stays in its storage and takes room there, also after an uninstall."
 _IF_FORGOTTEN = {
     "retired": _STAYS,
-    "to-be-destroyed": "Its record is removed. Unless it is gone already, it stays in its storage.",
-    "foreign": f"{_STAYS} An instance that waits because of it starts EMPTY.",
+    "to-be-destroyed": f"A destruction that has begun cannot be undone. Else: {_STAYS}",
+    "foreign": f"{_STAYS} An instance that waits only because of it starts EMPTY.",
     "missing": "What is left of it is not destroyed. This is refused while an instance has it.",
 }
 """What it means for a replicated volume in each state."""

@@ -207,6 +207,8 @@ class Machines:
         ended = [task for task in tasks if task.terminal][-2:]
         if len(ended) < 2 or any(task.state != "TASK_FAILED" for task in ended):
             return False
+        if any(task.id in getattr(self._world.judge, "left_running", ()) for task in ended):
+            return False  # the fence also ends such a task as failed, so its end tells nothing
         if self._world.records.recorded_tasks[ended[0].id] < self._ordered_at:
             return False
         stored = self._world.newest.ledger.pods.get(tasks[-1].pod)

@@ -15,12 +15,12 @@ Post = Callable[[StorageAnswered], None]
 
 
 class StorageAskers:
-    """Each class has threads of its own for inspections, for changes, and for long changes. So no
-    inspection waits for a copy, and no class for another one that does not answer."""
+    """Each class has threads of its own for inspections, for copies, for removals and for other
+    changes. So nothing waits for a copy, and no class for another one that does not answer."""
 
     def __init__(self, post: Post, catalog: Catalog) -> None:
         self._post, self._catalog = post, catalog
-        self._lanes: dict[tuple[str, bool, bool], _Lane] = {}
+        self._lanes: dict[tuple[str, type | None], _Lane] = {}
         self._stopped = threading.Event()
 
     def ask(self, question: AskStorage) -> None:
@@ -28,7 +28,7 @@ class StorageAskers:
         if self._stopped.is_set():
             return
         request = question.request
-        key = question.storage, isinstance(request, Inspect), isinstance(request, LONG)
+        key = question.storage, type(request) if isinstance(request, (Inspect, *LONG)) else None
         if key not in self._lanes:
             self._lanes[key] = _Lane(self._post, self._catalog)
         self._lanes[key].ask(question)

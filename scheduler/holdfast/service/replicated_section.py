@@ -99,6 +99,13 @@ def check_replicated(pod: Section, found: Sequence[Found], local: Sequence[str])
             " failover would leave its data behind. Make all volumes of the pod REPLICATED, or"
             " none",
         )
+    live = [where for where, spec in found if spec.clone is not None and not spec.clone.snapshot]
+    if live and len(found) > 1:
+        live[0].warn(
+            "clone",
+            "copies each volume of the pod at another moment, so they may not fit together. Stop"
+            " the original first, or name a `snapshot` that was taken while it was stopped",
+        )
     if read_replacement(pod, None) is not None:
         pod.error(
             POLICY,

@@ -6,10 +6,12 @@ host. A fault of machines that is named `on/KIND` hits the agent that an instanc
 
 import random
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 
 from holdfast.core import events as ev
 from holdfast.core.storage.claim import image_name
+from holdfast.core.storage.fence import change_claim
 from holdfast_executor.contract.replicated import replicated_ids
 from holdfast_executor.contract.volume_use import VolumeUse
 from tests.simulation.faults import KINDS, Fault, switched_on
@@ -19,7 +21,8 @@ from tests.simulation.replicated.agent import StorageAgent
 from tests.simulation.replicated.driver import Moment
 from tests.simulation.replicated.other_records import MIDWAY, Midway
 from tests.simulation.replicated.scheduler import Mishap
-from tests.simulation.replicated.storage import CEPHS_OWN_SECONDS, Trouble
+from tests.simulation.replicated.services import with_migration
+from tests.simulation.replicated.storage import CEPHS_OWN_SECONDS, Pool, Trouble
 from tests.simulation.replicated.world import StorageWorld
 from tests.simulation.victims import chosen, seconds_of
 from tests.simulation.world import NEIGHBOUR
@@ -204,6 +207,13 @@ def twin(world: StorageWorld, pick: int) -> None:
         world.judge.foreign.add(f"twin-{pick}")
 
 
+def later_twin(world: StorageWorld, pick: int) -> None:
+    """That installation has used this volume after its others."""
+    twin(world, pick)
+    image = image_name(world.spec.name, f"twin-{pick}")
+    change_claim(Pool(world.cluster), image, lambda claim: replace(claim, epoch=claim.epoch + 5))
+
+
 def taken_over(world: StorageWorld, pick: int) -> None:
     id_ = _in_use(world, pick)
     if id_ is not None and id_ not in world.damaged and _works(world) and not world.uninstalling:
@@ -291,6 +301,22 @@ def _order(verb: ev.Verb, choose: Callable[[StorageWorld, int], str | None]) -> 
     return fault
 
 
+def restored_in_update(world: StorageWorld, pick: int) -> None:
+    """An update adds a task, and a snapshot is restored before that has run."""
+    spec, target = with_migration(), _snapshot(world, pick)
+    world.judge.added.add("migrate")
+    world.update_to(spec)
+
+    def restore() -> None:
+        newest = world.newest
+        if newest.alive and newest.listens and newest.view.replicas.storages:
+            world.order(ev.Verb.VOLUMES_RESTORE, target, force=True)
+        else:
+            world.clock.after(0.2, restore)
+
+    restore()
+
+
 def old_records(world: StorageWorld, pick: int) -> None:
     """The operator copies the records now, and restores the copy at the end of the run."""
     world.old_records = dict(world.records.raw)
@@ -328,7 +354,7 @@ ORDERS = _named(
 }
 OWN = OF_MACHINES | OF_STORAGE | ORDERS | _named(old_records, rebuild, image_replaced)
 
-OF_STORIES = _named(file_system_damaged, slow_replays) | {
+OF_STORIES = _named(file_system_damaged, slow_replays, later_twin, restored_in_update) | {
     f"lost_in_{each.__name__}": _lost_midway(each) for each in MIDWAY
 }
 """No seed draws these."""

@@ -54,6 +54,10 @@ class StorageJudge(Judge, Watch):
         """The hosts for which maintenance was ever planned in Mesos."""
         self.troubled_until = -1.0
         """Until then something other than an agent has kept clients from leaving their claims."""
+        self.added: set[str] = set()
+        """The tasks that an update has added, and that no snapshot has the work of."""
+        self.left_running: set[str] = set()
+        """The tasks that a failover has left before the scheduler was told of their end."""
         self.failed_attaches: set[str] = set()
         self.failovers = FailoverJudge(self)
         self._numbers = itertools.count()
@@ -78,7 +82,11 @@ class StorageJudge(Judge, Watch):
         before = dict(self.plans.pods)
         self.plans.lost = self.failovers.out_of_reach(writes)
         super().stored(writes)
+        left = len(self.failovers.executors)
         self.failovers.stored(before, writes)
+        for pod in before.values() if len(self.failovers.executors) > left else ():
+            if pod.executor_id in self.failovers.executors:
+                self.left_running.update(task.id for task in pod.tasks if task.uncertain)
         for path, data in writes:
             if path.startswith(REPLICATED):
                 former = self.volumes.pop(path.removeprefix(REPLICATED), None)
@@ -101,6 +109,9 @@ class StorageJudge(Judge, Watch):
             if (ended or task.state is TaskState.RUNNING) and not task.paused:
                 for id_ in pod.mounted:
                     self._done.setdefault(id_, set()).update({SERVED, task.name if ended else ""})
+        for name in self.added.intersection(pod.spared):
+            if not any(name in self._done.get(id_, ()) for id_ in pod.replicated):
+                self.violate("SKIPPED", f"{name} of {pod.name} counts as done, and never was")
         is_named = self.now - self.named.get(pod.name, -1e9) <= LATELY
         for (name, _), (id_, _) in self._last.items():
             if name == pod.name and id_ not in pod.replicated and is_named:

@@ -108,7 +108,17 @@ def restore(world: StorageWorld) -> str:
     return former
 
 
-MIDWAY = (replacement, forget, restore)
+def deletion(world: StorageWorld) -> str:
+    """db-0 has served on a new volume, whose image an administrator deletes."""
+    former = replacement(world)
+    world.clock.run_until(world.clock.now + 60.0)
+    latest = world.newest.view.pods["db-0"].replicated[0]
+    del world.cluster.images[image_name(world.spec.name, latest)]
+    world.judge.give_up(latest)
+    return former
+
+
+MIDWAY = (replacement, forget, restore, deletion)
 
 
 def _rebuild(world: StorageWorld) -> bool:

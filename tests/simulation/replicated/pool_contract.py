@@ -138,6 +138,18 @@ def nothing_is_made_in_place_of_what_is_missing(bench: Bench) -> None:
     assert pool.names(bench.image("")) == [there]
 
 
+def a_volume_is_remembered_until_it_is_removed(bench: Bench) -> None:
+    pool, prefix = bench.pool, bench.image("")
+    gone, there = bench.image("a"), bench.made("b", b"first")
+    assert pool.remembered(prefix, []) == []
+    assert pool.remembered(prefix, [gone, there]) == [gone, there]
+    assert pool.remembered(there, []) == [there]
+    pool.remove(there)
+    assert pool.remembered(prefix, []) == [gone]
+    pool.remove(gone)
+    assert pool.remembered(prefix, []) == []
+
+
 def a_snapshot_keeps_its_moment(bench: Bench) -> None:
     pool, image, clone = bench.pool, bench.made("a", b"first"), bench.image("b")
     pool.take_snapshot(image, "s")
@@ -242,6 +254,7 @@ CHECKS = (
     a_repeated_creation_keeps_the_data,
     an_image_grows_in_use_and_never_shrinks,
     nothing_is_made_in_place_of_what_is_missing,
+    a_volume_is_remembered_until_it_is_removed,
     a_snapshot_keeps_its_moment,
     a_clone_outlives_its_snapshot_and_its_parent,
     a_removal_takes_the_snapshots_and_leaves_the_claim,

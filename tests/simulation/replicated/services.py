@@ -45,6 +45,13 @@ def single() -> ServiceSpec:
     return _stepped(pod, ("init",), ("node",))
 
 
+def with_migration() -> ServiceSpec:
+    """What an update makes of `single`."""
+    (pod,) = single().pods
+    pod = replace(pod, tasks=(*pod.tasks, replace(INIT, name="migrate")))
+    return _stepped(pod, ("init",), ("migrate",), ("node",))
+
+
 def manual() -> ServiceSpec:
     """One instance with two volumes, which fails over only on an operator's command."""
     volumes = DATA, replace(DATA, path="log", near_replica=NearReplica.NO)

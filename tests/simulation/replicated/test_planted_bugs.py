@@ -7,7 +7,16 @@ import pytest
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.recovery import decision, policy
-from holdfast.core.replicated import changes, lost_restores, near_copy, runner, supply, uninstall
+from holdfast.core.replicated import (
+    changes,
+    foreign,
+    lost_restores,
+    near_copy,
+    orders,
+    runner,
+    supply,
+    uninstall,
+)
 from holdfast.core.storage import attach, fence
 from holdfast.core.tasks import cause
 from tests.simulation.replicated.storage import Pool
@@ -108,6 +117,18 @@ def goes_back_from_a_forgotten_volume(patch):
     patch.setattr(lost_restores, "_forgotten_last", lambda *arguments: None)
 
 
+def overlooks_a_deleted_image(patch):
+    patch.setattr(runner, "matters", lambda ledger, id_, image: image.size_mb is not None)
+
+
+def recommends_any_foreign_volume(patch):
+    patch.setattr(foreign, "_lateness", lambda claim: 0)
+
+
+def spares_all_after_a_snapshot(patch):
+    patch.setattr(orders, "_as_it_is", lambda *arguments: None)
+
+
 def lets_a_replay_hide_the_damage(patch):
     patch.setattr(cause, "_is_still_damaged", lambda *arguments: False)
 
@@ -182,6 +203,9 @@ PLANTED = [
     (trusts_a_restore, "GUESS", "40:lost_in_restore:0", "near"),
     (forgets_only_in_the_records, "GUESS", "40:lost_in_forget:0", "near"),
     (goes_back_from_a_forgotten_volume, "GUESS", f"{REPLACED},50:lost_in_forget:0", "near"),
+    (overlooks_a_deleted_image, "GUESS", "40:lost_in_deletion:0", "near"),
+    (recommends_any_foreign_volume, "LATEST", "0.1:twin:1,0.1:later_twin:2", "near"),
+    (spares_all_after_a_snapshot, "SKIPPED", "40:snapshot:0,50:restored_in_update:0", "single"),
     (forgets_what_has_finished, "AGAIN", POWER_LOST, "single"),
     (runs_the_replace_hook, "AGAIN", POWER_LOST, "near"),
     (destroys_what_is_left, "KEPT", REPLACED, "near"),

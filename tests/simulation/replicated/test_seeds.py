@@ -44,6 +44,7 @@ MENDED = {
     402141: "an instance is to stop for a move while a new master is silent about its agent",
     402593: "after a restart of the plan deploy, an instance fails over and is replaced",
     403687: "a late answer shows a healthy pool that is degraded by now",
+    404393: "a task crashes on an unreachable agent, and a failover leaves it behind",
     501088: "an uninstall without records begins while the only task is unreachable",
 }
 

@@ -11,7 +11,7 @@ from holdfast.core.records.moves import BEFORE_SWITCH, MovePhase
 from holdfast.core.records.pods import Reservation
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.recovery.proposal import FAIL_OVER
-from holdfast.core.storage.claim import decode, image_name
+from holdfast.core.storage.claim import Claim, decode, image_name
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Writes
 from holdfast_executor.contract.replicated import replicated_ids
@@ -215,7 +215,9 @@ class StorageWorld(World):
         for id_, (_, image) in sorted(view.replicas.foreign().items()):
             name = image.claim.owner.pod
             told = view.explanations[name].reason if name in view.explanations else ""
-            if f"volumes forget {id_}" in told and self.seed % 2:
+            if f"volumes restore {id_}` continues" in told and self._has_later_twin(image.claim):
+                self.judge.violate("LATEST", f"{name} is to continue with {id_}, an older volume")
+            if f"volumes forget {id_}" in told and (self.seed % 2 or not image.usable):
                 self.order(ev.Verb.VOLUMES_FORGET, id_)
             elif f"volumes restore {id_}" in told or id_ in used:
                 self.order(ev.Verb.VOLUMES_RESTORE, id_, force=True)
@@ -224,6 +226,11 @@ class StorageWorld(World):
                 id_ in self.damaged and id_ not in view.replicas.volumes for id_ in pod.replicated
             ):
                 self.order(ev.Verb.POD_REPLACE, name, empty=(name,), force=True)
+
+    def _has_later_twin(self, claim: Claim) -> bool:
+        images = (image for _, image in self.newest.view.replicas.foreign().values())
+        twins = (each.claim for each in images if each.claim.owner == claim.owner)
+        return any(each.formatted and each.epoch > claim.epoch for each in twins)
 
     def _lacks_its_source(self, id_: str) -> bool:
         volume = self.newest.view.replicas.volumes[id_]

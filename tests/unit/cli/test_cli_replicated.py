@@ -16,7 +16,9 @@ from holdfast.core.records.uninstall import Forgotten, Uninstalling
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.storage.state import ImageState
 from holdfast.service.model import Constraint, Operator
+from holdfast_cli.errors import Trouble
 from holdfast_cli.main import main
+from holdfast_executor.contract.volume_use import VolumeUse
 from tests.unit.api import replicated_pictures as made
 from tests.unit.api.agents import ListedAgents
 from tests.unit.api.many import ManySource
@@ -67,7 +69,7 @@ def test_status_explain_and_metrics_have_the_storage(run, url):
     status = run("status")
     assert status.exit_code == 0
     assert "fast: healthy; 3 of 3 copies in zones zone-1, zone-2, zone-8" in status.output
-    assert "20% of 1000 MB" in status.output
+    assert "21% of 1000 MB" in status.output
     assert rows(run("pod", "status", "etcd-0"))["vol0"] == "data 1000 MB fast"
     assert "in storage fast: host-1 has a whole copy." in run("explain", "etcd-0").output
     assert "neither host-3 nor its zone has a whole copy" in run("explain", "etcd-2").output
@@ -345,6 +347,32 @@ def test_only_a_person_is_asked_before_a_growth_beyond_the_pool(
     result = run("volumes", "grow", "etcd-0", *arguments.split(), typed="n\n")
     assert ("has only 9000 MB free" in result.output) == asks
     assert (result.exit_code, len(sent)) == ((1, 0) if asks else (0, 1))
+
+
+def test_status_goes_by_what_is_left_of_the_file_system(run, source):
+    source.view = replace(WELL, used={**WELL.used, "vol0": VolumeUse(870.0, 936.0, 0.0)})
+    assert "100% of 1000 MB" in rows(run("status"))["etcd-0"]
+
+
+def test_a_restore_names_the_volume_that_it_does_not_return(run, source):
+    view = made.with_volume(WELL, made.volume(0, id="wal0", path="wal"))
+    pod = replace(view.pods["etcd-0"], replicated=("vol0", "wal0"))
+    source.view = replace(view, pods={**view.pods, pod.name: pod})
+    for target in ("vol0@first", "old"):
+        told = run("volumes", "restore", target, typed="n\n").output
+        assert "Newer data is on vol0 in storage fast. It is kept" in told
+        assert "wal (wal0) is NOT returned" in told
+        assert "NOT returned" in run("volumes", "restore", target, "--yes").output
+
+
+def test_a_snapshot_of_a_type_fails_for_its_local_instances(run, source):
+    local = {name: all_well().pods[name] for name in ("etcd-1", "etcd-2")}
+    known = replace(WELL.replicas, volumes=WELL.replicas.volumes.delete("vol1").delete("vol2"))
+    source.view = replace(WELL, pods={**WELL.pods, **local}, replicas=known)
+    result = run("volumes", "snapshot", "etcd", "--name", "first")
+    assert result.exit_code == Trouble.exit_code
+    assert "Took vol0@first" in result.output
+    assert "NO snapshot was taken of etcd-1, etcd-2" in result.output
 
 
 def test_a_shrink_is_refused_without_a_question(run):

@@ -106,6 +106,13 @@ def test_near_replica_no(written):
     assert found.near_replica is NearReplica.NO
 
 
+@pytest.mark.parametrize(("more", "warns"), [("", True), (", snapshot: monday", False)])
+def test_a_clone_of_two_volumes_in_use_is_of_two_moments(more, warns):
+    warnings, clone = [], f"clone: {{service: other{more}}}"
+    read(f"volumes: {{a: {{{DATA}, {clone}}}, b: {{{LOGS}, {clone}}}}}", warn=warnings.append)
+    assert any("at another moment" in each.message for each in warnings) == warns
+
+
 def test_failover_without_values():
     assert read(f"{volume(DATA)}\nfailover: {{}}").pods[0].failover == FailoverPolicy(60)
     warnings = []

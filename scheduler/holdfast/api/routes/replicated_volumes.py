@@ -11,9 +11,11 @@ from holdfast.core.records.moves import BEFORE_SWITCH
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.adoption import found_volume
 from holdfast.core.replicated.copies import is_half_copy
+from holdfast.core.replicated.foreign import later_than
+from holdfast.core.replicated.returning import staying
 from holdfast.core.replicated.supply import why_missing
 from holdfast.core.view import View
-from holdfast.core.work.replicated import claim_of, growing_to, pending_change
+from holdfast.core.work.replicated import claim_of, copied_from, growing_to, pending_change
 from holdfast.service.instance_names import type_and_index
 
 OF_ANOTHER = "it is from another installation with this name"
@@ -26,7 +28,9 @@ def replicated_volumes(view: View, now: float) -> Iterator[VolumeBody]:
         yield _replicated(view, volume, now)
     for id_, (storage, image) in sorted(known.foreign().items()):
         body = _replicated(view, replace(found_volume(storage, id_, image, now), foreign=True), now)
-        yield {**body, "reason": OF_ANOTHER, "since": None, "age": None}
+        later = later_than(known, id_)
+        reason = f"{OF_ANOTHER}, and OLDER than volume {later}" if later else OF_ANOTHER
+        yield {**body, "reason": reason, "since": None, "age": None}
 
 
 def _replicated_order(volume: ReplicatedVolume) -> tuple[object, ...]:
@@ -61,6 +65,8 @@ def _replicated(view: View, volume: ReplicatedVolume, now: float) -> VolumeBody:
         body["gives_up"] = f"This gives up all that {volume.pod} has written since its conversion"
     if volume.group is not None and len(together := view.replicas.left_with(volume)) > 1:
         body["together"] = list(together)
+    if left is not None and (stays := staying(view.replicas, volume)):
+        body["stays"] = stays
     if volume.foreign and (claim := claim_of(view, volume)) is not None:
         body["owner"] = claim.owner.framework_id
     return body
@@ -73,6 +79,9 @@ def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState
     why = known.why_away(volume.storage) or (trouble.text if trouble else "")
     waits = f"it cannot {change}: {why}" if change and why else None
     if volume.destroy:
+        for copy in (each for each in known.volumes.values() if each.pod == volume.pod):
+            if copied_from(view, copy) == volume.id:
+                waits = waits or f"volume {copy.id} still copies from it"
         return VolumeState.TO_BE_DESTROYED, waits or (left.reason.text if left else None)
     if volume.foreign and left is None:
         return VolumeState.FOREIGN, waits or f"{volume.pod} takes it over"
@@ -95,4 +104,7 @@ def _replicated_state(view: View, volume: ReplicatedVolume) -> tuple[VolumeState
         return VolumeState.CREATING, waits
     size = growing_to(view, volume)
     flaw = image.flaw if (image := known.image_of(volume)) else ""
-    return VolumeState.IN_USE, waits or (f"it grows to {size} MB" if size else flaw or None)
+    copies = (source := copied_from(view, volume)) and f"it still copies from {source}"
+    return VolumeState.IN_USE, waits or (
+        f"it grows to {size} MB" if size else flaw or copies or None
+    )

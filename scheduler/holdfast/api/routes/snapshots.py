@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from enum import StrEnum
-from typing import Annotated
+from typing import Annotated, NotRequired
 
 from fastapi import HTTPException, Query, Response
 from typing_extensions import TypedDict
@@ -13,8 +13,10 @@ from holdfast.api.routes.pod_bodies import instance_names
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
+from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.changes import stamp
+from holdfast.core.replicated.returning import staying
 from holdfast.core.view import View
 from holdfast.service.instance_names import type_and_index, type_of
 
@@ -33,6 +35,7 @@ class SnapshotBody(TypedDict):
     """`state` is `ordered` until the storage has shown the snapshot, then `taken`, or
     `to-be-destroyed`. It was taken `at` that time, in seconds since the epoch, when its volume had
     that `size` in MB. `reason` says why an order is not carried out, if that is known.
+    `stays` are the volumes of its instance that a restore of it does not return.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0@before-upgrade")]
@@ -44,6 +47,7 @@ class SnapshotBody(TypedDict):
     at: Annotated[float | None, Example(1700000000.0)]
     size: Annotated[float | None, Example(512.0)]
     reason: Annotated[str | None, Example("")]
+    stays: NotRequired[list[str]]
 
 
 class SnapshotsBody(TypedDict):
@@ -55,10 +59,12 @@ class SnapshotsBody(TypedDict):
 
 
 class OrderedSnapshotsBody(TypedDict):
-    """`snapshots` are their ids. Each exists only once `/v1/volumes/snapshots` calls it `taken`."""
+    """`snapshots` are their ids. Each exists only once `/v1/volumes/snapshots` calls it `taken`.
+    `skipped` are the instances that get none, because they still have local volumes."""
 
     message: Annotated[str, Example("taking e19fd42d8f5b49b0@before-upgrade")]
     snapshots: Annotated[list[str], Example(["e19fd42d8f5b49b0@before-upgrade"])]
+    skipped: NotRequired[list[str]]
 
 
 _TARGET = "A replicated volume, a pod instance, or a pod type for all its instances."
@@ -100,7 +106,12 @@ async def take_snapshot(context: Current, id: Target, name: Name = None) -> Resp
     if answer.status != 200:
         return as_json({"message": answer.body["message"]}, answer.status)
     ids = [f"{each.id}@{name}" for each in volumes]
-    return as_json({"message": answer.body["message"], "snapshots": ids})
+    body: OrderedSnapshotsBody = {"message": str(answer.body["message"]), "snapshots": ids}
+    local = (pod.name for pod in view.pods.values() if pod.type == id and is_local(pod))
+    if skipped := sorted(local, key=type_and_index):
+        body["skipped"] = skipped
+        body["message"] += f". NONE is taken of the local volumes of {', '.join(skipped)}"
+    return as_json(body)
 
 
 def _named(view: View, target: str | None) -> list[ReplicatedVolume]:
@@ -124,6 +135,7 @@ def _snapshots(view: View, volume: ReplicatedVolume) -> Iterator[SnapshotBody]:
     image, trouble = view.replicas.image_of(volume), view.replicas.troubles.get(volume.id)
     why = view.replicas.why_away(volume.storage) or (trouble.text if trouble else None)
     there = sorted(image.snapshots if image else (), key=lambda each: (each.at, each.name))
+    has_several = volume.pod in view.pods and len(view.pods[volume.pod].replicated) > 1
 
     def body(name: str, state: SnapshotState) -> SnapshotBody:
         return {
@@ -141,6 +153,9 @@ def _snapshots(view: View, volume: ReplicatedVolume) -> Iterator[SnapshotBody]:
     for each in there:
         goes = volume.destroy or each.name in volume.drop
         state = SnapshotState.TO_BE_DESTROYED if goes else SnapshotState.TAKEN
-        yield {**body(each.name, state), "at": each.at, "size": float(each.size_mb)}
+        found: SnapshotBody = {**body(each.name, state), "at": each.at, "size": float(each.size_mb)}
+        if has_several:
+            found["stays"] = staying(view.replicas, volume, each.name)
+        yield found
     taken = {each.name for each in there}
     yield from (body(name, SnapshotState.ORDERED) for name in volume.take if name not in taken)

@@ -49,7 +49,8 @@ class PodCountBody(TypedDict):
 
 class VolumeUseBody(TypedDict):
     """`used_mb` is null if it is not known. If it is outdated, `used_as_of` is when it was
-    measured, in seconds since the epoch; else null. `storage` is the class of a replicated one."""
+    measured, in seconds since the epoch; else null. `storage` is the class of a replicated one, and
+    `filled` the part of its file system, from 0 to 1, that is not free."""
 
     id: Annotated[str, Example("c05f6a936fe14d3c")]
     path: Annotated[str, Example("data")]
@@ -57,6 +58,7 @@ class VolumeUseBody(TypedDict):
     used_mb: Annotated[float | None, Example(470.0)]
     used_as_of: Annotated[float | None, Example(1800000000.0)]
     storage: NotRequired[str]
+    filled: NotRequired[float]
 
 
 class InstanceStatusBody(TypedDict):
@@ -279,6 +281,8 @@ def _volume(view: View, name: str, volume: Volume | ReplicatedVolume) -> VolumeU
     }
     if isinstance(volume, ReplicatedVolume):
         body["storage"] = volume.storage
+        if use is not None and use.disk:  # the log of XFS takes a part of the size
+            body["filled"] = max(use.used / volume.size_mb, 1 - use.free / use.disk)
     return body
 
 

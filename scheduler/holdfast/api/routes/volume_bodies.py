@@ -55,6 +55,7 @@ class VolumeBody(TypedDict):
     move has not finished copying to it. `gives_up` says which writes are lost if its instance
     returns to a volume that it has moved from. A `replicated` volume is on no agent: `agent` is
     that of its instance while it is in use, and else empty. Its `owner` is the id of a framework.
+    `stays` are the volumes of its instance that a restore of this one does not return.
     """
 
     id: Annotated[str, Example("e19fd42d8f5b49b0")]
@@ -72,6 +73,7 @@ class VolumeBody(TypedDict):
     age: Annotated[float | None, Example(3600.0)]
     owner: NotRequired[str]
     together: NotRequired[list[str]]
+    stays: NotRequired[list[str]]
     half_restored: NotRequired[bool]
     half_copy: NotRequired[bool]
     gives_up: NotRequired[str]

@@ -273,6 +273,8 @@ class CommandHandler:
             if later is not None:  # its check is asked then
                 confirm_stopped(self._ledger, name, confirmed)
                 return later
+        if isinstance(command, ev.ReplacePod) and not command.force:
+            self._replicated.require_new_volumes(name)
         skip = FORCE_SKIPS if command.force else ()
         self._pass_gate(ACTIONS[command.verb], name, now, skip=skip)
         confirm_stopped(self._ledger, name, confirmed)

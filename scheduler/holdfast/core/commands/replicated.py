@@ -3,8 +3,9 @@
 from collections.abc import Callable, Container, Mapping
 
 from holdfast.core import events as ev
+from holdfast.core.backups.room import must_fit_storage
 from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule
-from holdfast.core.errors import Conflict
+from holdfast.core.errors import CannotRestore, Conflict
 from holdfast.core.instances.availability import away_since
 from holdfast.core.instances.replace import ORDERED, known_pod
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
@@ -13,6 +14,8 @@ from holdfast.core.replicated import orders
 from holdfast.core.replicated.failover import fail_over
 from holdfast.core.replicated.near_copy import pass_over
 from holdfast.core.replicated.runner import StorageRunner
+from holdfast.service.backup_fit import MB
+from holdfast.service.model import PodSpec
 
 LOOK_SECONDS = 10.0
 """So long a restore waits for a new answer of the storage before it stops an instance."""
@@ -79,9 +82,23 @@ class ReplicatedCommands:
             return None
         if ids:
             return self._restore_all(ids, now)
+        if "@" in command.target and not command.force:
+            self._require_room(*orders.copies_for(self._ledger, command.target, now))
         self._pass_gate(Action.RESTORE, name, now, FORCE_SKIPS if command.force or not runs else ())
         text = orders.restore(self._ledger, command.target, self._new_id, now)
         return text + self._has_left(name, now)
+
+    def require_new_volumes(self, name: str) -> None:
+        """Raise Conflict if a running instance would be replaced by one that gets no volume."""
+        pod = self._ledger.pods.get(name)
+        if pod is not None and pod.has_live_tasks and self._ledger.rank(name) is not None:
+            self._require_room(self._ledger.service.pod(pod.type), 0)
+
+    def _require_room(self, spec: PodSpec, megabytes: int) -> None:
+        try:
+            must_fit_storage(self._ledger.replicas, spec, megabytes * MB)
+        except CannotRestore as refusal:
+            raise Conflict(f"Nothing was changed: {refusal}") from None
 
     def _has_looked(self, command: ev.RestoreVolume, now: float) -> bool:
         """Return whether the storage has told what it has since the command came."""

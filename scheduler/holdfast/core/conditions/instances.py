@@ -3,6 +3,7 @@
 An instance has at most one of them: the first that applies explains the others.
 """
 
+import shlex
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -21,6 +22,7 @@ from holdfast.core.conditions.condition import (
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.disruption.holds import Hold, holds
 from holdfast.core.instances.data_loss import duration
+from holdfast.core.plans.derive import RECOVERY, paused_recovery
 from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.failures import FORGOTTEN_SECONDS, FailureKind
 from holdfast.core.records.half_restored import is_half_restored
@@ -261,10 +263,17 @@ class _Instance:
         text, severity = f"{self._name}: {decision.reason}", CRITICAL
         if decision.choice is Choice.FAILOVER:  # the rest of its reason is the time, too
             text, severity = text.partition("; ")[0] + self._fails_over(), ERROR
-        command = f"holdfast pod failover {self._name}"
+        command = self._failover_command()
         if why_unusable(self._view.replicas, self._pod):
             command = "holdfast volumes list"
         return self._made(Code.AGENT_UNREACHABLE, text, command, severity)
+
+    def _failover_command(self) -> str:
+        """A paused recovery refuses the failover of an instance that may still run."""
+        paused = paused_recovery(self._view.orders.get(RECOVERY), self._name)
+        if paused and self._pod and not all(task.dead for task in self._pod.tasks):
+            return shlex.join(("holdfast", "plan", "resume", *paused))
+        return f"holdfast pod failover {self._name}"
 
     def _fails_over(self) -> str:
         """Return the sentence on the automatic failover that is pending; "" without one."""
@@ -372,7 +381,7 @@ class _Instance:
         if pod.deployed is not None and name not in view.starting:
             return None
         text = f"{name} cannot start: Mesos has lost its agent {host}"
-        command = f"holdfast pod failover {name}" if pod.replicated else self._explain
+        command = self._failover_command() if pod.replicated else self._explain
         return self._made(Code.INSTANCE_DOWN, text, command)
 
     def _unstable(self) -> Condition | None:

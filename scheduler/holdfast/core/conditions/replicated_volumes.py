@@ -13,6 +13,7 @@ from holdfast.core.records.kept_kind import is_local
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.changes import SCHEDULED, spec_of
+from holdfast.core.replicated.foreign import choice, latest_first
 from holdfast.core.replicated.hanging import hangs_since, is_full
 from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.core.replicated.near_copy import Distance, distance, nearness_in_words
@@ -280,12 +281,12 @@ def _held_back(view: View) -> Iterator[Condition]:
         if is_local(pod) or any(each.path == path for each in work.replicated_of(view, pod)):
             continue
         other = f"another installation with this name (framework {image.claim.owner.framework_id})"
-        text = (
-            f"{name} does not start: storage {storage} has volume {id_} for it, from {other}. If"
-            f" that is gone for good, `holdfast volumes restore {id_}` continues with its data."
-            f" `holdfast volumes forget {id_}` leaves it alone, and {name} starts EMPTY"
-        )
-        if name in view.pods and id_ in view.pods[name].replicated:
+        ids = latest_first(view.replicas, name, path)
+        taken = [each for each in ids if pod is not None and each in pod.replicated]
+        if id_ != (taken or ids)[0]:
+            continue
+        text = f"{name} does not start: {choice(view.replicas, name, path)}"
+        if taken:
             text = (
                 f"{other} has taken volume {id_} of {name} over. `holdfast volumes restore {id_}`"
                 " takes it back, and cuts that one off"

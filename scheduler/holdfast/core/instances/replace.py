@@ -89,6 +89,7 @@ def replace_pod(
     if pod.reservation is not None:
         ledger.put_retired(retired)
     ledger.keep_sizes(pod)
+    keep_replicated_sizes(ledger, pod)
     before = predecessor(pod)
     ledger.put_pod(
         Pod(
@@ -172,7 +173,7 @@ def begin_with(
         place = (pod.reservation.ip, pod.reservation.hostname)
         ledger.put_retired(Retired(new_id(), replace(pod, replace_at=None), reason, now))
         ledger.keep_sizes(pod)
-    _keep_replicated_sizes(ledger, pod)
+    keep_replicated_sizes(ledger, pod)
     ledger.put_pod(
         Pod(
             pod.type,
@@ -198,7 +199,8 @@ def replicated_sizes(ledger: Ledger, name: str) -> dict[str, int]:
     }
 
 
-def _keep_replicated_sizes(ledger: Ledger, pod: Pod) -> None:
+def keep_replicated_sizes(ledger: Ledger, pod: Pod) -> None:
+    """The next replicated volumes of the instance are at least as large as its present ones."""
     specs = (spec for spec in ledger.service.pods if spec.type == pod.type)
     asked = {each.path: each.size_mb for spec in specs for each in spec.replicated_volumes}
     if larger := {

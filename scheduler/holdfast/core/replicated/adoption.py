@@ -6,6 +6,7 @@ from holdfast.core.records.causes import KEPT_TARGET, Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import FOUND, Left, ReplicatedVolume
+from holdfast.core.replicated.lost_restores import is_rebuilt
 from holdfast.core.storage.claim import Claim
 from holdfast.core.storage.state import ImageState
 
@@ -13,6 +14,21 @@ NEVER_COMPLETE = Cause(CauseCode.NEVER_STARTED, "its creation was not finished")
 FORGOTTEN = Cause(CauseCode.OTHER, "an operator has forgotten it")
 
 _NOBODY = Pod("", 0)
+
+
+def matters(ledger: Ledger, id_: str, image: ImageState) -> bool:
+    """Return False for a mere claim of which nobody has to know: its record was dropped by order.
+
+    Without records it may be that of the newest volume, and no older one must take its place.
+    """
+    claim = image.claim
+    if claim is None or image.size_mb is not None or id_ in ledger.replicated.volumes:
+        return True
+    if claim.removed or not claim.complete:
+        return False
+    pod = ledger.pods.get(claim.owner.pod)
+    is_ours = claim.owner.framework_id in ledger.framework.all
+    return not is_ours or (pod is not None and is_rebuilt(pod))
 
 
 def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: float) -> str:

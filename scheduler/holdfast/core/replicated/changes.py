@@ -1,5 +1,6 @@
 """Finds the next change that a volume needs in its storage, and notes that it was made."""
 
+from collections.abc import Container, Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -89,8 +90,13 @@ def brought_up_to_date(ledger: Ledger, volume: ReplicatedVolume, now: float) -> 
     return replace(volume, drop=tuple(dict.fromkeys((*volume.drop, *old))))
 
 
-def next_change(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ask.Change | None:
-    """Return None while the volume is as it should be, or nothing can be done for it."""
+def next_change(
+    ledger: Ledger, volume: ReplicatedVolume, now: float, failed: Container[ask.Change] = ()
+) -> ask.Change | None:
+    """Return None while the volume is as it should be, or nothing can be done for it.
+
+    Those that have `failed` let the others go ahead.
+    """
     framework_id, image = ledger.framework_id, ledger.replicas.image_of(volume)
     if volume.destroy:
         waits = _may_be_in_use(ledger, volume, now) or _cloned(ledger, volume)
@@ -107,7 +113,8 @@ def next_change(ledger: Ledger, volume: ReplicatedVolume, now: float) -> ask.Cha
         return None
     if volume.foreign or image.claim.owner.framework_id != framework_id:
         return ask.Adopt(volume.id, framework_id)
-    return _upkeep(ledger, volume, image, now)
+    due = _upkeep(ledger, volume, image, now)
+    return min(due, key=lambda each: each in failed, default=None)
 
 
 def _forget(
@@ -123,19 +130,20 @@ def _forget(
 
 def _upkeep(
     ledger: Ledger, volume: ReplicatedVolume, image: ImageState, now: float
-) -> ask.Change | None:
+) -> Iterator[ask.Change]:
     spec = spec_of(ledger.service, volume)
     if spec is not None and (size := wanted_size(ledger, volume.pod, spec)) > volume.size_mb:
-        return ask.Grow(volume.id, size)
+        yield ask.Grow(volume.id, size)
     needed = _cloned(ledger, volume)
-    if name := next((each for each in volume.drop if each not in needed), None):
+    for name in (each for each in volume.drop if each not in needed):
         # Before a new one is taken, for which a full pool has no room.
         at = next((each.at for each in image.snapshots if each.name == name), 0.0)
-        return ask.RemoveSnapshot(volume.id, name, at)
+        yield ask.RemoveSnapshot(volume.id, name, at)
     for name in volume.take:
         if not name.startswith(SCHEDULED) or is_known_good(ledger, volume, now):
-            return ask.TakeSnapshot(volume.id, name)
-    return ask.Flatten(volume.id) if image.has_parent else None
+            yield ask.TakeSnapshot(volume.id, name)
+    if image.has_parent:
+        yield ask.Flatten(volume.id)
 
 
 def after_change(volume: ReplicatedVolume, made: ask.Request) -> ReplicatedVolume:

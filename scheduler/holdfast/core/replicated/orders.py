@@ -6,17 +6,27 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core.errors import Conflict, Invalid, NotFound
-from holdfast.core.instances.replace import CREATE, has_served, origin_of, replace_pod
+from holdfast.core.instances.replace import (
+    CREATE,
+    has_served,
+    keep_replicated_sizes,
+    origin_of,
+    replace_pod,
+)
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.groups import returns_alone, why_too_few
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.replicated import Left, ReplicatedVolume
 from holdfast.core.records.sizes import OrderedSize, size_key
+from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.replicated.adoption import found_volume
 from holdfast.core.replicated.changes import SCHEDULED, spec_of, stamp
 from holdfast.core.replicated.copies import is_half_copy, is_target
+from holdfast.core.replicated.foreign import later_than
+from holdfast.core.replicated.returning import returning_with, staying
 from holdfast.core.replicated.supply import (
+    OLDER,
     new_volume,
     on_data,
     settle_found,
@@ -27,7 +37,7 @@ from holdfast.core.storage.manage import FOR_CLONE, too_many_snapshots
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import MOST_SNAPSHOTS, ImageState
 from holdfast.service.instance_names import type_of
-from holdfast.service.model import ReplicatedVolumeSpec
+from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
 _UNCHANGED = "Nothing was changed"
@@ -103,17 +113,33 @@ def forget(ledger: Ledger, id_: str, now: float) -> str:
     """Leave a volume to whoever else may want it: it is never used or destroyed by itself."""
     volume = _named(ledger, id_, now)
     _require_left(ledger, volume)
-    if volume.destroy:
-        ledger.replicated.drop(id_)
-        return f"volume {id_} was forgotten. It was to be destroyed, and may be gone already"
     image = ledger.replicas.image_of(volume)
-    if volume.created and image is not None and image.size_mb is None:
+    if volume.destroy:
+        return _take_back(ledger, volume, image)
+    claim = image.claim if image is not None else None
+    is_others = claim is not None and claim.owner.framework_id not in ledger.framework.all
+    if volume.created and image is not None and image.size_mb is None and not is_others:
         ledger.replicated.drop(id_)
         return f"volume {id_}, which the storage does not have, was forgotten"
     ledger.replicated.put(replace(volume, foreign=True))
     return (
         f"volume {id_} was forgotten, but not destroyed: it stays in storage {volume.storage}, also"
         " after an uninstall"
+    )
+
+
+def _take_back(ledger: Ledger, volume: ReplicatedVolume, image: ImageState | None) -> str:
+    """Forget a volume that was to be destroyed. Without a record it would be found again."""
+    has_begun = image is not None and image.claim is not None and image.claim.removed
+    begun = f"the destruction of volume {volume.id} has begun, and cannot be undone"
+    if has_begun and ledger.uninstalling is None and not ledger.replicas.why_away(volume.storage):
+        raise Conflict(f"{begun}. {_UNCHANGED}. `holdfast volumes list` shows what it waits for")
+    ledger.replicated.put(replace(volume, destroy=False, foreign=True))
+    if has_begun:
+        return f"{begun}. It was forgotten: what is left stays in storage {volume.storage}"
+    return (
+        f"volume {volume.id} was forgotten, and stays in storage {volume.storage}. But if a request"
+        " to destroy it is under way, that cannot be undone"
     )
 
 
@@ -212,6 +238,19 @@ def storage_of(ledger: Ledger, target: str, now: float) -> str:
     return _named(ledger, target.partition("@")[0], now).storage
 
 
+def copies_for(ledger: Ledger, target: str, now: float) -> tuple[PodSpec, int]:
+    """Return the pod with the volumes that the restore of a snapshot creates, and their MB of data.
+
+    One that was not measured counts as full.
+    """
+    id_, _, name = target.partition("@")
+    sources = returning_with(ledger.replicas, _named(ledger, id_, now), name)
+    wanted = tuple(replace(_spec_for(ledger, each), storage=each.storage) for each in sources)
+    used = (use.used if (use := ledger.used.get(each.id)) else each.size_mb for each in sources)
+    spec = ledger.service.pod(type_of(sources[0].pod))
+    return replace(spec, replicated_volumes=wanted), int(sum(used))
+
+
 def together(ledger: Ledger, target: str) -> dict[str, str]:
     """Return by instance the volumes that must return with this one; see `Retired.group`.
 
@@ -251,14 +290,11 @@ def restore(
     left = volume.left
     if left is not None and left.done is None and not volume.used:  # it was found empty
         left = replace(left, done={}, hook=CREATE)
+    returning = returning_with(ledger.replicas, volume, name)
+    notes = _doubts(ledger, volume, name)
     if at:
-        wanted = replace(_spec_for(ledger, volume), storage=volume.storage)
-        source = Source(ledger.service.name, id_, name)
-        returning = [new_volume(ledger, volume.pod, wanted, new_id(), now, source)]
-    else:
-        others = (ledger.replicated.volumes.get(each) for each in (left.together if left else ()))
-        kept = (v for v in others if v and v.left and not (v.destroy or v.foreign))
-        returning = [volume, *(each for each in kept if each.id != id_)]
+        left = left or _as_it_is(ledger, volume, now)
+        returning = [_copy_of(ledger, each, name, new_id(), now) for each in returning]
     given_up = [old.id for v in returning if (old := volume_at(ledger, v.pod, v.path)) is not None]
     ids, local = [each.id for each in returning], _local(ledger, volume.pod)
     why = why or Cause(CauseCode.VOLUME_RESTORED, f"{volume.pod} left it for {target}", ids[0])
@@ -266,7 +302,9 @@ def restore(
     for each in returning:
         ledger.replicated.put(replace(each, left=None))
         settle_found(ledger, each.pod, each.path)
-    text = f"{volume.pod} starts on {f'a copy of {target}' if at else f'volume {id_}'}"
+    copied = ", ".join(f"{v.source.volume_id}@{name}" for v in returning if v.source is not None)
+    text = f"{volume.pod} starts on {f'a copy of {copied}' if at else f'volume {id_}'}{notes}"
+    text += _not_again(ledger, ledger.pods[volume.pod]) if at else ""
     lacking = ledger.replicas.lacking(given_up)
     if not (given_up := [each for each in given_up if each not in lacking] or local):
         return text
@@ -278,6 +316,41 @@ def restore(
     return (
         f"{text}. This gives up all that was written to {', '.join(given_up)} since, which is kept."
         f" To return to it, type `holdfast volumes restore {given_up[0]}`"
+    )
+
+
+def _copy_of(
+    ledger: Ledger, volume: ReplicatedVolume, snapshot: str, id_: str, now: float
+) -> ReplicatedVolume:
+    wanted = replace(_spec_for(ledger, volume), storage=volume.storage)
+    if (pod := ledger.pods.get(volume.pod)) is not None:
+        keep_replicated_sizes(ledger, pod)
+    source = Source(ledger.service.name, volume.id, snapshot)
+    return new_volume(ledger, volume.pod, wanted, id_, now, source)
+
+
+def _as_it_is(ledger: Ledger, volume: ReplicatedVolume, now: float) -> Left:
+    """A snapshot has at most the work that its instance has finished by now."""
+    pod = ledger.pods[volume.pod]
+    return Left(OLDER, now, {**pod.spared, **ledger.finished(pod)})
+
+
+def _doubts(ledger: Ledger, volume: ReplicatedVolume, snapshot: str) -> str:
+    """Return further sentences on what the instance does not get with this volume."""
+    known, told = ledger.replicas, ""
+    if later := later_than(known, volume.id):
+        told += f". WARNING: it is OLDER than volume {later}"
+    for id_ in staying(known, volume, snapshot):
+        told += f". Its volume {known.volumes[id_].path} ({id_}) is NOT returned, and stays in use"
+    return told
+
+
+def _not_again(ledger: Ledger, pod: Pod) -> str:
+    planned = planned_tasks(ledger.service, pod.type, pod.index)
+    names = ", ".join(each for each in planned if each in pod.spared)
+    return names and (
+        f". Finished tasks do not run again, even if the snapshot is from before them: {names}"
+        " (to run one, type `holdfast plan restart deploy PHASE STEP`)"
     )
 
 
@@ -348,7 +421,12 @@ def grow(
     owner = volumes[0].pod if target == volumes[0].id else target
     waiting = [each for each in volumes if ledger.ordered_size(each.pod, path) > each.size_mb]
     if not small and not waiting:
-        least = min(each.size_mb for each in volumes)
+        least, spec = min(each.size_mb for each in volumes), spec_of(ledger.service, volumes[0])
+        if spec is not None and spec.size_mb > least:
+            raise Conflict(
+                f"volume {path} of {owner} grows to {spec.size_mb} MB, as svc.yml asks."
+                f" {_UNCHANGED}. To take it back, set `size` to {least} there"
+            )
         raise Conflict(f"volume {path} of {owner} has {least} MB already. {_UNCHANGED}")
     own = {size_key(each.pod, path): None for each in volumes}
     ledger.put_sizes({**own, size_key(owner, path): OrderedSize(size, now)})

@@ -12,7 +12,7 @@ from holdfast.core.outbox import Outbox
 from holdfast.core.records.kept_kind import has_storages
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.replicated import StorageSeen, Trouble
-from holdfast.core.replicated.adoption import take_in
+from holdfast.core.replicated.adoption import matters, take_in
 from holdfast.core.replicated.changes import after_change, brought_up_to_date, next_change
 from holdfast.core.replicated.copies import why_in_doubt
 from holdfast.core.replicated.failover import FailedAttaches
@@ -37,11 +37,14 @@ CHANGE_LOST_SECONDS = 300.0
 LONG_CHANGE_LOST_SECONDS = 3600.0
 """By then an answer is not waited for any more. To copy or remove a large image takes long."""
 
+CUT_OFF_SECONDS = 3000.0
+"""A copy that ends without a result after so long has met its time limit, and is continued."""
+
 FILLING, EMPTIED = 0.8, 0.75
 """A pool is filling from the first share of it on, until it is below the second."""
 
 MOST_CHANGES = 3
-"""So many are under way at a time, and of those only one that may take long."""
+"""So many are under way at a time, and of those only one copy and one removal."""
 
 _LONG = (ask.Flatten, ask.Remove)
 _INACTIVE = "parts of its pool take no reads or writes. `ceph health detail` tells why"
@@ -89,6 +92,8 @@ class StorageRunner:
         self._last_asked: dict[str, float] = {}
         """By class, when the last inspection began that has shown its images."""
         self._retry_at: dict[str, float] = {}
+        self._passed: dict[str, set[ask.Change]] = {}
+        """By volume, the changes that have failed, and wait until the others have had a turn."""
         self._all_at = 0.0
         self._failed_at: dict[str, float] = {}
         """The instances whose attach has failed since the storage was last asked, and when."""
@@ -160,17 +165,27 @@ class StorageRunner:
             self._records.put(volume)
             if self._records.now.why_away(volume.storage) or now < self._retry_at.get(id_, 0.0):
                 continue
-            change = next_change(self._ledger, volume, now)
+            change = next_change(self._ledger, volume, now, self._passed.get(id_, ()))
+            if isinstance(change, ask.Flatten) and not self._has_room(change):
+                change = next_change(self._ledger, volume, now)
             if change is None:
                 self._records.note_trouble(id_, None)
+                self._passed.pop(id_, None)
             elif self._has_room(change):
+                if change in self._passed.get(id_, ()):
+                    del self._passed[id_]
                 self._ask(volume.storage, change, now)
 
     def _has_room(self, change: ask.Change) -> bool:
-        """A copy may take hours, and must not hold up the growth of its volume."""
+        """A copy may take hours. It holds up only the removal of its volume and of its original."""
         asked = [a.request for a in self._asked.values() if not isinstance(a.request, ask.Inspect)]
-        if isinstance(change, _LONG) and any(isinstance(each, _LONG) for each in asked):
+        if isinstance(change, _LONG) and any(type(each) is type(change) for each in asked):
             return False
+        for copy in (each for each in asked if isinstance(each, ask.Flatten)):
+            volume = self._records.volumes.get(copy.volume_id)
+            original = volume.source.volume_id if volume and volume.source else ""
+            if isinstance(change, ask.Remove) and change.volume_id in (copy.volume_id, original):
+                return False
         own = (each for each in asked if each.volume_id == change.volume_id)
         return len(asked) < MOST_CHANGES and all(isinstance(each, ask.Flatten) for each in own)
 
@@ -188,8 +203,10 @@ class StorageRunner:
             self._inspected(asked, event, now)
         elif isinstance(event.state, ImageState):
             self._changed(asked.storage, asked.request, event.state, now)
+        elif _was_cut_off(asked, event, now):
+            self._out.log(f"the copy into volume {asked.request.volume_id} takes long, and goes on")
         else:
-            self._failed(asked.request.volume_id, event, now)
+            self._failed(asked.request, event, now)
         self._wake()
 
     def _wake(self) -> None:
@@ -218,6 +235,7 @@ class StorageRunner:
                 self._out.log(self._records.now.why_away(storage), warning=True)
             return
         fresh = {id_: each for id_, each in state.images.items() if id_ not in asked.outdated}
+        fresh = {id_: each for id_, each in fresh.items() if matters(self._ledger, id_, each)}
         kept = {id_: each for id_, each in (before.images or {}).items() if id_ in asked.outdated}
         since = now if before.trouble or before.images is None else before.since
         seen = replace(seen, images=Map({**fresh, **kept}), trouble=None, since=since)
@@ -243,12 +261,14 @@ class StorageRunner:
                 other.outdated.add(id_)
             images = (seen.images or Map()).set(id_, image)
             self._records.note_storage(storage, replace(seen, images=images))
-        self._records.note_trouble(id_, None)
+        if id_ not in self._passed:  # else it is of a change that is still to be made
+            self._records.note_trouble(id_, None)
         self._retry_at.pop(id_, None)
         if volume is None:
             return
         if isinstance(made, ask.Remove) and image.size_mb is None:
             self._records.drop(id_)
+            self._passed.pop(id_, None)
             self._out.log(f"destroyed volume {id_} of {volume.pod} in storage {storage}")
             return
         self._records.put(after_change(volume, made))
@@ -261,17 +281,26 @@ class StorageRunner:
         if volume is not None and next_change(self._ledger, volume, now) == made:
             self._retry_at[id_] = now + AGAIN_SECONDS
 
-    def _failed(self, id_: str, event: StorageAnswered, now: float) -> None:
+    def _failed(self, change: ask.Change, event: StorageAnswered, now: float) -> None:
+        id_ = change.volume_id
         volume, before = self._records.volumes.get(id_), self._records.now.troubles.get(id_)
         if volume is None:
             return
         since = before.since if before else now
         trouble = Trouble(event.fault or Fault.UNREACHABLE, event.text, since)
+        if before is not None and id_ in self._passed:  # the first that fails is the one shown
+            trouble = before
+        self._passed.setdefault(id_, set()).add(change)
         self._records.note_trouble(id_, trouble)
         self._retry_at[id_] = now + AGAIN_SECONDS
         self._inspect_at.clear()
         if before is None or before.text != trouble.text:
             self._out.log(f"volume {id_} of {volume.pod}: {trouble.text}", warning=True)
+
+
+def _was_cut_off(asked: _Asked, event: StorageAnswered, now: float) -> bool:
+    is_late = now - asked.at >= CUT_OFF_SECONDS and event.fault is Fault.UNREACHABLE
+    return is_late and isinstance(asked.request, ask.Flatten)
 
 
 def _began(pool: PoolState, before: StorageSeen, now: float) -> Map[str, float]:

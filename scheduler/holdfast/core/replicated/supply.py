@@ -11,6 +11,7 @@ from holdfast.core.records.pods import Pod
 from holdfast.core.records.replicated import Left, Replicas, ReplicatedVolume
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.replicated.copies import is_half_copy, left_local
+from holdfast.core.replicated.foreign import choice
 from holdfast.core.replicated.hanging import is_full
 from holdfast.core.replicated.lost_restores import is_rebuilt, was_being_filled, why_undecided
 from holdfast.core.storage.requests import Source
@@ -18,6 +19,7 @@ from holdfast.core.storage.state import why_unfit
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
+ORDERED_ANEW = Cause(CauseCode.NEVER_STARTED, "svc.yml changed before it was created", "anew")
 
 _MAY_BE_LOCAL = (
     "If it was not converted yet, its data is on an agent that was away. When that is back, stop"
@@ -33,10 +35,13 @@ def supply(
     if why := _why_not_now(ledger, name, spec):
         return why
     for wanted in spec.replicated_volumes:
-        own = volume_at(ledger, name, wanted.path)
+        own, asked = volume_at(ledger, name, wanted.path), wanted
+        if own is not None and (corrected := _corrected(ledger, own, wanted)) is not None:
+            _give_up(ledger, own, now)
+            own, asked = None, corrected
         if (later := _found_later(ledger, name, wanted.path, own)) is not None:
             _continue_with(ledger, later)
-        elif own is None and (why := _order(ledger, name, wanted, new_id, now)):
+        elif own is None and (why := _order(ledger, name, asked, new_id, now)):
             return why
         settle_found(ledger, name, wanted.path)
     return why_unusable(ledger.replicas, ledger.pods.get(name))
@@ -78,7 +83,7 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
         if _found_later(ledger, name, wanted.path, None) is None:
             lacks = f"storage {wanted.storage} has no volume {wanted.path} of it"
             return (
-                _foreign(known, name, wanted.path)
+                choice(known, name, wanted.path)
                 or f"its records were lost, and {lacks}. {_MAY_BE_LOCAL}. {empty}"
             )
     return None
@@ -108,8 +113,10 @@ def why_unusable(known: Replicas, pod: Pod | None) -> str | None:
         volume = known.volumes.get(id_)
         if volume is None:
             return _WITHOUT_RECORD.format(id_)
-        if why := known.why_away(volume.storage) or why_missing(known, volume):
+        if why := known.why_away(volume.storage):
             return why
+        if why := why_missing(known, volume):
+            return why + _older_data(known, volume)
         if (pool := known.storages[volume.storage].pool) is not None and is_full(pool):
             return f"storage {volume.storage} is full, so no volume can be attached"
         if not volume.created or volume.foreign:
@@ -120,10 +127,24 @@ def why_unusable(known: Replicas, pod: Pod | None) -> str | None:
     return None
 
 
+def _older_data(known: Replicas, volume: ReplicatedVolume) -> str:
+    """Return a further sentence on the latest volume that was found beside a missing one, or ""."""
+    own = (v for v in known.volumes.values() if (v.pod, v.path) == (volume.pod, volume.path))
+    for each in sorted(own, key=lambda each: -each.epoch):
+        left, image = each.left, known.image_of(each)
+        if left is None or left.done is not None or left.partial or each.destroy or each.foreign:
+            continue
+        if each.used and image is not None and image.usable:
+            return f". If it is lost, `holdfast volumes restore {each.id}` returns to OLDER data"
+    return ""
+
+
 def way_back(known: Replicas, volume: ReplicatedVolume) -> str:
     """Return a further sentence on the volume that its instance has left for this one, or ""."""
     for each in known.volumes.values() if volume.left is None and not volume.created else ():
-        is_former = each.left is not None and each.left.reason.subject == volume.id
+        successor = known.volumes.get(each.left.reason.subject or "") if each.left else None
+        is_former = successor is not None and successor.left is None
+        is_former = is_former and (each.pod, each.path) == (volume.pod, volume.path)
         if is_former and not (each.destroy or known.lacking([each.id])):
             return f". To return to its former data, type `holdfast volumes restore {each.id}`"
     return ""
@@ -168,14 +189,10 @@ def _order(
         return f"storage {wanted.storage} is refused, because {why}"
     if ledger.framework_id is None:
         return "its volume is created when the scheduler has subscribed to Mesos"
-    if why := _foreign(known, name, wanted.path):
+    if why := choice(known, name, wanted.path):
         return why
     pod = _pod(ledger, name)
-    is_first = pod.replaced is None and not any(
-        each.path == wanted.path and not each.foreign for each in ledger.replicated.of_pod(name)
-    )
-    clone = wanted.clone if is_first else None
-    source = Source(clone.service, snapshot=clone.snapshot) if clone else None
+    source = _source(ledger, pod, wanted)
     volume = new_volume(ledger, name, wanted, new_id(), now, source)
     pod = replace(pod, replicated=(*pod.replicated, volume.id))
     ledger.put_pod(on_data(ledger, pod, None) if source else pod)
@@ -206,22 +223,47 @@ def new_volume(
     return volume
 
 
-def _foreign(known: Replicas, name: str, path: str) -> str:
-    """Return which other installation has a volume for that instance; "" if none has."""
-    for id_, (_, image) in sorted(known.foreign().items()):
-        owner = image.claim.owner if image.claim else None
-        if owner is not None and (owner.pod, owner.path) == (name, path):
-            return _of_another(id_, name, owner.framework_id)
-    return ""
-
-
-def _of_another(id_: str, name: str, framework_id: str) -> str:
-    return (
-        f"the storage has volume {id_} for {name}, from another installation with this name"
-        f" (framework {framework_id}). If that is gone for good, `holdfast volumes restore {id_}`"
-        f" continues with its data. `holdfast volumes forget {id_}` leaves it alone, and {name}"
-        " starts EMPTY"
+def _source(ledger: Ledger, pod: Pod, wanted: ReplicatedVolumeSpec) -> Source | None:
+    """Only the first volume of an instance is a clone."""
+    had = (v for v in ledger.replicated.of_pod(pod.name) if v.path == wanted.path and not v.foreign)
+    former = (each.left.reason for each in had if each.left is not None)
+    is_first = pod.replaced is None and all(
+        (each.code, each.subject) == (ORDERED_ANEW.code, ORDERED_ANEW.subject) for each in former
     )
+    clone = wanted.clone if is_first else None
+    return Source(clone.service, snapshot=clone.snapshot) if clone else None
+
+
+def _corrected(
+    ledger: Ledger, own: ReplicatedVolume, wanted: ReplicatedVolumeSpec
+) -> ReplicatedVolumeSpec | None:
+    """Return what svc.yml asks for by now, if that differs from a volume that cannot be created.
+
+    The storage has just shown that it was not: old records may not know of its data.
+    """
+    known, pod = ledger.replicas, ledger.pods[own.pod]
+    is_restore = own.source is not None and bool(own.source.volume_id)
+    if own.created or own.foreign or is_restore or own.id not in known.troubles:
+        return None
+    asked = (v for p in ledger.service.pods if p.type == pod.type for v in p.replicated_volumes)
+    storage = next((each.storage for each in asked if each.path == own.path), own.storage)
+    pool = None if known.why_away(storage) else known.storages[storage].pool
+    if pool is None or why_unfit(pool):
+        return None
+    is_same = (own.storage, own.source) == (storage, _source(ledger, pod, wanted))
+    if is_same and own.size_mb <= wanted_size(ledger, own.pod, wanted):
+        return None
+    return replace(wanted, storage=storage)
+
+
+def _give_up(ledger: Ledger, volume: ReplicatedVolume, now: float) -> None:
+    """Its record stays, because a request may still create it. Nothing ever starts on it."""
+    pod, known = ledger.pods[volume.pod], ledger.replicated.volumes
+    pod = replace(pod, replicated=tuple(id_ for id_ in pod.replicated if id_ != volume.id))
+    if volume.source is not None and not any(known[id_].used for id_ in pod.replicated):
+        pod = replace(pod, hook=CREATE, spared={})
+    ledger.put_pod(pod, leaves=ORDERED_ANEW)
+    ledger.replicated.put(replace(volume, used=False, left=Left(ORDERED_ANEW, now, partial=True)))
 
 
 def _pod(ledger: Ledger, name: str) -> Pod:

@@ -20,17 +20,27 @@ FOR_CLONE = "clone-"
 def inspect(pool: ManagedPool, service: str, request: ask.Inspect) -> StorageState:
     """A pool with inactive groups would not answer: only its cluster is asked then."""
     state = pool.state()
-    return StorageState(state, None if state.inactive else _images(pool, service, request.known))
+    if state.inactive:
+        return StorageState(state, None)
+    names = pool.remembered(image_prefix(service), _names(pool, service))
+    return StorageState(state, _images(pool, service, names, request.known))
 
 
-def _images(pool: ManagedPool, service: str, known: tuple[str, ...] = ()) -> dict[str, ImageState]:
+def _names(pool: ManagedPool, service: str) -> list[str]:
     prefix = image_prefix(service)
-    ids = {name[len(prefix) :] for name in pool.names(prefix)}
+    return [name for name in pool.names(prefix) if "." not in name[len(prefix) :]]
+
+
+def _images(
+    pool: ManagedPool, service: str, names: list[str], known: tuple[str, ...] = ()
+) -> dict[str, ImageState]:
+    prefix, own = image_prefix(service), service.strip("/")
+    ids = {name[len(prefix) :] for name in names}
     found = {id_: pool.image(prefix + id_) for id_ in sorted(ids.union(known)) if "." not in id_}
     return {
         id_: image
         for id_, image in found.items()
-        if id_ in known or (image.claim is not None and image.claim.owner.service == service)
+        if id_ in known or (image.claim is not None and image.claim.owner.service.strip("/") == own)
     }
 
 
@@ -124,7 +134,7 @@ def _latest(pool: ManagedPool, source: ask.Source, like: Owner) -> str:
     """Return the volume that the same instance of the other service has used last."""
     found = [
         (image.claim.epoch, id_)
-        for id_, image in _images(pool, source.service).items()
+        for id_, image in _images(pool, source.service, _names(pool, source.service)).items()
         if image.claim is not None and image.claim.formatted and not image.claim.is_half_copy
         if image.usable or (image.displaced and not image.claim.removed)  # not an older one instead
         if (image.claim.owner.pod, image.claim.owner.path) == (like.pod, like.path)

@@ -53,6 +53,10 @@ class ManagedPool(Pool, Protocol):
     def names(self, prefix: str) -> list[str]:
         """Return the images whose names begin so."""
 
+    def remembered(self, prefix: str, names: Sequence[str]) -> list[str]:
+        """Add the names to the pool's list of volumes, where they stay until `remove`. Return those
+        in it that begin so. No other way leads to the claim of an image that was deleted."""
+
     def image(self, image: str) -> ImageState: ...
 
     def create(self, image: str, size_mb: int) -> None: ...

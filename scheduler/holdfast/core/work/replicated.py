@@ -89,7 +89,17 @@ def pending_change(view: View, volume: ReplicatedVolume) -> str:
         return f"grow to {size} MB"
     if volume.drop:
         return f"have its snapshot {volume.drop[0]} removed"
-    return f"get the snapshot {volume.take[0]}" if volume.take else ""
+    if volume.take:
+        return f"get the snapshot {volume.take[0]}"
+    return (source := copied_from(view, volume)) and f"finish its copy from {source}"
+
+
+def copied_from(view: View, volume: ReplicatedVolume) -> str:
+    """Return the volume or the service whose data it does not have all of yet; else ""."""
+    image, source = view.replicas.image_of(volume), volume.source
+    if image is None or not image.has_parent:
+        return ""
+    return (source.volume_id or source.service) if source is not None else "its original"
 
 
 def claim_of(view: View, volume: ReplicatedVolume) -> Claim | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from contextlib import contextmanager, suppress
 from datetime import timezone
-from typing import Any, Iterator
+from typing import Any, Iterator, Sequence
 
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import LEAST_BLOCK_SECONDS
@@ -29,6 +29,10 @@ _FORBIDDEN = {
 }
 """The others need the last one."""
 
+VOLUMES = "holdfast.volumes"
+"""The object whose keys are the list of volumes. To list all objects of a pool takes too long."""
+_PAGE = 500
+
 
 class ManagedCephPool(CephPool):
     def state(self) -> PoolState:
@@ -40,6 +44,23 @@ class ManagedCephPool(CephPool):
     def names(self, prefix: str) -> list[str]:
         with explained("list the images"):
             return sorted(name for name in rbd.RBD().list(self.objects) if name.startswith(prefix))
+
+    def remembered(self, prefix: str, names: Sequence[str]) -> list[str]:
+        known: list[str] = []
+        with explained("read the list of volumes"), suppress(rados.ObjectNotFound):
+            while page := self._remembered_after(known[-1] if known else "", prefix):
+                known += page
+        if new := tuple(sorted(set(names).difference(known))):
+            with explained("write the list of volumes"), rados.WriteOpCtx() as operation:
+                self.objects.set_omap(operation, new, (b"1",) * len(new))
+                self.objects.operate_write_op(operation, VOLUMES, flags=FULL_FORCE)
+        return sorted(name for name in (*known, *new) if name.startswith(prefix))
+
+    def _remembered_after(self, last: str, prefix: str) -> list[str]:
+        with rados.ReadOpCtx() as operation:
+            found, _ = self.objects.get_omap_vals(operation, last, prefix, _PAGE)
+            self.objects.operate_read_op(operation, VOLUMES)
+            return [name for name, _ in found]
 
     def image(self, image: str) -> ImageState:
         """The claim is read first: the image of a complete claim existed before it."""
@@ -165,6 +186,10 @@ class ManagedCephPool(CephPool):
                 f"Ceph has not removed {image}. `rbd rm {self.connection.pool}/{image}` tells why"
             )
             raise StorageError(Fault.REFUSED, text)
+        with explained("write the list of volumes"), rados.WriteOpCtx() as operation:
+            self.objects.remove_omap_keys(operation, (image,))
+            with suppress(rados.ObjectNotFound):
+                self.objects.operate_write_op(operation, VOLUMES, flags=FULL_FORCE)
 
     def _remove_from_trash(self, image: str, id_: str) -> None:
         """A pool's own `rbd_move_to_trash_on_remove` overrides that of the client."""

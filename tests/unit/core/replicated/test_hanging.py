@@ -1,5 +1,6 @@
 """No stop begins that would hang, and nothing waits for ever for one that does."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -40,7 +41,7 @@ def test_a_pool_that_is_not_marked_as_full_takes_no_attach_and_no_volume(world, 
 def test_a_command_stops_nothing_in_a_full_pool_without_force(world, monkeypatch, verb, more):
     fill(world, monkeypatch)
     assert world.order(verb, "node-0", **more) == 409
-    assert "storage fast is full" in world.answer
+    assert re.search("storage fast (takes no new volume, because it )?is full", world.answer)
     assert not world.killed
     assert world.order(verb, "node-0", force=True, **more) == 200
 

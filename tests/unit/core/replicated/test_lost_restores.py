@@ -21,14 +21,14 @@ from tests.unit.service.definitions import model
 
 def attach(world, name):
     """Enter the last launch of the instance in its claim, as the driver does."""
-    (mount,) = replicated_mounts(world.pod(name).executor)
-    docker = mount["source"]["docker_volume"]
-    options = {each["key"]: each["value"] for each in docker["driver_options"]["parameter"]}
-    id_, _, epoch = docker["name"].partition(".")
-    image = image_name(world.name, id_)
-    data, version = world.cluster.claims[image]
-    claim = replace(decode(data), epoch=int(epoch), launch=options["launch"], formatted=True)
-    world.cluster.claims[image] = claim.encode(), version
+    for mount in replicated_mounts(world.pod(name).executor):
+        docker = mount["source"]["docker_volume"]
+        options = {each["key"]: each["value"] for each in docker["driver_options"]["parameter"]}
+        id_, _, epoch = docker["name"].partition(".")
+        image = image_name(world.name, id_)
+        data, version = world.cluster.claims[image]
+        claim = replace(decode(data), epoch=int(epoch), launch=options["launch"], formatted=True)
+        world.cluster.claims[image] = claim.encode(), version
 
 
 def deployed(spec):

@@ -1,0 +1,225 @@
+"""Restores, replacements and corrections give an instance the data that an operator expects."""
+
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from holdfast.api.routes.replicated_volumes import replicated_volumes
+from holdfast.core import events as ev
+from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.summary import conditions
+from holdfast.core.events import Verb
+from holdfast.core.records.plan import Status
+from holdfast.core.storage import requests as ask
+from holdfast.core.storage.claim import image_name
+from holdfast.core.storage.faults import Fault
+from holdfast.core.storage.fence import change_claim
+from holdfast.service.model import CloneSpec
+from tests.simulation.replicated import others
+from tests.simulation.replicated.storage import Pool, Trouble
+from tests.unit.core.replicated import with_storage
+from tests.unit.core.replicated.test_instances import Stored, read
+from tests.unit.core.replicated.test_lost_restores import deployed, reason
+
+POD = "node-0"
+
+
+def with_volumes(*changes):
+    """Return a service of one instance that has a volume for each of these changes."""
+    spec = read()
+    (pod,) = spec.pods
+    volumes = tuple(replace(pod.replicated_volumes[0], **each) for each in changes)
+    return replace(spec, pods=(replace(pod, count=1, replicated_volumes=volumes),))
+
+
+def own(world, path="data"):
+    known = world.core.ledger.replicas.volumes
+    return next(known[id_] for id_ in world.pod(POD).replicated if known[id_].path == path)
+
+
+def image(world, id_):
+    return world.cluster.images[image_name(world.name, id_)]
+
+
+def listed(world):
+    return {each["id"]: each for each in replicated_volumes(world.core.view(world.now), world.now)}
+
+
+def shown(world, code):
+    return [each for each in conditions(world.core.view(world.now)) if each.code is code]
+
+
+def mark(world, id_, **changes):
+    name = image_name(world.name, id_)
+    change_claim(Pool(world.cluster), name, lambda claim: replace(claim, **changes))
+
+
+def fail(monkeypatch, kind, silently=False):
+    """All such requests fail from now on, or get no answer that the core knows."""
+    carried_out = with_storage.carried_out
+
+    def answer(pool, question):
+        if not isinstance(question.request, kind):
+            return carried_out(pool, question)
+        id_ = "unknown" if silently else question.id
+        return ev.StorageAnswered(id_, question.service, None, Fault.REFUSED, "it cannot")
+
+    monkeypatch.setattr(with_storage, "carried_out", answer)
+
+
+def with_snapshot(*changes):
+    world = deployed(with_volumes(*changes))
+    assert world.order(Verb.VOLUMES_SNAPSHOT, POD, name="b") == 200
+    world.settle(3).forget()
+    return world
+
+
+@pytest.fixture
+def world():
+    return with_snapshot({})
+
+
+def test_only_the_latest_foreign_volume_is_recommended(monkeypatch):
+    cluster = with_storage.Cluster(with_storage.Clock(0), with_storage.Watch())
+    monkeypatch.setattr(with_storage, "Cluster", lambda *arguments: cluster)
+    for id_ in "abc":
+        others.make_volume(cluster, id_, "db", POD)
+    before = SimpleNamespace(name="db", cluster=cluster)
+    mark(before, "b", epoch=8)
+    mark(before, "c", epoch=9, launch="receiver.")
+    world = Stored(with_volumes({}), 3)
+    (found,) = shown(world.settle(30), Code.VOLUME_FOREIGN)
+    for text in (found.text, reason(world, POD)):
+        assert text.count("volumes restore") == text.count("volumes restore b`") == 1
+        assert "Older or incomplete: a, c. To start it EMPTY, forget all" in text
+    assert "OLDER than volume b" in listed(world)["a"]["reason"]
+    assert world.order(Verb.VOLUMES_RESTORE, "a") == 200
+    assert "OLDER than volume b" in world.answer
+
+
+@pytest.mark.parametrize("clone", [CloneSpec("/origin"), None], ids=["corrected", "removed"])
+def test_a_wrong_clone_can_be_corrected(clone):
+    world = Stored(with_volumes({"clone": CloneSpec("typo")}), 3)
+    data = others.make_volume(world.cluster, "original", "origin", POD)
+    assert "Correct `clone`" in reason(world.settle(30), POD)
+    world.start(with_volumes({"clone": clone}))
+    world.until(lambda: len(world.core.ledger.replicas.volumes) == 2)
+    assert world.pod(POD).hook == (None if clone else "create")
+    world.until(lambda: world.status() is Status.COMPLETE)
+    assert image(world, own(world).id).content.writes == (data if clone else [])
+    assert len(world.core.ledger.replicas.volumes) == 2
+
+
+@pytest.mark.parametrize("wrong", [{"size_mb": 9000}, {"storage": "slow"}])
+def test_a_volume_that_cannot_be_created_follows_svc_yml(monkeypatch, wrong):
+    fail(monkeypatch, ask.Create)
+    world = Stored(with_volumes(wrong), 3).settle(30)
+    world.start(with_volumes({}))
+    world.settle(60)
+    assert (own(world).size_mb, own(world).storage) == (512, "fast")
+    assert len(world.core.ledger.replicas.volumes) == 2
+
+
+@pytest.mark.parametrize("has_both", [True, False])
+def test_the_snapshots_of_one_name_return_together(has_both):
+    world = with_snapshot({}, {"path": "wal"})
+    data, wal = own(world), own(world, "wal")
+    if not has_both:
+        del image(world, wal.id).snapshots["b"]
+    assert world.order(Verb.VOLUMES_RESTORE, f"{data.id}@b") == 200
+    assert (f"wal ({wal.id}) is NOT returned" in world.answer) != has_both
+    world.until(lambda: world.launched)
+    assert own(world).source.volume_id == data.id
+    assert (own(world, "wal").id != wal.id) == has_both
+    assert world.order(Verb.VOLUMES_RESTORE, data.id, force=True) == 200
+    assert set(world.pod(POD).replicated) == {data.id, wal.id}
+
+
+@pytest.mark.parametrize("verb", [Verb.VOLUMES_RESTORE, Verb.POD_REPLACE])
+def test_nothing_stops_for_a_volume_that_the_pool_would_refuse(world, verb):
+    world.cluster.troubles[Trouble.UNFIT] = float("inf")
+    target, more = POD, {"empty": (POD,)}
+    if verb is Verb.VOLUMES_RESTORE:
+        target, more = f"{own(world).id}@b", {}
+    assert world.settle(30).order(verb, target, **more) == 409
+    assert "takes no new volume" in world.answer
+    assert not world.settle().killed
+    assert world.order(verb, target, force=True, **more) == 200
+
+
+def test_no_snapshot_is_copied_into_a_pool_without_room(world, monkeypatch):
+    state = Pool.state
+    monkeypatch.setattr(Pool, "state", lambda pool: replace(state(pool), free_mb=100))
+    assert world.order(Verb.VOLUMES_RESTORE, f"{own(world).id}@b") == 409
+    assert "has 100 MB free" in world.answer
+
+
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_to_forget_takes_a_destruction_back_unless_it_has_begun(world, monkeypatch, has_begun):
+    former = own(world).id
+    world.replace(POD)
+    with monkeypatch.context() as patch:
+        fail(patch, ask.Remove)
+        assert world.order(Verb.VOLUMES_DESTROY, former) == 200
+        mark(world, former, removed=has_begun)
+        assert world.settle(30).order(Verb.VOLUMES_FORGET, former) == (409 if has_begun else 200)
+    assert ("has begun, and cannot be undone" in world.answer) == has_begun
+    assert listed(world.settle(60)).get(former, {}).get("state") == (
+        None if has_begun else "foreign"
+    )
+
+
+def test_a_forgotten_volume_without_an_image_is_not_found_again(world):
+    former = own(world).id
+    world.replace(POD)
+    del world.cluster.images[image(world, former).name]
+    assert world.settle(30).order(Verb.VOLUMES_FORGET, former) == 200
+    assert former not in listed(world.settle(60))
+
+
+def test_a_copy_is_shown_and_holds_up_only_the_removal_of_its_original(world, monkeypatch):
+    original = own(world).id
+    world.replace(POD)
+    other = own(world).id
+    fail(monkeypatch, ask.Flatten, silently=True)
+    assert world.order(Verb.VOLUMES_RESTORE, f"{original}@b", force=True) == 200
+    world.settle(30)
+    for id_ in (original, other):
+        assert world.order(Verb.VOLUMES_DESTROY, id_) == 200
+    for _ in range(10):
+        world.step(after=20)
+    found = listed(world)
+    assert other not in found
+    assert found[own(world).id]["reason"] == f"it still copies from {original}"
+    assert found[original]["reason"] == f"volume {own(world).id} still copies from it"
+    world.step(after=3600)
+    assert not world.core.ledger.replicas.troubles
+
+
+def test_a_replacement_is_no_smaller_than_its_predecessor(world):
+    assert world.order(Verb.VOLUMES_GROW, POD, size=5000) == 200
+    world.until(lambda: own(world).size_mb == 5000)
+    world.core.ledger.put_sizes(dict.fromkeys(world.core.ledger.sizes))
+    world.replace(POD)
+    assert own(world).size_mb == 5000
+
+
+def test_a_growth_that_fails_holds_up_no_snapshot_and_stays_shown(world, monkeypatch):
+    fail(monkeypatch, ask.Grow)
+    world.start(with_volumes({"size_mb": 900}))
+    (before,) = shown(world.settle(30), Code.VOLUME_CHANGE_FAILS)
+    assert world.order(Verb.VOLUMES_SNAPSHOT, POD, name="c") == 200
+    assert "c" in image(world.settle(30), own(world).id).snapshots
+    assert [each.since for each in shown(world, Code.VOLUME_CHANGE_FAILS)] == [before.since]
+    assert world.order(Verb.VOLUMES_GROW, POD, size=512) == 409
+    assert "set `size` to 512 there" in world.answer
+    world.start(with_volumes({}))
+    assert not shown(world.settle(30), Code.VOLUME_CHANGE_FAILS)
+
+
+def test_a_paused_recovery_is_resumed_before_a_failover(world):
+    assert world.order(Verb.PLAN_INTERRUPT, "recovery") == 200
+    world.lose(world.agent_of_pod(POD).number)
+    (found,) = shown(world.settle(), Code.AGENT_UNREACHABLE)
+    assert found.command == "holdfast plan resume recovery"
