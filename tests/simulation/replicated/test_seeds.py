@@ -40,6 +40,7 @@ MENDED = {
     109031: "an update comes while a new master owes an answer",
     400155: "the only fault is the power that the end of the run takes",
     401423: "the service is installed anew, and its former volumes are forgotten",
+    401822: "a volume without an image is forgotten twice",
     401985: "a nearer agent has said what it supports, and a farther one is offered again first",
     402141: "an instance is to stop for a move while a new master is silent about its agent",
     402593: "after a restart of the plan deploy, an instance fails over and is replaced",

@@ -119,7 +119,13 @@ def forget(ledger: Ledger, id_: str, now: float) -> str:
     claim = image.claim if image is not None else None
     is_others = claim is not None and claim.owner.framework_id not in ledger.framework.all
     if volume.created and image is not None and image.size_mb is None and not is_others:
-        ledger.replicated.drop(id_)
+        if id_ in ledger.replicated.volumes:
+            ledger.replicated.drop(id_)
+        seen = ledger.replicas.storages[volume.storage]
+        assert seen.images is not None  # its claim would count as that of another installation
+        ledger.replicated.note_storage(
+            volume.storage, replace(seen, images=seen.images.delete(id_))
+        )
         return f"volume {id_}, which the storage does not have, was forgotten"
     ledger.replicated.put(replace(volume, foreign=True))
     return (

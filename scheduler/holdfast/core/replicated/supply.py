@@ -19,7 +19,8 @@ from holdfast.core.storage.state import why_unfit
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
 
 OLDER = Cause(CauseCode.VOLUME_RESTORED, "its instance has a volume with later data")
-ORDERED_ANEW = Cause(CauseCode.NEVER_STARTED, "svc.yml changed before it was created", "anew")
+_ANEW = "anew"
+ORDERED_ANEW = Cause(CauseCode.NEVER_STARTED, "svc.yml changed before it was created", _ANEW)
 
 _MAY_BE_LOCAL = (
     "If it was not converted yet, its data is on an agent that was away. When that is back, stop"
@@ -228,7 +229,7 @@ def _source(ledger: Ledger, pod: Pod, wanted: ReplicatedVolumeSpec) -> Source | 
     had = (v for v in ledger.replicated.of_pod(pod.name) if v.path == wanted.path and not v.foreign)
     former = (each.left.reason for each in had if each.left is not None)
     is_first = pod.replaced is None and all(
-        (each.code, each.subject) == (ORDERED_ANEW.code, ORDERED_ANEW.subject) for each in former
+        each.code is CauseCode.NEVER_STARTED and each.subject == _ANEW for each in former
     )
     clone = wanted.clone if is_first else None
     return Source(clone.service, snapshot=clone.snapshot) if clone else None

@@ -175,6 +175,7 @@ def test_a_forgotten_volume_without_an_image_is_not_found_again(world):
     world.replace(POD)
     del world.cluster.images[image(world, former).name]
     assert world.settle(30).order(Verb.VOLUMES_FORGET, former) == 200
+    assert former not in listed(world)
     assert former not in listed(world.settle(60))
 
 
