@@ -2,7 +2,7 @@
 
 import itertools
 from collections import Counter
-from collections.abc import Container, Sequence
+from collections.abc import Container, Mapping, Sequence
 from typing import Any
 
 from holdfast.core.records.encode import pod_from_json
@@ -11,7 +11,7 @@ from holdfast.core.records.replicated import REPLICATED, VOLUME, ReplicatedVolum
 from holdfast.core.storage.claim import Claim
 from holdfast.core.storage.fence import LEAST_BLOCK_SECONDS
 from holdfast.mesos.messages import TaskState
-from holdfast.service.model import Goal
+from holdfast.service.model import Goal, ServiceSpec
 from holdfast.state.store import Writes
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.replicated import replicated_ids
@@ -130,6 +130,12 @@ class StorageJudge(Judge, Watch):
         if self._target is not None:
             self._note_departures()
         super().target(spec)
+
+    def may_launch(self, configs: Mapping[str, ServiceSpec]) -> None:
+        """These were ordered, and other records may make one the target without a watched write."""
+        self._configs.update(configs)
+        for id_, spec in configs.items():
+            self.plans._plan.setdefault(id_, spec.deploy)
 
     # -- AGAIN: what is launched on existing data -------------------------------------------------
 

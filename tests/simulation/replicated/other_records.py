@@ -155,6 +155,7 @@ def _await_all(world: StorageWorld) -> None:
 def _lose_records(world: StorageWorld, rules: tuple[str, ...]) -> None:
     world.judge.only = rules
     world.records.watch = lambda writes: None
+    world.judge.may_launch(world._ordered)
     world.newest.die()
     world.records.raw.clear()
 

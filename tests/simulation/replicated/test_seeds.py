@@ -46,6 +46,7 @@ MENDED = {
     402593: "after a restart of the plan deploy, an instance fails over and is replaced",
     403687: "a late answer shows a healthy pool that is degraded by now",
     404393: "a task crashes on an unreachable agent, and a failover leaves it behind",
+    406132: "old records have an update that was ordered, and never became the target",
     501088: "an uninstall without records begins while the only task is unreachable",
 }
 
