@@ -196,7 +196,7 @@ def _fullest(volumes: Sequence[Body], now: float) -> str:
 
 
 def _filled(volume: Body) -> float:
-    return float(volume.get("filled", (volume["used_mb"] or 0) / volume["size_mb"]))
+    return float(volume.get("filled", (volume["used_mb"] or 0) / (volume["size_mb"] or 1)))
 
 
 def _size(megabytes: float) -> str:

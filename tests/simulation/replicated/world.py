@@ -159,7 +159,10 @@ class StorageWorld(World):
         """Return whether it is of a former installation. To forget it is to start EMPTY."""
         view = self.newest.view
         is_used = any(id_ in pod.replicated for pod in view.pods.values())
-        return id_ in view.replicas.foreign() and not is_used
+        stored = self.cluster.claims.get(image_name(view.service.name, id_))
+        own = (view.framework_id, *view.former_ids)
+        is_former = stored is not None and decode(stored[0]).owner.framework_id not in own
+        return id_ in view.replicas.foreign() and is_former and not is_used
 
     def _owner(self, volume: str, alone: bool) -> tuple[str, str]:
         if not self._is_replicated(volume):

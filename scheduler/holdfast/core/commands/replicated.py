@@ -78,7 +78,7 @@ class ReplicatedCommands:
         ids = {} if command.force else orders.together(self._ledger, command.target)
         pod = self._ledger.pods.get(name)
         runs = pod is not None and not all(task.dead for task in pod.tasks)
-        if (runs or ids) and not self._has_looked(command, now):
+        if (runs or ids) and not self._has_looked(command, bool(ids), now):
             return None
         if ids:
             return self._restore_all(ids, now)
@@ -100,8 +100,10 @@ class ReplicatedCommands:
         except CannotRestore as refusal:
             raise Conflict(f"Nothing was changed: {refusal}") from None
 
-    def _has_looked(self, command: ev.RestoreVolume, now: float) -> bool:
-        """Return whether the storage has told what it has since the command came."""
+    def _has_looked(self, command: ev.RestoreVolume, with_others: bool, now: float) -> bool:
+        """Return whether the storage has told what it has since the command came.
+
+        With `--force` an instance would return alone, not `with_others`."""
         self._began = {id_: at for id_, at in self._began.items() if now - at < REMEMBERED_SECONDS}
         began = self._began.setdefault(command.id, now)
         storage = orders.storage_of(self._ledger, command.target, now)
@@ -109,9 +111,10 @@ class ReplicatedCommands:
         if self._storage.has_answered(storage, began) or (is_over and command.force):
             return True
         if is_over:
+            forced = "" if with_others else ", or go on without that with --force"
             raise Conflict(
                 f"storage {storage} has not confirmed in time that it has {command.target}. Nothing"
-                " was changed. Repeat the command, or go on without that with --force"
+                f" was changed. Repeat the command{forced}"
             )
         return False
 

@@ -52,9 +52,9 @@ def take_in(ledger: Ledger, storage: str, id_: str, image: ImageState, now: floa
     elif claim.epoch > known.epoch and known.left is not None and ledger.uninstalling is None:
         known = replace(known, left=_found(claim, now), destroy=False, foreign=False)
         told = f"volume {id_} of {known.pod} was used later than the records knew, and is kept"
-    if claim.is_forgotten and known.left is not None and not known.destroy:
+    if claim.is_forgotten and known.left is not None:
         left = replace(known.left, reason=FORGOTTEN) if known.is_found else known.left
-        known = replace(known, left=left, foreign=True)
+        known = replace(known, left=left, foreign=True, destroy=False)
         told = f"volume {id_} of {known.pod} was forgotten, as its claim says, and is left alone"
     volume = replace(
         known,

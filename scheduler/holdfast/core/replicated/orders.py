@@ -33,6 +33,7 @@ from holdfast.core.replicated.supply import (
     volume_at,
     why_missing,
 )
+from holdfast.core.storage.claim import Claim
 from holdfast.core.storage.manage import FOR_CLONE, too_many_snapshots
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import MOST_SNAPSHOTS, ImageState
@@ -93,8 +94,7 @@ def destroy(ledger: Ledger, target: str, owner: str | None, now: float) -> str:
             f" type `holdfast pod move {volume.pod} --cancel`"
         )
     if volume.foreign:
-        claim = _image(ledger, volume).claim
-        assert claim is not None
+        claim = _claim_to_destroy(ledger, volume)
         if owner != claim.owner.framework_id:
             raise Conflict(
                 f"{id_} belongs to framework {claim.owner.framework_id} (by its claim), which may"
@@ -107,6 +107,15 @@ def destroy(ledger: Ledger, target: str, owner: str | None, now: float) -> str:
     ledger.replicated.put(replace(volume, destroy=True))
     away = ledger.replicas.why_away(volume.storage)
     return f"volume {id_} will be destroyed with its snapshots{away and f'. For now, {away}'}"
+
+
+def _claim_to_destroy(ledger: Ledger, volume: ReplicatedVolume) -> Claim:
+    """Its image may be deleted, or half destroyed. The claim is left then."""
+    image = None if ledger.replicas.why_away(volume.storage) else ledger.replicas.image_of(volume)
+    if image is None or image.claim is None or image.displaced:
+        image = _image(ledger, volume)
+    assert image.claim is not None
+    return image.claim
 
 
 def forget(ledger: Ledger, id_: str, now: float) -> str:
@@ -128,6 +137,11 @@ def forget(ledger: Ledger, id_: str, now: float) -> str:
         )
         return f"volume {id_}, which the storage does not have, was forgotten"
     ledger.replicated.put(replace(volume, foreign=True))
+    if claim is not None and image is not None and image.size_mb is None and volume.created:
+        return (
+            f"volume {id_}, which the storage does not have, was forgotten. To remove its claim,"
+            f" too, type `holdfast volumes destroy {id_} --owner {claim.owner.framework_id}`"
+        )
     return (
         f"volume {id_} was forgotten, but not destroyed: it stays in storage {volume.storage}, also"
         " after an uninstall"

@@ -219,7 +219,8 @@ class StorageRunner:
         storage, state = asked.storage, event.state
         before = seen = self._records.now.storages.get(storage, StorageSeen())
         self._failed_at = {name: at for name, at in self._failed_at.items() if at > asked.at}
-        if not isinstance(state, StorageState) or state.images is None or is_full(state.pool):
+        is_out = not isinstance(state, StorageState) or state.images is None or is_full(state.pool)
+        if is_out and storage in self._in_use:
             self._records.unfit.clear()  # no agent could have attached a volume
         at = now
         if isinstance(state, StorageState):

@@ -38,10 +38,11 @@ def supply(
     for wanted in spec.replicated_volumes:
         own, asked = volume_at(ledger, name, wanted.path), wanted
         if own is not None and (corrected := _corrected(ledger, own, wanted)) is not None:
-            _give_up(ledger, own, now)
+            for each in (*_of_the_former_source(ledger, own, wanted), own):
+                _give_up(ledger, each, now)
             own, asked = None, corrected
         if (later := _found_later(ledger, name, wanted.path, own)) is not None:
-            _continue_with(ledger, later)
+            _continue_with(ledger, replace(later, size_mb=later.size_mb or wanted.size_mb))
         elif own is None and (why := _order(ledger, name, asked, new_id, now)):
             return why
         settle_found(ledger, name, wanted.path)
@@ -87,6 +88,25 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
                 choice(known, name, wanted.path)
                 or f"its records were lost, and {lacks}. {_MAY_BE_LOCAL}. {empty}"
             )
+    if (other := _left_behind(ledger, pod, spec)) is not None:
+        return (
+            f"its volume {other.path} has not returned with the others. `holdfast volumes restore"
+            f" {other.id}` brings it back. {empty}"
+        )
+    return None
+
+
+def _left_behind(ledger: Ledger, pod: Pod, spec: PodSpec) -> ReplicatedVolume | None:
+    """Return a volume that the instance lacks, and has last used beside one that it has."""
+    own = [each for each in ledger.replicated.of_pod(pod.name) if each.used and not each.destroy]
+    epochs = {each.epoch for each in own if each.id in pod.replicated}
+    for wanted in spec.replicated_volumes:
+        path = wanted.path
+        if volume_at(ledger, pod.name, path) or _found_later(ledger, pod.name, path, None):
+            continue
+        for each in own:
+            if each.path == path and each.epoch in epochs and not is_half_copy(each):
+                return each
     return None
 
 
@@ -255,6 +275,17 @@ def _corrected(
     if is_same and own.size_mb <= wanted_size(ledger, own.pod, wanted):
         return None
     return replace(wanted, storage=storage)
+
+
+def _of_the_former_source(
+    ledger: Ledger, own: ReplicatedVolume, wanted: ReplicatedVolumeSpec
+) -> list[ReplicatedVolume]:
+    """Return the other clones of an instance that has never started, if its source changes."""
+    pod = ledger.pods[own.pod]
+    if pod.tasks or own.source in (None, _source(ledger, pod, wanted)):
+        return []
+    others = (ledger.replicated.volumes[id_] for id_ in pod.replicated if id_ != own.id)
+    return [each for each in others if each.source == own.source]
 
 
 def _give_up(ledger: Ledger, volume: ReplicatedVolume, now: float) -> None:

@@ -12,7 +12,7 @@ from holdfast.core.conditions.summary import conditions
 from holdfast.core.events import Verb
 from holdfast.core.records.plan import Status
 from holdfast.core.storage import requests as ask
-from holdfast.core.storage.claim import image_name
+from holdfast.core.storage.claim import FORGOTTEN, image_name
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.fence import change_claim
 from holdfast.service.model import CloneSpec
@@ -21,8 +21,10 @@ from tests.simulation.replicated.storage import Pool, Trouble
 from tests.unit.core.replicated import with_storage
 from tests.unit.core.replicated.test_instances import Stored, read
 from tests.unit.core.replicated.test_lost_restores import deployed, reason
+from tests.unit.rebuild.watched import rebuilt
 
 POD = "node-0"
+PATHS = ("data", "wal")
 
 
 def with_volumes(*changes):
@@ -224,3 +226,60 @@ def test_a_paused_recovery_is_resumed_before_a_failover(world):
     world.lose(world.agent_of_pod(POD).number)
     (found,) = shown(world.settle(), Code.AGENT_UNREACHABLE)
     assert found.command == "holdfast plan resume recovery"
+
+
+def test_a_corrected_clone_has_all_volumes_from_the_new_source():
+    def cloning(service):
+        return with_volumes(*({"path": path, "clone": CloneSpec(service)} for path in PATHS))
+
+    world = Stored(cloning("half"), 3)
+    for service, paths in (("half", PATHS[:1]), ("whole", PATHS)):
+        for path in paths:
+            others.make_volume(world.cluster, path, service, POD)
+            name = image_name(service, path)
+            owner = replace(Pool(world.cluster).read_claim(name)[0].owner, path=path)
+            mark(SimpleNamespace(name=service, cluster=world.cluster), path, owner=owner)
+    assert own(world.settle(30)).created
+    world.start(cloning("whole"))
+    world.until(lambda: world.status() is Status.COMPLETE)
+    assert [own(world, path).source.service for path in PATHS] == ["whole", "whole"]
+
+
+def test_no_empty_volume_takes_the_place_of_one_that_has_not_returned():
+    spec = with_volumes(*({"path": path} for path in PATHS))
+    world = deployed(spec)
+    ids = [own(world, path).id for path in PATHS]
+    world.stop(POD)
+    for id_ in ids:
+        mark(world, id_, launch=f"last{FORGOTTEN}")
+    rebuilt(world, spec)
+    assert world.settle(30).order(Verb.VOLUMES_RESTORE, ids[0]) == 200
+    assert f"`holdfast volumes restore {ids[1]}` brings it back" in reason(world.settle(30), POD)
+    assert len(world.cluster.images) == 2
+    assert world.order(Verb.VOLUMES_RESTORE, ids[1]) == 200
+    world.until(world.running)
+    assert [own(world, path).id for path in PATHS] == ids
+
+
+def test_old_records_destroy_no_volume_that_was_forgotten_since(world, monkeypatch):
+    former = own(world).id
+    world.replace(POD)
+    with monkeypatch.context() as patch:
+        fail(patch, ask.Remove)
+        assert world.order(Verb.VOLUMES_DESTROY, former) == 200
+        mark(world, former, launch=f"last{FORGOTTEN}")
+        world.settle(30)
+    assert listed(world.settle(60))[former]["state"] == "foreign"
+    assert image(world, former)
+
+
+def test_the_claim_of_a_deleted_image_of_another_installation_can_be_destroyed(world):
+    others.make_volume(world.cluster, "old", world.name, POD)
+    name = image(world.settle(30), "old").name
+    owner = Pool(world.cluster).read_claim(name)[0].owner.framework_id
+    del world.cluster.images[name]
+    assert world.settle(30).order(Verb.VOLUMES_FORGET, "old") == 200
+    assert f"destroy old --owner {owner}`" in world.answer
+    assert world.order(Verb.VOLUMES_DESTROY, "old", owner=owner) == 200
+    assert "old" not in listed(world.settle(60))
+    assert name not in world.cluster.remembered
