@@ -400,6 +400,23 @@ def test_the_mount_replays_the_log_if_that_fails_on_the_cache(pool, agents, tmp_
     assert "no namespaces" in told
 
 
+@pytest.mark.long
+def test_the_check_names_an_osd_that_is_the_primary_of_no_group(ceph, agents):
+    files = f"--conf={ceph.conf}", f"--keyring={ceph.keyring}"
+    ceph.ceph("osd", "primary-affinity", "osd.2", "0")
+    ceph.ceph("osd", "set", "nodown")
+    try:
+        ceph.wait_until_clean()
+        ceph.kill("osd-2")
+        done = agents[0].call("install", CLASS, *files, f"--folder={agents[0].folder}")
+    finally:
+        ceph.start("osd-2")
+        ceph.ceph("osd", "unset", "nodown")
+        ceph.ceph("osd", "primary-affinity", "osd.2", "1")
+        ceph.wait_until_clean()
+    assert re.search(r"FAILED  storage .* to .*osd\.2 ", done.stdout), done
+
+
 def begin_slow_replay(agent, volume, folder):
     """Have a mount run out of its time, with a client that is frozen. Return the process id."""
     pid_file = agent.folder / "run" / volume.name / "client.pid"

@@ -188,7 +188,8 @@ class StorageJudge(Judge, Watch):
         mount = self.mounts.get(client)
         if mount is None or not mount.mounted or self.failovers.last[mount.pod] >= mount.since:
             return
-        troubled = mount.agent.was_away_since(mount.since) or self.troubled_until >= mount.since
+        is_away = mount.agent.cut or mount.agent.was_away_since(mount.since)
+        troubled = is_away or self.troubled_until >= mount.since
         left_behind = mount.attachment.launch in self.failovers.executors
         if not (troubled or left_behind) and self.schedulers[-1].clock_is_right:
             self.violate("CLEAN", f"{client.address} is blocked, and would have left by itself")

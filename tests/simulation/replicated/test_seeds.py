@@ -47,6 +47,8 @@ MENDED = {
     403687: "a late answer shows a healthy pool that is degraded by now",
     404393: "a task crashes on an unreachable agent, and a failover leaves it behind",
     406132: "old records have an update that was ordered, and never became the target",
+    407049: "a full pool stops answering",
+    408516: "an agent mounts a volume while it is cut off from the master",
     501088: "an uninstall without records begins while the only task is unreachable",
 }
 

@@ -58,6 +58,11 @@ CASES = {
     "slow answer": (made.with_storage(WELL, at=AT - 70), Code.STORAGE_UNCHECKED, INFO),
     "silent": (made.with_storage(WELL, at=AT - 130), Code.STORAGE_UNCHECKED, WARNING),
     "a blip": (made.away(WELL, 5), Code.STORAGE_UNREACHABLE, INFO),
+    "a full pool falls silent": (
+        made.with_storage(made.with_pool(WELL, "full", full=True), at=AT - 70),
+        Code.STORAGE_UNCHECKED,
+        WARNING,
+    ),
     "away": (made.away(WELL), Code.STORAGE_UNREACHABLE, ERROR),
     "away explains a change": (made.away(failing(WELL, 90)), Code.STORAGE_UNREACHABLE, ERROR),
     "refusing": (made.away(WELL, 1, Fault.REFUSED), Code.STORAGE_REFUSES, CRITICAL),

@@ -139,6 +139,8 @@ def nearest_copy(view: View, volume: ReplicatedVolume) -> str | None:
     pod = view.pods.get(volume.pod) if volume.left is None else None
     if pod is None or pod.reservation is None:
         return None
+    if view.replicas.lacking([volume.id]):
+        return "it is missing there"
     if work.fresh_pool(view, volume.storage) is None:
         return f"it is not known where storage {volume.storage} has its copies"
     return nearness_in_words(view.replicas, volume.storage, pod.reservation)

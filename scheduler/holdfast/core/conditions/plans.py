@@ -2,6 +2,7 @@
 
 import shlex
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 
 from holdfast.core.conditions.codes import ERROR, Code
 from holdfast.core.conditions.condition import (
@@ -149,15 +150,20 @@ def of_uninstall(view: View) -> Iterator[Condition]:
     assert view.uninstalling is not None
     subject, since = Subject(About.PLAN, DEPLOY), view.uninstalling.at
     show = f"holdfast plan show {DEPLOY}"
+
+    def stuck(text: str) -> Condition:
+        found = condition(Code.PLAN_STUCK, subject, since, text, show)
+        return replace(found, other_data="What is left of the data is destroyed when it goes on.")
+
     if blocked := view.uninstall_blocked:
-        more = f". {len(blocked) - 1} more hosts hold it up" if blocked[1:] else ""
+        more = f". Besides, {len(blocked) - 1} more of its steps cannot" if blocked[1:] else ""
         text = f"the uninstall cannot end: {blocked[0]}{more}"
-        yield condition(Code.PLAN_STUCK, subject, since, text, show)
+        yield stuck(text)
         return
     if not view.uninstalling.done and view.at - since >= STUCK_SECONDS:
         steps = [s for plan in view.plans for s in plan.steps() if s.status is not Status.COMPLETE]
         text = f"the uninstall has not ended after {duration(view.at - since)}{_told(steps)}"
-        yield condition(Code.PLAN_STUCK, subject, since, text, show)
+        yield stuck(text)
         return
     if view.uninstalling.done:
         text = f"the service was uninstalled, and {what_is_left(view)}"

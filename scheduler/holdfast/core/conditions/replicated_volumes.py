@@ -79,15 +79,17 @@ def _answers_since(view: View, storage: str) -> float:
 def _missing(view: View, volume: ReplicatedVolume, why: str) -> Condition:
     image = view.replicas.image_of(volume)
     is_gone = image is None or image.size_mb is None or bool(image.displaced)
-    code, since = Code.VOLUME_MISSING if is_gone else Code.CLAIM_DAMAGED, volume.at
-    since = max(since, _answers_since(view, volume.storage))
+    code = Code.VOLUME_MISSING if is_gone else Code.CLAIM_DAMAGED
+    seen = view.replicas.storages[volume.storage]
+    since = seen.unusable.get(volume.id) or max(volume.at, _answers_since(view, volume.storage))
     if volume.left is not None:
         text = f"{why}. It was retired. To forget it, type `holdfast volumes forget {volume.id}`"
         return replace(_told(code, volume, since, text, LIST), severity=WARNING)
     then = "Do not restart it while it runs, and do not delete the image"
     if is_gone:
+        pool = seen.pool.pool if seen.pool is not None else "POOL"
         then = (
-            "Look in `rbd trash list POOL`: `rbd trash restore` brings it back. Check that the"
+            f"Look in `rbd trash list {pool}`: `rbd trash restore` brings it back. Check that the"
             " class still names the same cluster and pool. Only if the image is lost, use `holdfast"
             " restore`"
         )

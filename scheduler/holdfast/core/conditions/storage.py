@@ -34,15 +34,18 @@ def of_storages(view: View) -> Iterator[Condition]:
     for name, seen in storages(view).items():
         subject, pool = Subject(About.STORAGE, name), fresh_pool(view, name)
         if seen.trouble is not None:
-            yield _away(view, subject, seen.trouble, pool)
+            yield _away(view, subject, seen.trouble, pool, hides=pool is None and bool(seen.began))
         elif pool is None:
             yield _unchecked(view, subject, seen)
         if pool is not None:
             yield from _of_pool(view, subject, seen, pool)
 
 
-def _away(view: View, subject: Subject, trouble: Trouble, pool: PoolState | None) -> Condition:
-    severity = INFO if view.at - trouble.since < PASSING_SECONDS else None
+def _away(
+    view: View, subject: Subject, trouble: Trouble, pool: PoolState | None, hides: bool
+) -> Condition:
+    """It is never mere info if it `hides` what was wrong with the pool at its last answer."""
+    severity = INFO if view.at - trouble.since < PASSING_SECONDS and not hides else None
     if trouble.fault is Fault.REFUSED:
         code, text, severity = Code.STORAGE_REFUSES, f"refuses the scheduler: {trouble.text}", None
     elif pool is not None and pool.inactive:
@@ -62,7 +65,7 @@ def _unchecked(view: View, subject: Subject, seen: StorageSeen) -> Condition:
     if seen.at:
         text = f"{subject} has not answered for {duration(view.at - heard)}"
         since += FRESH_SECONDS
-    if view.at - heard < UNCHECKED_SECONDS:
+    if view.at - heard < UNCHECKED_SECONDS and not seen.began:
         return condition(Code.STORAGE_UNCHECKED, subject, since, text, "", INFO)
     return condition(Code.STORAGE_UNCHECKED, subject, since, text, LIST)
 

@@ -101,7 +101,8 @@ class StorageSeen:
 
     `pool` is as of `at`. `images` are by volume id; None until the pool has answered once.
     `trouble` is why it cannot be used now, and without that it can be `since` then. `began` tells
-    since when the pool is "degraded", "unfit", "full" or "filling".
+    since when the pool is "degraded", "unfit", "full" or "filling", and `unusable` since when an
+    image is, by the id of its volume.
     """
 
     pool: PoolState | None = None
@@ -110,6 +111,7 @@ class StorageSeen:
     trouble: Trouble | None = None
     since: float = 0.0
     began: Map[str, float] = field(default_factory=Map)
+    unusable: Map[str, float] = field(default_factory=Map)
 
 
 @dataclass(frozen=True, slots=True)

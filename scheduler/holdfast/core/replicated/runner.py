@@ -239,7 +239,9 @@ class StorageRunner:
         fresh = {id_: each for id_, each in fresh.items() if matters(self._ledger, id_, each)}
         kept = {id_: each for id_, each in (before.images or {}).items() if id_ in asked.outdated}
         since = now if before.trouble or before.images is None else before.since
-        seen = replace(seen, images=Map({**fresh, **kept}), trouble=None, since=since)
+        images = {**fresh, **kept}
+        unusable = {id_: before.unusable.get(id_, now) for id_ in images if not images[id_].usable}
+        seen = replace(seen, images=Map(images), unusable=Map(unusable), trouble=None, since=since)
         self._records.note_storage(storage, seen)
         self._last_asked[storage] = asked.at
         self._inspect_at[storage] = at + INSPECT_SECONDS

@@ -157,7 +157,7 @@ def _storage(name: str) -> Iterator[Finding]:
     if silent := silent_osds(link):
         raise StorageError(
             Fault.UNREACHABLE,
-            f"writes from here to {', '.join(silent)} hang, and so would those to a volume. Look at"
+            f"requests from here to {', '.join(silent)} hang, and so would a volume. Look at"
             " `ceph status`, and at the network and firewall from here to there",
         )
     link.ask("osd blocklist", blocklistop="add", addr=NOBODY, expire=1.0)

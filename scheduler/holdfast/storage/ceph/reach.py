@@ -1,10 +1,14 @@
-"""Finds the OSDs that take no write from this machine. A volume needs those of all groups."""
+"""Finds the OSDs that do not answer this machine. A volume needs all that have its pool."""
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+from typing import Mapping
+
 from holdfast.storage.ceph.connection import Connection, error_of, explained
 from holdfast.storage.ceph.groups import one_in_each_group
-from holdfast.storage.ceph.pool import FENCE_OBJECTS
+from holdfast.storage.ceph.monitors import listens
+from holdfast.storage.ceph.pool import FENCE_OBJECTS, WRITES_AT_ONCE
 from holdfast.storage.ceph.processes import wait
 
 SECONDS = 15.0
@@ -25,6 +29,17 @@ def silent_osds(link: Connection) -> list[str]:
         if (status := writes[name].get_return_value()) < 0:
             raise error_of(-status, doing)
     places = (link.ask("osd map", pool=link.pool, object=name) for name in silent[:MOST_ASKED])
-    addresses = {each["osd"]: each["public_addr"].partition("/")[0] for each in osd_map["osds"]}
-    numbers = sorted({each["acting_primary"] for each in places})
+    running = (each for each in osd_map["osds"] if each["up"])
+    addresses = {each["osd"]: each["public_addrs"]["addrvec"][0]["addr"] for each in running}
+    numbers = sorted({*(each["acting_primary"] for each in places), *_closed(link, addresses)})
     return [f"osd.{number} ({addresses.get(number, 'no address')})" for number in numbers]
+
+
+def _closed(link: Connection, addresses: Mapping[int, str]) -> list[int]:
+    """Writes go only to primaries, but reads to any copy. Only the manager lists those."""
+    answer = link.ask_manager("pg ls-by-pool", poolstr=link.pool)
+    groups = answer.get("pg_stats", ()) if isinstance(answer, dict) else ()
+    numbers = sorted({each for group in groups for each in group["acting"] if each in addresses})
+    with ThreadPoolExecutor(WRITES_AT_ONCE) as threads:
+        answers = threads.map(listens, [addresses[each] for each in numbers])
+        return [number for number, is_open in zip(numbers, answers) if not is_open]

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from holdfast.api.routes.replicated_volumes import replicated_volumes
+from holdfast.api.routes.storage_bodies import nearest_copy
 from holdfast.core import events as ev
 from holdfast.core.conditions.codes import Code
 from holdfast.core.conditions.summary import conditions
@@ -283,3 +284,13 @@ def test_the_claim_of_a_deleted_image_of_another_installation_can_be_destroyed(w
     assert world.order(Verb.VOLUMES_DESTROY, "old", owner=owner) == 200
     assert "old" not in listed(world.settle(60))
     assert name not in world.cluster.remembered
+
+
+def test_a_missing_volume_is_dated_from_its_loss_and_has_no_copy(world):
+    lost = world.settle(600).now
+    del world.cluster.images[image(world, own(world).id).name]
+    (found,) = shown(world.settle(30), Code.VOLUME_MISSING)
+    assert found.since > lost
+    assert shown(world.settle(60), Code.VOLUME_MISSING)[0].since == found.since
+    assert "POOL" not in found.text
+    assert nearest_copy(world.core.view(world.now), own(world)) == "it is missing there"
