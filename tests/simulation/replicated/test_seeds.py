@@ -39,6 +39,7 @@ MENDED = {
     111364: "a task starts its executor anew after a reboot",
     109031: "an update comes while a new master owes an answer",
     400155: "the only fault is the power that the end of the run takes",
+    400408: "a foreign volume is taken over whose epoch is by chance that of a retired one",
     401423: "the service is installed anew, and its former volumes are forgotten",
     401822: "a volume without an image is forgotten twice",
     401985: "a nearer agent has said what it supports, and a farther one is offered again first",

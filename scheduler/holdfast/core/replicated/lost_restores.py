@@ -83,7 +83,7 @@ def _is_in_doubt(ledger: Ledger, pod: Pod, restored: Container[str]) -> bool:
 
 
 def _held(ledger: Ledger, name: str) -> list[ReplicatedVolume]:
-    return [v for v in _own(ledger, name) if v.left is not None and _is_undecided(v.left.reason)]
+    return list(filter(is_held, _own(ledger, name)))
 
 
 def _forgotten_last(ledger: Ledger, name: str) -> ReplicatedVolume | None:
@@ -98,8 +98,10 @@ def _forgotten_last(ledger: Ledger, name: str) -> ReplicatedVolume | None:
     return None
 
 
-def _is_undecided(reason: Cause) -> bool:
-    return reason.code is CauseCode.VOLUME_RESTORED and reason.subject == _LOST
+def is_held(volume: ReplicatedVolume) -> bool:
+    """Return whether it waits for an operator's choice."""
+    why = volume.left.reason if volume.left is not None else None
+    return why is not None and why.code is CauseCode.VOLUME_RESTORED and why.subject == _LOST
 
 
 def _own(ledger: Ledger, name: str) -> list[ReplicatedVolume]:

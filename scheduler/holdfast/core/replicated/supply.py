@@ -13,7 +13,12 @@ from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.replicated.copies import is_half_copy, left_local
 from holdfast.core.replicated.foreign import choice
 from holdfast.core.replicated.hanging import is_full
-from holdfast.core.replicated.lost_restores import is_rebuilt, was_being_filled, why_undecided
+from holdfast.core.replicated.lost_restores import (
+    is_held,
+    is_rebuilt,
+    was_being_filled,
+    why_undecided,
+)
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import why_unfit
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
@@ -97,14 +102,17 @@ def _why_not_now(ledger: Ledger, name: str, spec: PodSpec) -> str | None:
 
 
 def _left_behind(ledger: Ledger, pod: Pod, spec: PodSpec) -> ReplicatedVolume | None:
-    """Return a volume that the instance lacks, and has last used beside one that it has."""
+    """Return a volume that the instance lacks, and has last used beside one that it has.
+
+    Other retired volumes return together, but lost records and `forget` part them.
+    """
     own = [each for each in ledger.replicated.of_pod(pod.name) if each.used and not each.destroy]
     epochs = {each.epoch for each in own if each.id in pod.replicated}
     for wanted in spec.replicated_volumes:
         path = wanted.path
         if volume_at(ledger, pod.name, path) or _found_later(ledger, pod.name, path, None):
             continue
-        for each in own:
+        for each in (v for v in own if v.foreign or is_held(v)):
             if each.path == path and each.epoch in epochs and not is_half_copy(each):
                 return each
     return None

@@ -246,12 +246,13 @@ def test_a_corrected_clone_has_all_volumes_from_the_new_source():
     assert [own(world, path).source.service for path in PATHS] == ["whole", "whole"]
 
 
-def test_no_empty_volume_takes_the_place_of_one_that_has_not_returned():
+@pytest.mark.parametrize("forgotten", [1, 2])
+def test_no_empty_volume_takes_the_place_of_one_that_has_not_returned(forgotten):
     spec = with_volumes(*({"path": path} for path in PATHS))
     world = deployed(spec)
     ids = [own(world, path).id for path in PATHS]
     world.stop(POD)
-    for id_ in ids:
+    for id_ in ids[:forgotten]:
         mark(world, id_, launch=f"last{FORGOTTEN}")
     rebuilt(world, spec)
     assert world.settle(30).order(Verb.VOLUMES_RESTORE, ids[0]) == 200
