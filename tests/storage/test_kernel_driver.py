@@ -69,7 +69,7 @@ def test_the_kernel_mounts_grows_fences_and_is_fenced(pool, tmp_path):
             with pytest.raises(OSError, match="Input/output error"):
                 write(there / "log", "too late\n")
             assert appends(folder, "three")
-            assert "XFS (loop0): Ending recovery" in output("dmesg")
+            assert "XFS (loop0): Ending recovery" in output("dmesg --color=never")
 
             there = other.mount(fourth)
             assert not appends(folder, "too-late")
