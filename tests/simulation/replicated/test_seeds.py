@@ -50,6 +50,7 @@ MENDED = {
     406132: "old records have an update that was ordered, and never became the target",
     407049: "a full pool stops answering",
     408516: "an agent mounts a volume while it is cut off from the master",
+    409900: "a foreign volume is taken over whose epoch is by chance that of a forgotten one",
     501088: "an uninstall without records begins while the only task is unreachable",
 }
 

@@ -19,6 +19,7 @@ from holdfast.core.replicated.lost_restores import (
     was_being_filled,
     why_undecided,
 )
+from holdfast.core.storage.claim import FORGOTTEN
 from holdfast.core.storage.requests import Source
 from holdfast.core.storage.state import why_unfit
 from holdfast.service.model import PodSpec, ReplicatedVolumeSpec
@@ -107,15 +108,23 @@ def _left_behind(ledger: Ledger, pod: Pod, spec: PodSpec) -> ReplicatedVolume | 
     Other retired volumes return together, but lost records and `forget` part them.
     """
     own = [each for each in ledger.replicated.of_pod(pod.name) if each.used and not each.destroy]
-    epochs = {each.epoch for each in own if each.id in pod.replicated}
+    launches = {_last_launch(ledger.replicas, v) for v in own if v.id in pod.replicated} - {None}
     for wanted in spec.replicated_volumes:
         path = wanted.path
         if volume_at(ledger, pod.name, path) or _found_later(ledger, pod.name, path, None):
             continue
-        for each in (v for v in own if v.foreign or is_held(v)):
-            if each.path == path and each.epoch in epochs and not is_half_copy(each):
+        for each in (v for v in own if v.path == path and (v.foreign or is_held(v))):
+            if _last_launch(ledger.replicas, each) in launches and not is_half_copy(each):
                 return each
     return None
+
+
+def _last_launch(known: Replicas, volume: ReplicatedVolume) -> tuple[int, str] | None:
+    """An epoch alone may be that of another installation."""
+    image = known.image_of(volume)
+    if image is None or image.claim is None:
+        return None
+    return volume.epoch, image.claim.launch.removesuffix(FORGOTTEN)
 
 
 def has_lost_storage(ledger: Ledger, wanted: Requirement) -> bool:

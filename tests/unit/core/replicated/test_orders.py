@@ -252,8 +252,8 @@ def test_no_empty_volume_takes_the_place_of_one_that_has_not_returned(forgotten)
     world = deployed(spec)
     ids = [own(world, path).id for path in PATHS]
     world.stop(POD)
-    for id_ in ids[:forgotten]:
-        mark(world, id_, launch=f"last{FORGOTTEN}")
+    for number, id_ in enumerate(ids):
+        mark(world, id_, launch=f"last{FORGOTTEN}" if number < forgotten else "last")
     rebuilt(world, spec)
     assert world.settle(30).order(Verb.VOLUMES_RESTORE, ids[0]) == 200
     assert f"`holdfast volumes restore {ids[1]}` brings it back" in reason(world.settle(30), POD)
