@@ -18,8 +18,20 @@ CONF_ENDPOINT = "ceph.conf"
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 _AS_BEFORE = f"Default: the one that the class has, or {names.DEFAULT}."
-_user = click.option("--user", help=f"User of Ceph. {_AS_BEFORE}")
-_pool = click.option("--pool", help=f"Pool of the class. {_AS_BEFORE}")
+
+
+def _if_given(context: click.Context, option: click.Parameter, value: str) -> str | None:
+    """The default is for a new class. One that exists keeps what it has."""
+    source = context.get_parameter_source(option.name or "")
+    return None if source is click.core.ParameterSource.DEFAULT else value
+
+
+_user = click.option(
+    "--user", default=names.DEFAULT, callback=_if_given, help=f"User of Ceph. {_AS_BEFORE}"
+)
+_pool = click.option(
+    "--pool", default=names.DEFAULT, callback=_if_given, help=f"Pool of the class. {_AS_BEFORE}"
+)
 _keyring = click.option("--keyring", type=FILE, help="Keyring with the key of that user.")
 _folder = click.option(
     "--folder",

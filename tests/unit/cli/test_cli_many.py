@@ -274,7 +274,7 @@ def test_all_that_can_be_seen_of_a_single_service_is_below_its_path(run: Run, ur
 
     assert run("service", "add", "svc.yml").exit_code == 0
     base = f"{url}/v1/service/team__web"
-    document = requests.get(f"{base}/openapi.json", timeout=5).json()
+    document = requests.get(f"{base}/openapi.json", timeout=60).json()  # it is built now
     paths = [
         path
         for path, operations in document["paths"].items()
