@@ -292,7 +292,12 @@ def failover_rows(case: str, rounds: Sequence[Times]) -> list[Row]:
         Row("by Holdfast, from the decision to the first write", times.failover, "s"),
         Row("of that, fence and attach by the driver", times.driver, "s"),
         Row("times as long as by hand", times.failover / by_hand, "", LONGER),
-        Row("times as long as by hand without reading back", times.failover / unconfirmed),
+        Row(
+            "times as long as by hand without reading back",
+            times.failover / unconfirmed,
+            "",
+            LONGER,
+        ),
     ]
 
 
