@@ -14,6 +14,7 @@ RELEASES: Mapping[int, str] = {
     5: "0.5.0",
     6: "0.10.0",
     7: "0.11.0",
+    8: "0.12.0",
 }
 """The first release that wrote each format."""
 

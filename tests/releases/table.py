@@ -34,6 +34,7 @@ RELEASES = (
     Release("0.9.0", "b28a4a7ea02227bc63c5be06f878c8983f03e469", 5),
     Release("0.10.0", "e7467ca8ea8058d25e3254ecf604e86fc559d59c", 6),
     Release("0.11.0", "893b16df203e514529fd54de98cb0219e1eaf7eb", 7),
+    Release("0.11.1", "bba007eae7d5191e2879636239d591fe0aa772a2", 7),
 )
 """Oldest first."""
 
