@@ -48,6 +48,7 @@ nav:
   - Describe a service:
       - svc.yml: svc-yml.md
       - Service and pods: svc-yml/pods.md
+      - Settings: svc-yml/settings.md
       - Tasks: svc-yml/tasks.md
       - Resources and volumes: svc-yml/resources.md
       - Containers and networks: svc-yml/containers.md

@@ -7,6 +7,7 @@ from holdfast.service import vocabulary as words
 
 MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("svc.yml", "svc-yml/pods.md#the-service", words.SERVICE),
+    ("settings.*", "svc-yml/settings.md", words.SETTING),
     ("scheduler", "svc-yml/pods.md#the-service", words.SCHEDULER),
     ("replacement-failure-policy", "svc-yml/failures.md#replacement", words.REPLACEMENT),
     ("disaster", "svc-yml/failures.md#replacement", words.DISASTER),

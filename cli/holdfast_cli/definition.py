@@ -163,6 +163,7 @@ def given(
     from holdfast.service.failure_section import REPLACEMENT_SETTINGS
     from holdfast.service.load import open_file, values_for
     from holdfast.service.problems import ServiceError
+    from holdfast.service.settings.section import declared_in
     from holdfast.service.used_variables import misspelt
     from holdfast_executor.contract import mustache
 
@@ -170,8 +171,8 @@ def given(
     here = set(variables)
     try:
         text, _ = open_file(svc_yml)
-        wanted = mustache.names(text).union(REPLACEMENT_SETTINGS)
-        unset = mustache.fill(text, values_for(variables)).empty
+        wanted = declared_in(text).names.union(REPLACEMENT_SETTINGS)
+        unset = mustache.fill(*values_for(text, variables)).empty
     except (ServiceError, mustache.TemplateError):
         found, problems = read(svc_yml, variables)  # which tells what is wrong
         return Given(found, problems, {}, ())

@@ -105,9 +105,9 @@ def _list_services() -> None:
 def _settings(svc_yml: Path, options: tuple[str, ...]) -> dict[str, str]:
     """Return the options by name. Raises Invalid for those that the service does not have."""
     from holdfast.inputs.spelling import did_you_mean
-    from holdfast_executor.contract import mustache
+    from holdfast.service.settings.section import declared_in
 
-    known = mustache.names(svc_yml.read_text())
+    known = declared_in(svc_yml.read_text()).names
     settings = {}
     for option in options:
         name, sign, value = option.partition("=")

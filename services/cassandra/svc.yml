@@ -1,38 +1,98 @@
 # An Apache Cassandra ring that keeps every write acknowledged at QUORUM when a node is lost. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   CASSANDRA_URI: the archive of a release from 4.1 on; default: Apache's of 5.0.5
-#   JRE_URI: the archive of a Java runtime; default: the agent's own `java`
-#   NODE_COUNT (3), NODE_CPUS (1), NODE_MEM (4096 MB; half is for Java), NODE_DISK (10240 MB),
-#   NODE_DISK_TYPE (ROOT; MOUNT for a disk of its own)
-#   CLIENT_PORT (9042), STORAGE_PORT (7000), JMX_PORT (7199; on 127.0.0.1 alone), WATCH_PORT (9043)
-#   INSECURE_CLIENTS (true: clients need neither a password nor TLS)
-#   ZONES_AS_RACKS (true: the rack of a node is the zone of its agent; see README.md)
-#   SCRATCH_KEYSPACES (a,b): keyspaces whose replication and compaction cause no warning
-#   JVM_OPTIONS: more options for Java
-#   TASKCFG_ALL_CASSANDRA_YAML_...: any line of cassandra.yaml;
-#     TASKCFG_ALL_CASSANDRA_YAML_READ_REQUEST_TIMEOUT=10s is read_request_timeout: 10s
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (512 MB): for a backup or a restore
-#
 # Secret: <service>/password, that of the user cassandra.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}cassandra{{/FRAMEWORK_NAME}}
+#
+# Any line of cassandra.yaml is a variable, too: TASKCFG_ALL_CASSANDRA_YAML_READ_REQUEST_TIMEOUT sets
+# read_request_timeout.
+settings:
+  FRAMEWORK_NAME:
+    default: cassandra
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  CASSANDRA_URI:
+    default: https://archive.apache.org/dist/cassandra/5.0.5/apache-cassandra-5.0.5-bin.tar.gz
+    description: The archive of a release from 4.1 on
+  JRE_URI:
+    description: The archive of a Java runtime. Without it, the agent's own java
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of nodes, at least 3
+  NODE_CPUS:
+    type: cpus
+    default: 1
+    description: CPUs of each node
+  NODE_MEM:
+    type: size
+    default: 4096
+    description: Memory of each node. Half is for Java
+  NODE_DISK:
+    type: size
+    default: 10240
+    description: The volume of each node
+  NODE_DISK_TYPE:
+    default: ROOT
+    one-of: [ROOT, PATH, MOUNT]
+    description: The type of that volume. MOUNT is a disk of its own
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents nodes may run
+  ZONES_AS_RACKS:
+    type: boolean
+    description: The rack of a node is the zone of its agent
+  INSECURE_CLIENTS:
+    type: boolean
+    description: Clients need neither a password nor TLS
+  SCRATCH_KEYSPACES:
+    description: Keyspaces whose replication and compaction cause no warning, as in "a,b"
+  JVM_OPTIONS:
+    description: More options for Java
+  CLIENT_PORT:
+    type: port
+    default: 9042
+    description: The port for clients
+  STORAGE_PORT:
+    type: port
+    default: 7000
+    description: The port for the other nodes
+  JMX_PORT:
+    type: port
+    default: 7199
+    description: The port of JMX, on 127.0.0.1 alone
+  WATCH_PORT:
+    type: port
+    default: 9043
+    description: The port for the disruption check
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 512
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   cassandra:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    count: {{NODE_COUNT}}
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     allow-decommission: true
     # A new node gets its data from the others, and does not join if some of it has no other copy.
     min-serving-copies: majority
@@ -41,10 +101,10 @@ pods:
       url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop?placed=${CASSANDRA_IPS}'
     secrets:
       password:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}cassandra{{/FRAMEWORK_NAME}}/password
+        secret: {{{FRAMEWORK_NAME}}}/password
         env-key: CASSANDRA_PASSWORD
     uris:
-      - {{#CASSANDRA_URI}}{{{CASSANDRA_URI}}}{{/CASSANDRA_URI}}{{^CASSANDRA_URI}}https://archive.apache.org/dist/cassandra/5.0.5/apache-cassandra-5.0.5-bin.tar.gz{{/CASSANDRA_URI}}
+      - {{{CASSANDRA_URI}}}
       {{#JRE_URI}}
       - {{{JRE_URI}}}
       {{/JRE_URI}}
@@ -53,23 +113,23 @@ pods:
       RLIMIT_NOFILE: {soft: 100000, hard: 100000}
     volume:
       path: data
-      type: {{#NODE_DISK_TYPE}}{{NODE_DISK_TYPE}}{{/NODE_DISK_TYPE}}{{^NODE_DISK_TYPE}}ROOT{{/NODE_DISK_TYPE}}
-      size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}10240{{/NODE_DISK}}
+      type: {{NODE_DISK_TYPE}}
+      size: {{NODE_DISK}}
     resource-sets:
       nodetool: {cpus: 0.1, memory: 256}
     tasks:
       server:
         goal: RUNNING
         cmd: exec python3 server.py run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}1{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}4096{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         # At SIGTERM it tells the others, and writes its tables to disk, as with `nodetool drain`.
         kill-grace-period: 300
         env: &env
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}4096{{/NODE_MEM}}
-          CLIENT_PORT: {{#CLIENT_PORT}}{{CLIENT_PORT}}{{/CLIENT_PORT}}{{^CLIENT_PORT}}9042{{/CLIENT_PORT}}
-          JMX_PORT: {{#JMX_PORT}}{{JMX_PORT}}{{/JMX_PORT}}{{^JMX_PORT}}7199{{/JMX_PORT}}
-          JVM_OPTIONS: '{{#JVM_OPTIONS}}{{{JVM_OPTIONS}}}{{/JVM_OPTIONS}}'
+          MEMORY_MB: {{NODE_MEM}}
+          CLIENT_PORT: {{CLIENT_PORT}}
+          JMX_PORT: {{JMX_PORT}}
+          JVM_OPTIONS: '{{{JVM_OPTIONS}}}'
           {{#INSECURE_CLIENTS}}
           INSECURE_CLIENTS: 'true'
           {{/INSECURE_CLIENTS}}
@@ -84,13 +144,13 @@ pods:
           - {name: server, type: KEYSTORE}
         ports:
           client:
-            port: {{#CLIENT_PORT}}{{CLIENT_PORT}}{{/CLIENT_PORT}}{{^CLIENT_PORT}}9042{{/CLIENT_PORT}}
+            port: {{CLIENT_PORT}}
             advertise: true
           storage:
-            port: {{#STORAGE_PORT}}{{STORAGE_PORT}}{{/STORAGE_PORT}}{{^STORAGE_PORT}}7000{{/STORAGE_PORT}}
+            port: {{STORAGE_PORT}}
             env-key: STORAGE_PORT
           jmx:
-            port: {{#JMX_PORT}}{{JMX_PORT}}{{/JMX_PORT}}{{^JMX_PORT}}7199{{/JMX_PORT}}
+            port: {{JMX_PORT}}
         configs: &programs
           server: {template: server.py, dest: server.py, render: false}
           cql: {template: cql.py, dest: cql.py, render: false}
@@ -116,7 +176,7 @@ pods:
         env: *env
         ports:
           watch:
-            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}9043{{/WATCH_PORT}}
+            port: {{WATCH_PORT}}
             env-key: WATCH_PORT
             advertise: true
         configs: *programs
@@ -180,7 +240,7 @@ backups:
   nightly:
     pod: cassandra
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     before: |
       echo "VERSION=$(echo */bin/cassandra | cut -d/ -f1)" >>"$BACKUP_NOTES"
       exec python3 server.py snapshot
@@ -189,7 +249,7 @@ backups:
     # The node has its former place in the ring again, so all must go back together.
     restore: exec tar --extract --directory data
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}512{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

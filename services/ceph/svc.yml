@@ -1,31 +1,111 @@
 # Ceph for replicated volumes: monitors, managers and OSDs on local volumes. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   OSD_COUNT (3), OSD_CPUS (1), OSD_MEM (2048 MB), OSD_DISK (10240 MB),
-#   OSD_DISK_TYPE (ROOT; MOUNT for a disk of its own)
-#   MON_COUNT (3; or 5), MON_CPUS (0.5), MON_MEM (1024 MB), MON_DISK (4096 MB), MANAGER_MEM (1024 MB)
-#   POOL_GROUPS: the number of placement groups of the new pool; default: Ceph adapts it
-#   MONITOR_PORT (3300), MONITOR_V1_PORT (6789), MON_WATCH_PORT (6790), OSD_WATCH_PORT (6791)
-#   OSD_PORTS (680: the ports 6800 to 6809), MANAGER_PORTS (681: the ports 6810 and 6811)
-#   SETTINGS: any option of ceph.conf, as in "osd_max_backfills=2 osd_scrub_begin_hour=22"
-#   FEW_ZONES (true: the agents have fewer than three zones, or none)
-#   MON_PLACEMENT, OSD_PLACEMENT ([["hostname", "UNIQUE"], ["@zone", "GROUP_BY", "3"]])
-#
 # Secrets, of which the keys are made: <service>/monitor, <service>/admin, <service>/client.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: ceph
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  FEW_ZONES:
+    type: boolean
+    description: The agents have fewer than three zones, or none
+  OSD_COUNT:
+    type: integer
+    default: 3
+    description: The number of OSDs, from 3 to 100
+  OSD_CPUS:
+    type: cpus
+    default: 1
+    description: CPUs of each OSD
+  OSD_MEM:
+    type: size
+    default: 2048
+    description: Memory of each OSD, at least 512 MB
+  OSD_DISK:
+    type: size
+    default: 10240
+    description: The volume of each OSD, at least 1024 MB
+  OSD_DISK_TYPE:
+    default: ROOT
+    one-of: [ROOT, PATH, MOUNT]
+    description: The type of that volume. MOUNT is a disk of its own
+  OSD_PLACEMENT:
+    default: '[["hostname", "UNIQUE"]{{^FEW_ZONES}}, ["@zone", "GROUP_BY", "3"]{{/FEW_ZONES}}]'
+    description: On which agents OSDs may run. With FEW_ZONES the default has no rule on zones
+  MON_COUNT:
+    type: integer
+    default: 3
+    description: The number of monitors, 3 or 5
+  MON_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each monitor
+  MON_MEM:
+    type: size
+    default: 1024
+    description: Memory of each monitor
+  MON_DISK:
+    type: size
+    default: 4096
+    description: The volume of each monitor
+  MON_PLACEMENT:
+    default: '[["hostname", "UNIQUE"]{{^FEW_ZONES}}, ["@zone", "GROUP_BY", "3"]{{/FEW_ZONES}}]'
+    description: On which agents monitors may run. With FEW_ZONES the default has no rule on zones
+  MANAGER_MEM:
+    type: size
+    default: 1024
+    description: Memory of each manager
+  POOL_GROUPS:
+    type: integer
+    default: 0
+    description: The number of placement groups of the new pool. With 0, Ceph adapts it
+  SETTINGS:
+    description: Any options of ceph.conf, as in "osd_max_backfills=2 osd_scrub_begin_hour=22"
+  MONITOR_PORT:
+    type: port
+    default: 3300
+    description: The port of monitors. It cannot change
+  MONITOR_V1_PORT:
+    type: port
+    default: 6789
+    description: The port of monitors for the protocol v1. It cannot change
+  MON_WATCH_PORT:
+    type: port
+    default: 6790
+    description: The port of monitors for the disruption check
+  OSD_WATCH_PORT:
+    type: port
+    default: 6791
+    description: The port of OSDs for the disruption check
+  OSD_PORTS:
+    type: integer
+    default: 680
+    at-least: 0
+    at-most: 6552
+    description: 'The ten ports of an OSD without their last digit: 680 is 6800 to 6809'
+  MANAGER_PORTS:
+    type: integer
+    default: 681
+    at-least: 0
+    at-most: 6553
+    description: 'The two ports of a manager without their last digit: 681 is 6810 and 6811'
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   mon:
-    count: {{#MON_COUNT}}{{MON_COUNT}}{{/MON_COUNT}}{{^MON_COUNT}}3{{/MON_COUNT}}
-    placement: '{{#MON_PLACEMENT}}{{{MON_PLACEMENT}}}{{/MON_PLACEMENT}}{{^MON_PLACEMENT}}[["hostname", "UNIQUE"]{{^FEW_ZONES}}, ["@zone", "GROUP_BY", "3"]{{/FEW_ZONES}}]{{/MON_PLACEMENT}}'
+    count: {{MON_COUNT}}
+    placement: '{{{MON_PLACEMENT}}}'
     # Every monitor has all maps and keys, and a new one copies them before it votes.
     min-serving-copies: majority
     # Another instance asks Ceph, by `ok-to-stop`.
@@ -40,32 +120,32 @@ pods:
       move: *join
     secrets:
       admin: &admin
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/admin
+        secret: {{{FRAMEWORK_NAME}}}/admin
         env-key: ADMIN_SECRET
       monitor:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/monitor
+        secret: {{{FRAMEWORK_NAME}}}/monitor
         env-key: MONITOR_SECRET
       client:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}ceph{{/FRAMEWORK_NAME}}/client
+        secret: {{{FRAMEWORK_NAME}}}/client
         env-key: CLIENT_SECRET
     rlimits: &limits
       RLIMIT_NOFILE: {soft: 100000, hard: 100000}
     volume:
       path: data
       type: ROOT
-      size: {{#MON_DISK}}{{MON_DISK}}{{/MON_DISK}}{{^MON_DISK}}4096{{/MON_DISK}}
+      size: {{MON_DISK}}
     tasks:
       monitor:
         goal: RUNNING
-        cmd: exec env MEMORY_MB={{#MON_MEM}}{{MON_MEM}}{{/MON_MEM}}{{^MON_MEM}}1024{{/MON_MEM}} python3 ceph_monitor.py run
-        cpus: {{#MON_CPUS}}{{MON_CPUS}}{{/MON_CPUS}}{{^MON_CPUS}}0.5{{/MON_CPUS}}
-        memory: {{#MON_MEM}}{{MON_MEM}}{{/MON_MEM}}{{^MON_MEM}}1024{{/MON_MEM}}
+        cmd: exec env MEMORY_MB={{MON_MEM}} python3 ceph_monitor.py run
+        cpus: {{MON_CPUS}}
+        memory: {{MON_MEM}}
         kill-grace-period: 30
         env: &settings
-          ZOOKEEPER: {{#FRAMEWORK_ZOOKEEPER}}{{{FRAMEWORK_ZOOKEEPER}}}{{/FRAMEWORK_ZOOKEEPER}}{{^FRAMEWORK_ZOOKEEPER}}master.mesos:2181{{/FRAMEWORK_ZOOKEEPER}}
-          MONITOR_PORT: &monitor {{#MONITOR_PORT}}{{MONITOR_PORT}}{{/MONITOR_PORT}}{{^MONITOR_PORT}}3300{{/MONITOR_PORT}}
-          MONITOR_V1_PORT: &v1 {{#MONITOR_V1_PORT}}{{MONITOR_V1_PORT}}{{/MONITOR_V1_PORT}}{{^MONITOR_V1_PORT}}6789{{/MONITOR_V1_PORT}}
-          SETTINGS: '{{#SETTINGS}}{{{SETTINGS}}}{{/SETTINGS}}'
+          ZOOKEEPER: {{{FRAMEWORK_ZOOKEEPER}}}
+          MONITOR_PORT: &monitor {{MONITOR_PORT}}
+          MONITOR_V1_PORT: &v1 {{MONITOR_V1_PORT}}
+          SETTINGS: '{{{SETTINGS}}}'
         ports:
           monitor: {port: *monitor, advertise: true}
           v1: {port: *v1}
@@ -88,12 +168,12 @@ pods:
         essential: false
         cmd: exec python3 ceph_monitor.py manager
         cpus: 0.2
-        memory: {{#MANAGER_MEM}}{{MANAGER_MEM}}{{/MANAGER_MEM}}{{^MANAGER_MEM}}1024{{/MANAGER_MEM}}
+        memory: {{MANAGER_MEM}}
         kill-grace-period: 5
         env: *settings
         ports:
-          manager-0: {port: {{#MANAGER_PORTS}}{{MANAGER_PORTS}}{{/MANAGER_PORTS}}{{^MANAGER_PORTS}}681{{/MANAGER_PORTS}}0, env-key: FIRST_PORT}
-          manager-1: {port: {{#MANAGER_PORTS}}{{MANAGER_PORTS}}{{/MANAGER_PORTS}}{{^MANAGER_PORTS}}681{{/MANAGER_PORTS}}1, env-key: LAST_PORT}
+          manager-0: {port: {{MANAGER_PORTS}}0, env-key: FIRST_PORT}
+          manager-1: {port: {{MANAGER_PORTS}}1, env-key: LAST_PORT}
         configs: *monitor-files
         readiness-check: {cmd: exec python3 ceph_monitor.py serves, interval: 3, delay: 0, timeout: 20}
       watch:
@@ -105,26 +185,26 @@ pods:
         kill-grace-period: 1
         env: *settings
         ports:
-          watch: {port: {{#MON_WATCH_PORT}}{{MON_WATCH_PORT}}{{/MON_WATCH_PORT}}{{^MON_WATCH_PORT}}6790{{/MON_WATCH_PORT}}, env-key: WATCH_PORT}
+          watch: {port: {{MON_WATCH_PORT}}, env-key: WATCH_PORT}
         configs: *monitor-files
         # This task writes the warnings.
         readiness-check: &warnings {cmd: test ! -e warnings || cat warnings, interval: 2, delay: 0, timeout: 15}
       setup:
         goal: ONCE
         essential: false
-        cmd: exec env POOL_GROUPS={{#POOL_GROUPS}}{{POOL_GROUPS}}{{/POOL_GROUPS}}{{^POOL_GROUPS}}0{{/POOL_GROUPS}} python3 ceph_pool.py setup
+        cmd: exec env POOL_GROUPS={{POOL_GROUPS}} python3 ceph_pool.py setup
         cpus: 0.1
         memory: 128
         env: *settings
         configs: *monitor-files
   osd:
-    count: {{#OSD_COUNT}}{{OSD_COUNT}}{{/OSD_COUNT}}{{^OSD_COUNT}}3{{/OSD_COUNT}}
-    placement: '{{#OSD_PLACEMENT}}{{{OSD_PLACEMENT}}}{{/OSD_PLACEMENT}}{{^OSD_PLACEMENT}}[["hostname", "UNIQUE"]{{^FEW_ZONES}}, ["@zone", "GROUP_BY", "3"]{{/FEW_ZONES}}]{{/OSD_PLACEMENT}}'
+    count: {{OSD_COUNT}}
+    placement: '{{{OSD_PLACEMENT}}}'
     allow-decommission: true
-    {{^OSD_COUNT}}
+    {{^OSD_COUNT.given}}
     # Of more than three, any three may have all copies of some data.
     min-serving-copies: majority
-    {{/OSD_COUNT}}
+    {{/OSD_COUNT.given}}
     disruption-check: *check
     # The manager, which answers `ok-to-stop`, hears of each OSD every 5 s.
     min-ready-secs: 10
@@ -139,16 +219,16 @@ pods:
     rlimits: *limits
     volume:
       path: data
-      type: &type {{#OSD_DISK_TYPE}}{{OSD_DISK_TYPE}}{{/OSD_DISK_TYPE}}{{^OSD_DISK_TYPE}}ROOT{{/OSD_DISK_TYPE}}
-      size: &disk {{#OSD_DISK}}{{OSD_DISK}}{{/OSD_DISK}}{{^OSD_DISK}}10240{{/OSD_DISK}}
+      type: &type {{OSD_DISK_TYPE}}
+      size: &disk {{OSD_DISK}}
     resource-sets:
       copying: {cpus: 0.1, memory: 64}
     tasks:
       server:
         goal: RUNNING
-        cmd: exec env MEMORY_MB={{#OSD_MEM}}{{OSD_MEM}}{{/OSD_MEM}}{{^OSD_MEM}}2048{{/OSD_MEM}} python3 ceph_osd.py run
-        cpus: {{#OSD_CPUS}}{{OSD_CPUS}}{{/OSD_CPUS}}{{^OSD_CPUS}}1{{/OSD_CPUS}}
-        memory: {{#OSD_MEM}}{{OSD_MEM}}{{/OSD_MEM}}{{^OSD_MEM}}2048{{/OSD_MEM}}
+        cmd: exec env MEMORY_MB={{OSD_MEM}} python3 ceph_osd.py run
+        cpus: {{OSD_CPUS}}
+        memory: {{OSD_MEM}}
         kill-grace-period: 60
         env:
           <<: *settings
@@ -156,16 +236,16 @@ pods:
           DISK_TYPE: *type
         # An OSD listens at eight ports of a range, and takes two others after it was marked down.
         ports:
-          osd-0: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}0, env-key: FIRST_PORT}
-          osd-1: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}1}
-          osd-2: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}2}
-          osd-3: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}3}
-          osd-4: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}4}
-          osd-5: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}5}
-          osd-6: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}6}
-          osd-7: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}7}
-          osd-8: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}8}
-          osd-9: {port: {{#OSD_PORTS}}{{OSD_PORTS}}{{/OSD_PORTS}}{{^OSD_PORTS}}680{{/OSD_PORTS}}9, env-key: LAST_PORT}
+          osd-0: {port: {{OSD_PORTS}}0, env-key: FIRST_PORT}
+          osd-1: {port: {{OSD_PORTS}}1}
+          osd-2: {port: {{OSD_PORTS}}2}
+          osd-3: {port: {{OSD_PORTS}}3}
+          osd-4: {port: {{OSD_PORTS}}4}
+          osd-5: {port: {{OSD_PORTS}}5}
+          osd-6: {port: {{OSD_PORTS}}6}
+          osd-7: {port: {{OSD_PORTS}}7}
+          osd-8: {port: {{OSD_PORTS}}8}
+          osd-9: {port: {{OSD_PORTS}}9, env-key: LAST_PORT}
         configs: &osd-files
           osd: {template: ceph_osd.py, dest: ceph_osd.py, render: false}
           client: {template: ceph_client.py, dest: ceph_client.py, render: false}
@@ -186,7 +266,7 @@ pods:
         kill-grace-period: 1
         env: *settings
         ports:
-          watch: {port: {{#OSD_WATCH_PORT}}{{OSD_WATCH_PORT}}{{/OSD_WATCH_PORT}}{{^OSD_WATCH_PORT}}6791{{/OSD_WATCH_PORT}}, env-key: WATCH_PORT}
+          watch: {port: {{OSD_WATCH_PORT}}, env-key: WATCH_PORT}
         configs: *osd-files
         readiness-check: *warnings
       refill:

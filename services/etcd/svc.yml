@@ -1,32 +1,77 @@
 # An etcd cluster whose members keep their data and can be replaced one at a time.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   NODE_COUNT (3), NODE_CPUS (0.5), NODE_MEM (512 MB), NODE_DISK (1024 MB; half is etcd's quota)
-#   CLIENT_PORT (2379), PEER_PORT (2380), WATCH_PORT (any free one; for the disruption check, and to find the leader)
-#   PASSWORD_SECRET: path of the secret with the password of etcd's user root, for `etcdctl auth enable`
-#   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (256 MB): for a backup or a restore
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#
 # The agents need etcd and etcdctl 3.4 or later in PATH. Traffic is not encrypted.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}etcd{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: etcd
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of members. Choose an odd one
+  NODE_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each member
+  NODE_MEM:
+    type: size
+    default: 512
+    description: Memory of each member
+  NODE_DISK:
+    type: size
+    default: 1024
+    description: The volume of each member. Half of it is etcd's quota
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents members may run
+  PASSWORD_SECRET:
+    type: secret-path
+    description: The secret with the password of etcd's user root, for `etcdctl auth enable`
+  CLIENT_PORT:
+    type: port
+    default: 2379
+    description: The port for clients
+  PEER_PORT:
+    type: port
+    default: 2380
+    description: The port for the other members
+  WATCH_PORT:
+    type: port
+    default: 0
+    description: The port for the disruption check, and to find the leader. 0 is any free one
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 256
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   etcd:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
+    count: {{NODE_COUNT}}
     # Every member has all data, and a new one gets it from a quorum of the others.
     min-serving-copies: majority
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     # No member is stopped on purpose if etcd needs it for its quorum, which counts all its voters.
     disruption-check:
       url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop'
@@ -47,27 +92,27 @@ pods:
       member:
         goal: RUNNING
         cmd: python3 watch.py $$ & exec sh ./member.sh run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}0.5{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         kill-grace-period: 30
         env:
-          DISK_MB: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}1024{{/NODE_DISK}}
+          DISK_MB: {{NODE_DISK}}
         ports:
           client:
-            port: {{#CLIENT_PORT}}{{CLIENT_PORT}}{{/CLIENT_PORT}}{{^CLIENT_PORT}}2379{{/CLIENT_PORT}}
+            port: {{CLIENT_PORT}}
             env-key: CLIENT_PORT
             advertise: true
           peer:
-            port: {{#PEER_PORT}}{{PEER_PORT}}{{/PEER_PORT}}{{^PEER_PORT}}2380{{/PEER_PORT}}
+            port: {{PEER_PORT}}
             env-key: PEER_PORT
             advertise: true
           watch:
-            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}0{{/WATCH_PORT}}
+            port: {{WATCH_PORT}}
             env-key: WATCH_PORT
         volume:
           path: data
           type: ROOT
-          size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}1024{{/NODE_DISK}}
+          size: {{NODE_DISK}}
         configs:
           member:
             template: member.sh
@@ -120,7 +165,7 @@ backups:
   nightly:
     pod: etcd
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     # Every member has all data, so one backup does for all.
     member: exec sh ./member.sh sound
     before: echo "VERSION=$(etcd --version | sed -n 1p)" >>"$BACKUP_NOTES"
@@ -131,7 +176,7 @@ backups:
     # Restoring always makes a new cluster, with new ids and one member.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

@@ -1,44 +1,156 @@
 # HDFS that keeps every acknowledged file when a machine is lost. See README.md.
-#
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   HADOOP_URI: the archive of a Hadoop release; default: Apache's of 3.5.0
-#   JRE_URI: the archive of a Java runtime; default: the agent's own `java`
-#   HDFS_ZOOKEEPER (/NAME in the ZooKeeper of FRAMEWORK_ZOOKEEPER): host:port,.../path
-#   DATA_COUNT (3), DATA_CPUS (0.5), DATA_MEM (1024 MB), DATA_DISK (5120 MB), DATA_DISK_TYPE (ROOT;
-#   MOUNT for a disk of its own)
-#   NAME_CPUS (0.5), NAME_MEM (1024 MB: enough for a million blocks), NAME_DISK (1024 MB)
-#   JOURNAL_CPUS (0.2), JOURNAL_MEM (512 MB), JOURNAL_DISK (1024 MB)
-#   PROPERTIES: any of Hadoop's, as in "dfs.blocksize=256m dfs.namenode.handler.count=50"
-#   JVM_OPTIONS: more options for Java
-#   NAME_PORT (8020), NAME_HTTP_PORT (9870), NAME_WATCH_PORT (9875), FAILOVER_PORT (8019),
-#   JOURNAL_PORT (8485), JOURNAL_HTTP_PORT (8480), JOURNAL_WATCH_PORT (8486),
-#   DATA_PORT (9866), DATA_HTTP_PORT (9864), DATA_IPC_PORT (9867), DATA_WATCH_PORT (9865)
-#   JOURNAL_PLACEMENT, NAME_PLACEMENT, DATA_PLACEMENT ([["hostname", "UNIQUE"]])
-#   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (256 MB): for a backup or a restore
-#   BACKUP_FOLDERS (/): what is backed up, as in "/warehouse /user"
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}hdfs{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: hdfs
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HADOOP_URI:
+    default: https://archive.apache.org/dist/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz
+    description: The archive of a Hadoop release
+  JRE_URI:
+    description: The archive of a Java runtime. Without it, the agent's own java
+  HDFS_ZOOKEEPER:
+    default: '{{{FRAMEWORK_ZOOKEEPER}}}/{{{FRAMEWORK_NAME}}}'
+    description: 'Where it keeps its records in ZooKeeper: host:port,.../path. It cannot change'
+  DATA_COUNT:
+    type: integer
+    default: 3
+    description: The number of data nodes, at least 3
+  DATA_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each data node
+  DATA_MEM:
+    type: size
+    default: 1024
+    description: Memory of each data node
+  DATA_DISK:
+    type: size
+    default: 5120
+    description: The volume of each data node
+  DATA_DISK_TYPE:
+    default: ROOT
+    one-of: [ROOT, PATH, MOUNT]
+    description: The type of that volume. MOUNT is a disk of its own
+  DATA_PLACEMENT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents data nodes may run
+  NAME_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each name node
+  NAME_MEM:
+    type: size
+    default: 1024
+    description: Memory of each name node. 1024 MB are enough for a million blocks
+  NAME_DISK:
+    type: size
+    default: 1024
+    description: The volume of each name node
+  NAME_PLACEMENT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents name nodes may run
+  JOURNAL_CPUS:
+    type: cpus
+    default: 0.2
+    description: CPUs of each journal node
+  JOURNAL_MEM:
+    type: size
+    default: 512
+    description: Memory of each journal node
+  JOURNAL_DISK:
+    type: size
+    default: 1024
+    description: The volume of each journal node
+  JOURNAL_PLACEMENT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents journal nodes may run
+  PROPERTIES:
+    description: Any properties of Hadoop, as in "dfs.blocksize=256m dfs.namenode.handler.count=50"
+  JVM_OPTIONS:
+    description: More options for Java
+  NAME_PORT:
+    type: port
+    default: 8020
+    description: The port of name nodes for clients
+  NAME_HTTP_PORT:
+    type: port
+    default: 9870
+    description: The port of name nodes for HTTP
+  NAME_WATCH_PORT:
+    type: port
+    default: 9875
+    description: The port of name nodes for metrics and the disruption check
+  FAILOVER_PORT:
+    type: port
+    default: 8019
+    description: The port of the failover controllers
+  JOURNAL_PORT:
+    type: port
+    default: 8485
+    description: The port of journal nodes for name nodes
+  JOURNAL_HTTP_PORT:
+    type: port
+    default: 8480
+    description: The port of journal nodes for HTTP
+  JOURNAL_WATCH_PORT:
+    type: port
+    default: 8486
+    description: The port of journal nodes for the disruption check
+  DATA_PORT:
+    type: port
+    default: 9866
+    description: The port of data nodes for blocks
+  DATA_HTTP_PORT:
+    type: port
+    default: 9864
+    description: The port of data nodes for HTTP
+  DATA_IPC_PORT:
+    type: port
+    default: 9867
+    description: The port of data nodes for calls
+  DATA_WATCH_PORT:
+    type: port
+    default: 9865
+    description: The port of data nodes for the disruption check
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 256
+    description: Memory for a backup or a restore
+  BACKUP_FOLDERS:
+    description: What is backed up, as in "/warehouse /user". Without it, all folders
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   # Every change of the file system is on two of these before it is acknowledged.
   journal:
     count: 3
-    placement: '{{#JOURNAL_PLACEMENT}}{{{JOURNAL_PLACEMENT}}}{{/JOURNAL_PLACEMENT}}{{^JOURNAL_PLACEMENT}}[["hostname", "UNIQUE"]]{{/JOURNAL_PLACEMENT}}'
+    placement: '{{{JOURNAL_PLACEMENT}}}'
     # A new one is filled from the others before it counts; the hook checks that they have all.
     min-serving-copies: majority
     hooks:
       replace:
-        cmd: exec env MEMORY_MB={{#JOURNAL_MEM}}{{JOURNAL_MEM}}{{/JOURNAL_MEM}}{{^JOURNAL_MEM}}512{{/JOURNAL_MEM}} python3 node.py prepare
+        cmd: exec env MEMORY_MB={{JOURNAL_MEM}} python3 node.py prepare
         timeout: 300
     # No node is stopped on purpose while HDFS needs it; another one of its kind answers.
     disruption-check: &check
@@ -46,7 +158,7 @@ pods:
     # It is ready only when it could do all that the others do, so no more patience is needed.
     min-ready-secs: 5
     uris: &software
-      - {{#HADOOP_URI}}{{{HADOOP_URI}}}{{/HADOOP_URI}}{{^HADOOP_URI}}https://archive.apache.org/dist/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz{{/HADOOP_URI}}
+      - {{{HADOOP_URI}}}
       {{#JRE_URI}}
       - {{{JRE_URI}}}
       {{/JRE_URI}}
@@ -55,27 +167,27 @@ pods:
     volume:
       path: data
       type: ROOT
-      size: {{#JOURNAL_DISK}}{{JOURNAL_DISK}}{{/JOURNAL_DISK}}{{^JOURNAL_DISK}}1024{{/JOURNAL_DISK}}
+      size: {{JOURNAL_DISK}}
     tasks:
       node:
         goal: RUNNING
-        cmd: exec env MEMORY_MB={{#JOURNAL_MEM}}{{JOURNAL_MEM}}{{/JOURNAL_MEM}}{{^JOURNAL_MEM}}512{{/JOURNAL_MEM}} python3 node.py run
-        cpus: {{#JOURNAL_CPUS}}{{JOURNAL_CPUS}}{{/JOURNAL_CPUS}}{{^JOURNAL_CPUS}}0.2{{/JOURNAL_CPUS}}
-        memory: {{#JOURNAL_MEM}}{{JOURNAL_MEM}}{{/JOURNAL_MEM}}{{^JOURNAL_MEM}}512{{/JOURNAL_MEM}}
+        cmd: exec env MEMORY_MB={{JOURNAL_MEM}} python3 node.py run
+        cpus: {{JOURNAL_CPUS}}
+        memory: {{JOURNAL_MEM}}
         kill-grace-period: 10
         env: &settings
-          ZOOKEEPER: '{{#HDFS_ZOOKEEPER}}{{{HDFS_ZOOKEEPER}}}{{/HDFS_ZOOKEEPER}}{{^HDFS_ZOOKEEPER}}{{#FRAMEWORK_ZOOKEEPER}}{{{FRAMEWORK_ZOOKEEPER}}}{{/FRAMEWORK_ZOOKEEPER}}{{^FRAMEWORK_ZOOKEEPER}}master.mesos:2181{{/FRAMEWORK_ZOOKEEPER}}/{{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}hdfs{{/FRAMEWORK_NAME}}{{/HDFS_ZOOKEEPER}}'
-          NAME_PORT: &name-port {{#NAME_PORT}}{{NAME_PORT}}{{/NAME_PORT}}{{^NAME_PORT}}8020{{/NAME_PORT}}
-          NAME_HTTP_PORT: &name-http {{#NAME_HTTP_PORT}}{{NAME_HTTP_PORT}}{{/NAME_HTTP_PORT}}{{^NAME_HTTP_PORT}}9870{{/NAME_HTTP_PORT}}
-          FAILOVER_PORT: &failover-port {{#FAILOVER_PORT}}{{FAILOVER_PORT}}{{/FAILOVER_PORT}}{{^FAILOVER_PORT}}8019{{/FAILOVER_PORT}}
-          JOURNAL_PORT: &journal-port {{#JOURNAL_PORT}}{{JOURNAL_PORT}}{{/JOURNAL_PORT}}{{^JOURNAL_PORT}}8485{{/JOURNAL_PORT}}
-          JOURNAL_HTTP_PORT: &journal-http {{#JOURNAL_HTTP_PORT}}{{JOURNAL_HTTP_PORT}}{{/JOURNAL_HTTP_PORT}}{{^JOURNAL_HTTP_PORT}}8480{{/JOURNAL_HTTP_PORT}}
-          JOURNAL_WATCH_PORT: &journal-watch {{#JOURNAL_WATCH_PORT}}{{JOURNAL_WATCH_PORT}}{{/JOURNAL_WATCH_PORT}}{{^JOURNAL_WATCH_PORT}}8486{{/JOURNAL_WATCH_PORT}}
-          DATA_PORT: &data-port {{#DATA_PORT}}{{DATA_PORT}}{{/DATA_PORT}}{{^DATA_PORT}}9866{{/DATA_PORT}}
-          DATA_HTTP_PORT: &data-http {{#DATA_HTTP_PORT}}{{DATA_HTTP_PORT}}{{/DATA_HTTP_PORT}}{{^DATA_HTTP_PORT}}9864{{/DATA_HTTP_PORT}}
-          DATA_IPC_PORT: &data-ipc {{#DATA_IPC_PORT}}{{DATA_IPC_PORT}}{{/DATA_IPC_PORT}}{{^DATA_IPC_PORT}}9867{{/DATA_IPC_PORT}}
-          PROPERTIES: '{{#PROPERTIES}}{{{PROPERTIES}}}{{/PROPERTIES}}'
-          JVM_OPTIONS: '{{#JVM_OPTIONS}}{{{JVM_OPTIONS}}}{{/JVM_OPTIONS}}'
+          ZOOKEEPER: '{{{HDFS_ZOOKEEPER}}}'
+          NAME_PORT: &name-port {{NAME_PORT}}
+          NAME_HTTP_PORT: &name-http {{NAME_HTTP_PORT}}
+          FAILOVER_PORT: &failover-port {{FAILOVER_PORT}}
+          JOURNAL_PORT: &journal-port {{JOURNAL_PORT}}
+          JOURNAL_HTTP_PORT: &journal-http {{JOURNAL_HTTP_PORT}}
+          JOURNAL_WATCH_PORT: &journal-watch {{JOURNAL_WATCH_PORT}}
+          DATA_PORT: &data-port {{DATA_PORT}}
+          DATA_HTTP_PORT: &data-http {{DATA_HTTP_PORT}}
+          DATA_IPC_PORT: &data-ipc {{DATA_IPC_PORT}}
+          PROPERTIES: '{{{PROPERTIES}}}'
+          JVM_OPTIONS: '{{{JVM_OPTIONS}}}'
         ports:
           rpc: {port: *journal-port}
           http: {port: *journal-http}
@@ -109,11 +221,11 @@ pods:
   # One is active, and the other one takes over within seconds.
   name:
     count: 2
-    placement: '{{#NAME_PLACEMENT}}{{{NAME_PLACEMENT}}}{{/NAME_PLACEMENT}}{{^NAME_PLACEMENT}}[["hostname", "UNIQUE"]]{{/NAME_PLACEMENT}}'
+    placement: '{{{NAME_PLACEMENT}}}'
     min-serving-copies: 1
     hooks:
       create: &prepare
-        cmd: exec env MEMORY_MB={{#NAME_MEM}}{{NAME_MEM}}{{/NAME_MEM}}{{^NAME_MEM}}1024{{/NAME_MEM}} python3 node.py prepare
+        cmd: exec env MEMORY_MB={{NAME_MEM}} python3 node.py prepare
         timeout: 600
       replace: *prepare
     disruption-check: *check
@@ -123,13 +235,13 @@ pods:
     volume:
       path: data
       type: ROOT
-      size: {{#NAME_DISK}}{{NAME_DISK}}{{/NAME_DISK}}{{^NAME_DISK}}1024{{/NAME_DISK}}
+      size: {{NAME_DISK}}
     tasks:
       node:
         goal: RUNNING
-        cmd: exec env MEMORY_MB={{#NAME_MEM}}{{NAME_MEM}}{{/NAME_MEM}}{{^NAME_MEM}}1024{{/NAME_MEM}} python3 node.py run
-        cpus: {{#NAME_CPUS}}{{NAME_CPUS}}{{/NAME_CPUS}}{{^NAME_CPUS}}0.5{{/NAME_CPUS}}
-        memory: {{#NAME_MEM}}{{NAME_MEM}}{{/NAME_MEM}}{{^NAME_MEM}}1024{{/NAME_MEM}}
+        cmd: exec env MEMORY_MB={{NAME_MEM}} python3 node.py run
+        cpus: {{NAME_CPUS}}
+        memory: {{NAME_MEM}}
         kill-grace-period: 10
         env: *settings
         ports:
@@ -159,29 +271,29 @@ pods:
         kill-grace-period: 1
         env: *settings
         ports:
-          watch: {port: {{#NAME_WATCH_PORT}}{{NAME_WATCH_PORT}}{{/NAME_WATCH_PORT}}{{^NAME_WATCH_PORT}}9875{{/NAME_WATCH_PORT}}, env-key: WATCH_PORT}
+          watch: {port: {{NAME_WATCH_PORT}}, env-key: WATCH_PORT}
         configs: *files
         readiness-check: *warnings
   data:
-    count: {{#DATA_COUNT}}{{DATA_COUNT}}{{/DATA_COUNT}}{{^DATA_COUNT}}3{{/DATA_COUNT}}
-    placement: '{{#DATA_PLACEMENT}}{{{DATA_PLACEMENT}}}{{/DATA_PLACEMENT}}{{^DATA_PLACEMENT}}[["hostname", "UNIQUE"]]{{/DATA_PLACEMENT}}'
-    {{^DATA_COUNT}}
+    count: {{DATA_COUNT}}
+    placement: '{{{DATA_PLACEMENT}}}'
+    {{^DATA_COUNT.given}}
     # Each of three has all blocks. Of more, any one may have the last copy of a block.
     min-serving-copies: majority
-    {{/DATA_COUNT}}
+    {{/DATA_COUNT.given}}
     disruption-check: *check
     uris: *software
     rlimits: *limits
     volume:
       path: data
-      type: {{#DATA_DISK_TYPE}}{{DATA_DISK_TYPE}}{{/DATA_DISK_TYPE}}{{^DATA_DISK_TYPE}}ROOT{{/DATA_DISK_TYPE}}
-      size: {{#DATA_DISK}}{{DATA_DISK}}{{/DATA_DISK}}{{^DATA_DISK}}5120{{/DATA_DISK}}
+      type: {{DATA_DISK_TYPE}}
+      size: {{DATA_DISK}}
     tasks:
       node:
         goal: RUNNING
-        cmd: exec env MEMORY_MB={{#DATA_MEM}}{{DATA_MEM}}{{/DATA_MEM}}{{^DATA_MEM}}1024{{/DATA_MEM}} python3 node.py run
-        cpus: {{#DATA_CPUS}}{{DATA_CPUS}}{{/DATA_CPUS}}{{^DATA_CPUS}}0.5{{/DATA_CPUS}}
-        memory: {{#DATA_MEM}}{{DATA_MEM}}{{/DATA_MEM}}{{^DATA_MEM}}1024{{/DATA_MEM}}
+        cmd: exec env MEMORY_MB={{DATA_MEM}} python3 node.py run
+        cpus: {{DATA_CPUS}}
+        memory: {{DATA_MEM}}
         kill-grace-period: 30
         env: *settings
         ports:
@@ -199,7 +311,7 @@ pods:
         kill-grace-period: 1
         env: *settings
         ports:
-          watch: {port: {{#DATA_WATCH_PORT}}{{DATA_WATCH_PORT}}{{/DATA_WATCH_PORT}}{{^DATA_WATCH_PORT}}9865{{/DATA_WATCH_PORT}}, env-key: WATCH_PORT}
+          watch: {port: {{DATA_WATCH_PORT}}, env-key: WATCH_PORT}
         configs: *files
         readiness-check: *warnings
   # It has no data. Operators use its ./hdfs, and it makes the backups.
@@ -228,18 +340,18 @@ backups:
   nightly:
     pod: client
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     before: |
       echo "VERSION=$(echo */share/hadoop | cut -d/ -f1)" >>"$BACKUP_NOTES"
-      exec env BACKUP_FOLDERS='{{#BACKUP_FOLDERS}}{{{BACKUP_FOLDERS}}}{{/BACKUP_FOLDERS}}' python3 archive.py snapshot
-    command: exec env BACKUP_FOLDERS='{{#BACKUP_FOLDERS}}{{{BACKUP_FOLDERS}}}{{/BACKUP_FOLDERS}}' python3 archive.py backup
-    after: exec env BACKUP_FOLDERS='{{#BACKUP_FOLDERS}}{{{BACKUP_FOLDERS}}}{{/BACKUP_FOLDERS}}' python3 archive.py clear
+      exec env BACKUP_FOLDERS='{{{BACKUP_FOLDERS}}}' python3 archive.py snapshot
+    command: exec env BACKUP_FOLDERS='{{{BACKUP_FOLDERS}}}' python3 archive.py backup
+    after: exec env BACKUP_FOLDERS='{{{BACKUP_FOLDERS}}}' python3 archive.py clear
     restore: exec python3 archive.py restore
     verify: {every: 7d}
     # The backup has files, and nothing of the nodes.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

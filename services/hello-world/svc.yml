@@ -1,29 +1,56 @@
 # The smallest service with data: each instance writes a line a second to a file on its own volume.
-# HELLO_COUNT, HELLO_CPUS, HELLO_MEMORY, HELLO_DISK and HELLO_PLACEMENT change it.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}hello-world{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: hello-world
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  HELLO_COUNT:
+    type: integer
+    default: 1
+    description: The number of instances
+  HELLO_CPUS:
+    type: cpus
+    default: 0.1
+    description: CPUs of each instance
+  HELLO_MEMORY:
+    type: size
+    default: 64
+    description: Memory of each instance
+  HELLO_DISK:
+    type: size
+    default: 25
+    description: The volume of each instance
+  HELLO_PLACEMENT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents instances may run
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   hello:
-    count: {{#HELLO_COUNT}}{{HELLO_COUNT}}{{/HELLO_COUNT}}{{^HELLO_COUNT}}1{{/HELLO_COUNT}}
-    placement: '{{#HELLO_PLACEMENT}}{{{HELLO_PLACEMENT}}}{{/HELLO_PLACEMENT}}{{^HELLO_PLACEMENT}}[["hostname", "UNIQUE"]]{{/HELLO_PLACEMENT}}'
+    count: {{HELLO_COUNT}}
+    placement: '{{{HELLO_PLACEMENT}}}'
     tasks:
       server:
         goal: RUNNING
         cmd: while date >> hello-data/output; do sleep 1; done
-        cpus: {{#HELLO_CPUS}}{{HELLO_CPUS}}{{/HELLO_CPUS}}{{^HELLO_CPUS}}0.1{{/HELLO_CPUS}}
-        memory: {{#HELLO_MEMORY}}{{HELLO_MEMORY}}{{/HELLO_MEMORY}}{{^HELLO_MEMORY}}64{{/HELLO_MEMORY}}
+        cpus: {{HELLO_CPUS}}
+        memory: {{HELLO_MEMORY}}
         kill-grace-period: 5
         volume:
           path: hello-data
           type: ROOT
-          size: {{#HELLO_DISK}}{{HELLO_DISK}}{{/HELLO_DISK}}{{^HELLO_DISK}}25{{/HELLO_DISK}}
+          size: {{HELLO_DISK}}
         health-check:
           cmd: test -s hello-data/output
           interval: 5

@@ -1,38 +1,108 @@
 # A Kafka cluster that keeps every acknowledged message when a broker is lost. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   KAFKA_URI: the archive of a release from 2.3 to 3.9, as a URL or a path on all agents; default: Apache's of 3.9.1
-#   JRE_URI: the archive of a Java runtime; default: the agent's own `java`
-#   KAFKA_ZOOKEEPER (/NAME in the ZooKeeper of FRAMEWORK_ZOOKEEPER): host:port,.../path
-#   NODE_COUNT (3), NODE_CPUS (1), NODE_MEM (2048 MB; half is for Java), NODE_DISK (10240 MB),
-#   NODE_DISK_TYPE (ROOT; MOUNT for a disk of its own)
-#   REPLICATION_FACTOR (3), MIN_INSYNC_REPLICAS (2): of new topics
-#   BROKER_PORT (9092; for clients), PEER_PORT (9093; among brokers), METRICS_PORT (9308)
-#   SECURITY_PROTOCOL (SASL_SSL: clients need a password; SSL: a certificate; PLAINTEXT: nothing, not encrypted)
-#   JVM_OPTIONS: more options for Java
-#   TASKCFG_ALL_KAFKA_...: any property; TASKCFG_ALL_KAFKA_LOG_RETENTION_HOURS: log.retention.hours
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (1024 MB): for a backup, and for the broker that verifies it
-#   RESTORE_KEEP_MESSAGES (false): with true, restored topics get retention.ms=-1, so that old messages stay
-#
 # Secret: <service>/password, that of the user kafka.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}kafka{{/FRAMEWORK_NAME}}
+#
+# Any property of Kafka is a variable, too: TASKCFG_ALL_KAFKA_LOG_RETENTION_HOURS sets log.retention.hours.
+settings:
+  FRAMEWORK_NAME:
+    default: kafka
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  KAFKA_URI:
+    default: https://archive.apache.org/dist/kafka/3.9.1/kafka_2.13-3.9.1.tgz
+    description: 'The archive of a release from 2.3 to 3.9: a URL, or a path on all agents'
+  JRE_URI:
+    description: The archive of a Java runtime. Without it, the agent's own java
+  KAFKA_ZOOKEEPER:
+    default: '{{{FRAMEWORK_ZOOKEEPER}}}/{{{FRAMEWORK_NAME}}}'
+    description: 'Where it keeps its records in ZooKeeper: host:port,.../path. It cannot change'
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of brokers
+  NODE_CPUS:
+    type: cpus
+    default: 1
+    description: CPUs of each broker
+  NODE_MEM:
+    type: size
+    default: 2048
+    description: Memory of each broker. Half is for Java
+  NODE_DISK:
+    type: size
+    default: 10240
+    description: The volume of each broker
+  NODE_DISK_TYPE:
+    default: ROOT
+    one-of: [ROOT, PATH, MOUNT]
+    description: The type of that volume. MOUNT is a disk of its own
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents brokers may run
+  REPLICATION_FACTOR:
+    type: integer
+    default: 3
+    at-least: 1
+    description: The number of copies of each partition of a new topic
+  MIN_INSYNC_REPLICAS:
+    type: integer
+    default: 2
+    at-least: 1
+    description: So many copies must have a message before it is acknowledged
+  SECURITY_PROTOCOL:
+    default: SASL_SSL
+    one-of: [SASL_SSL, SSL, PLAINTEXT]
+    description: 'What clients need. SASL_SSL: a password. SSL: a certificate. PLAINTEXT: nothing, and traffic is not encrypted'
+  JVM_OPTIONS:
+    description: More options for Java
+  BROKER_PORT:
+    type: port
+    default: 9092
+    description: The port for clients
+  PEER_PORT:
+    type: port
+    default: 9093
+    description: The port for the other brokers
+  METRICS_PORT:
+    type: port
+    default: 9308
+    description: The port for Prometheus and the disruption check
+  ACCEPT_LOSS:
+    type: integer
+    description: The index of a broker that may be replaced although data that only it had is then LOST. Remove it afterwards
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 1024
+    description: Memory for a backup, and for the broker that verifies it
+  RESTORE_KEEP_MESSAGES:
+    type: boolean
+    description: Restored topics get retention.ms=-1, so that old messages stay
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   kafka:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    count: {{NODE_COUNT}}
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     allow-decommission: true
     # A new broker gets its partitions from the others; the hook checks that they have them all.
     min-serving-copies: majority
@@ -46,46 +116,46 @@ pods:
     # A broker is ready only when all its partitions are in sync, so no more patience is needed.
     min-ready-secs: 5
     uris:
-      - {{#KAFKA_URI}}{{{KAFKA_URI}}}{{/KAFKA_URI}}{{^KAFKA_URI}}https://archive.apache.org/dist/kafka/3.9.1/kafka_2.13-3.9.1.tgz{{/KAFKA_URI}}
+      - {{{KAFKA_URI}}}
       {{#JRE_URI}}
       - {{{JRE_URI}}}
       {{/JRE_URI}}
     secrets:
       password:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}kafka{{/FRAMEWORK_NAME}}/password
+        secret: {{{FRAMEWORK_NAME}}}/password
         env-key: PASSWORD
     rlimits:
       # Each segment of each partition is an open file, and each client a connection.
       RLIMIT_NOFILE: {soft: 100000, hard: 100000}
     volume:
       path: data
-      type: {{#NODE_DISK_TYPE}}{{NODE_DISK_TYPE}}{{/NODE_DISK_TYPE}}{{^NODE_DISK_TYPE}}ROOT{{/NODE_DISK_TYPE}}
-      size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}10240{{/NODE_DISK}}
+      type: {{NODE_DISK_TYPE}}
+      size: {{NODE_DISK}}
     tasks:
       broker:
         goal: RUNNING
         cmd: exec python3 broker.py run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}1{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}2048{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         # Time to hand over its partitions and to write its files; otherwise its next start is slow.
         kill-grace-period: 120
         env:
-          ZOOKEEPER: '{{#KAFKA_ZOOKEEPER}}{{{KAFKA_ZOOKEEPER}}}{{/KAFKA_ZOOKEEPER}}{{^KAFKA_ZOOKEEPER}}{{#FRAMEWORK_ZOOKEEPER}}{{{FRAMEWORK_ZOOKEEPER}}}{{/FRAMEWORK_ZOOKEEPER}}{{^FRAMEWORK_ZOOKEEPER}}master.mesos:2181{{/FRAMEWORK_ZOOKEEPER}}/{{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}kafka{{/FRAMEWORK_NAME}}{{/KAFKA_ZOOKEEPER}}'
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}2048{{/NODE_MEM}}
-          REPLICATION_FACTOR: {{#REPLICATION_FACTOR}}{{REPLICATION_FACTOR}}{{/REPLICATION_FACTOR}}{{^REPLICATION_FACTOR}}3{{/REPLICATION_FACTOR}}
-          MIN_INSYNC_REPLICAS: {{#MIN_INSYNC_REPLICAS}}{{MIN_INSYNC_REPLICAS}}{{/MIN_INSYNC_REPLICAS}}{{^MIN_INSYNC_REPLICAS}}2{{/MIN_INSYNC_REPLICAS}}
-          JVM_OPTIONS: '{{#JVM_OPTIONS}}{{{JVM_OPTIONS}}}{{/JVM_OPTIONS}}'
+          ZOOKEEPER: '{{{KAFKA_ZOOKEEPER}}}'
+          MEMORY_MB: {{NODE_MEM}}
+          REPLICATION_FACTOR: {{REPLICATION_FACTOR}}
+          MIN_INSYNC_REPLICAS: {{MIN_INSYNC_REPLICAS}}
+          JVM_OPTIONS: '{{{JVM_OPTIONS}}}'
           {{#ACCEPT_LOSS}}
           ACCEPT_LOSS: {{ACCEPT_LOSS}}
           {{/ACCEPT_LOSS}}
-          SECURITY_PROTOCOL: '{{#SECURITY_PROTOCOL}}{{SECURITY_PROTOCOL}}{{/SECURITY_PROTOCOL}}{{^SECURITY_PROTOCOL}}SASL_SSL{{/SECURITY_PROTOCOL}}'
+          SECURITY_PROTOCOL: '{{SECURITY_PROTOCOL}}'
         ports:
           broker:
-            port: {{#BROKER_PORT}}{{BROKER_PORT}}{{/BROKER_PORT}}{{^BROKER_PORT}}9092{{/BROKER_PORT}}
+            port: {{BROKER_PORT}}
             env-key: BROKER_PORT
             advertise: true
           peer:
-            port: &peer-port {{#PEER_PORT}}{{PEER_PORT}}{{/PEER_PORT}}{{^PEER_PORT}}9093{{/PEER_PORT}}
+            port: &peer-port {{PEER_PORT}}
             env-key: PEER_PORT
         transport-encryption:
           - {name: broker, type: TLS}
@@ -119,7 +189,7 @@ pods:
           PEER_PORT: *peer-port
         ports:
           metrics:
-            port: {{#METRICS_PORT}}{{METRICS_PORT}}{{/METRICS_PORT}}{{^METRICS_PORT}}9308{{/METRICS_PORT}}
+            port: {{METRICS_PORT}}
             env-key: WATCH_PORT
             advertise: true
         configs: &programs
@@ -153,19 +223,19 @@ backups:
   nightly:
     pod: kafka
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     before: echo "VERSION=$(echo */libs | cut -d/ -f1)" >>"$BACKUP_NOTES"
     # These settings are not variables of the broker, so that a change does not restart it.
-    command: exec env NODE_COUNT={{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}} python3 backup.py save
+    command: exec env NODE_COUNT={{NODE_COUNT}} python3 backup.py save
     restore: >-
-      exec env NODE_COUNT={{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
+      exec env NODE_COUNT={{NODE_COUNT}}
       KEEP_MESSAGES={{#RESTORE_KEEP_MESSAGES}}true{{/RESTORE_KEEP_MESSAGES}} python3 backup.py restore
     new-identity: exec python3 backup.py new-identity
     verify:
       every: 7d
-      command: exec env BACKUP_MEM={{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}1024{{/BACKUP_MEM}} python3 backup.py verify
+      command: exec env BACKUP_MEM={{BACKUP_MEM}} python3 backup.py verify
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}1024{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

@@ -1,32 +1,84 @@
 # MariaDB that survives the loss of a machine: servers with the same data, replicated by Galera. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   NODE_COUNT (3), NODE_CPUS (1), NODE_MEM (1024 MB; half is InnoDB's cache), NODE_DISK (4096 MB)
-#   MYSQL_PORT (3306), GROUP_PORT (4567), IST_PORT (4568), SST_PORT (4444), WATCH_PORT (9104; for metrics and checks)
-#   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (256 MB): for a backup or a restore
-#   SETTINGS: any of MariaDB's, as in "max_connections=500 wait_timeout=600"
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#
 # Secret: <service>/password, the first password of the user root.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}mariadb-galera{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: mariadb-galera
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of servers, at least 3
+  NODE_CPUS:
+    type: cpus
+    default: 1
+    description: CPUs of each server
+  NODE_MEM:
+    type: size
+    default: 1024
+    description: Memory of each server. Half is InnoDB's cache
+  NODE_DISK:
+    type: size
+    default: 4096
+    description: The volume of each server
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents servers may run
+  SETTINGS:
+    description: Any settings of MariaDB, as in "max_connections=500 wait_timeout=600"
+  MYSQL_PORT:
+    type: port
+    default: 3306
+    description: The port for clients
+  GROUP_PORT:
+    type: port
+    default: 4567
+    description: The port for replication among the servers
+  IST_PORT:
+    type: port
+    default: 4568
+    description: The port on which a server gets the changes that it has missed
+  SST_PORT:
+    type: port
+    default: 4444
+    description: The port on which a server gets all data
+  WATCH_PORT:
+    type: port
+    default: 9104
+    description: The port for metrics and checks
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 256
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
   # Started by root, MariaDB runs as the agent's user mysql.
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   mariadb:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
+    count: {{NODE_COUNT}}
     allow-decommission: true
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     # Every server has all data, and a new one copies it from another.
     min-serving-copies: majority
     # No server is stopped on purpose while another one lacks data.
@@ -39,41 +91,41 @@ pods:
         cmd: exec python3 mariadb.py create
     secrets:
       password:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}mariadb-galera{{/FRAMEWORK_NAME}}/password
+        secret: {{{FRAMEWORK_NAME}}}/password
         env-key: PASSWORD
     volume:
       path: data
       type: ROOT
-      size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
+      size: {{NODE_DISK}}
     tasks:
       server:
         goal: RUNNING
         cmd: exec python3 mariadb.py run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}1{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}1024{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         # Time to write what is in memory to the disk.
         kill-grace-period: 300
         env: &variables
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}1024{{/NODE_MEM}}
-          DISK_MB: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
-          MYSQL_PORT: {{#MYSQL_PORT}}{{MYSQL_PORT}}{{/MYSQL_PORT}}{{^MYSQL_PORT}}3306{{/MYSQL_PORT}}
-          GROUP_PORT: {{#GROUP_PORT}}{{GROUP_PORT}}{{/GROUP_PORT}}{{^GROUP_PORT}}4567{{/GROUP_PORT}}
-          IST_PORT: {{#IST_PORT}}{{IST_PORT}}{{/IST_PORT}}{{^IST_PORT}}4568{{/IST_PORT}}
-          SST_PORT: {{#SST_PORT}}{{SST_PORT}}{{/SST_PORT}}{{^SST_PORT}}4444{{/SST_PORT}}
-          WATCH_PORT: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}9104{{/WATCH_PORT}}
-          SETTINGS: '{{#SETTINGS}}{{{SETTINGS}}}{{/SETTINGS}}'
+          MEMORY_MB: {{NODE_MEM}}
+          DISK_MB: {{NODE_DISK}}
+          MYSQL_PORT: {{MYSQL_PORT}}
+          GROUP_PORT: {{GROUP_PORT}}
+          IST_PORT: {{IST_PORT}}
+          SST_PORT: {{SST_PORT}}
+          WATCH_PORT: {{WATCH_PORT}}
+          SETTINGS: '{{{SETTINGS}}}'
         transport-encryption:
           - {name: server, type: TLS}
         ports:
           mysql:
-            port: {{#MYSQL_PORT}}{{MYSQL_PORT}}{{/MYSQL_PORT}}{{^MYSQL_PORT}}3306{{/MYSQL_PORT}}
+            port: {{MYSQL_PORT}}
             advertise: true
           group:
-            port: {{#GROUP_PORT}}{{GROUP_PORT}}{{/GROUP_PORT}}{{^GROUP_PORT}}4567{{/GROUP_PORT}}
+            port: {{GROUP_PORT}}
           ist:
-            port: {{#IST_PORT}}{{IST_PORT}}{{/IST_PORT}}{{^IST_PORT}}4568{{/IST_PORT}}
+            port: {{IST_PORT}}
           sst:
-            port: {{#SST_PORT}}{{SST_PORT}}{{/SST_PORT}}{{^SST_PORT}}4444{{/SST_PORT}}
+            port: {{SST_PORT}}
         configs: &files
           mariadb: {template: mariadb.py, dest: mariadb.py, render: false}
           state: {template: mariadb_state.py, dest: mariadb_state.py, render: false}
@@ -109,7 +161,7 @@ pods:
         env: *variables
         ports:
           watch:
-            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}9104{{/WATCH_PORT}}
+            port: {{WATCH_PORT}}
             advertise: true
         configs: *files
         # This task writes the warnings.
@@ -138,7 +190,7 @@ backups:
   nightly:
     pod: mariadb
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     # All have the same data, and the primary has enough to do.
     member: exec python3 mariadb.py replica
     before: echo "VERSION=$(mariadb-backup --version 2>&1 | grep -oE '[0-9]+\.[0-9]+\.[0-9]+')" >>"$BACKUP_NOTES"
@@ -162,7 +214,7 @@ backups:
     # The data names no other server, and clients know the password in the secret.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

@@ -1,32 +1,83 @@
 # NATS with JetStream: streams that keep every acknowledged message when a server is lost. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   NATS_URI: the archive of a release from 2.10 on; default: 2.15.1 for x86-64, from GitHub
-#   NODE_COUNT (3), NODE_CPUS (0.5), NODE_MEM (512 MB), NODE_DISK (4096 MB; 90 % is for streams)
-#   CLIENT_PORT (4222), ROUTE_PORT (6222), MONITOR_PORT (8222), WATCH_PORT (8223; for the disruption check)
-#   NATS_CLI_URI: the archive of a release of the program `nats`, for `holdfast connect` on agents without it
-#   SETTINGS: any of the server's, as in "max_payload=8MB write_deadline=5s"
-#   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (256 MB): for a backup or a restore
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#
 # Secrets: <service>/password, that of the user nats; <service>/system, that of the servers among themselves.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}nats{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: nats
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  NATS_URI:
+    default: https://github.com/nats-io/nats-server/releases/download/v2.15.1/nats-server-v2.15.1-linux-amd64.tar.gz
+    description: The archive of a release from 2.10 on
+  NATS_CLI_URI:
+    description: The archive of the program `nats`, for `holdfast connect` on agents without it
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of servers, at least 3
+  NODE_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each server
+  NODE_MEM:
+    type: size
+    default: 512
+    description: Memory of each server
+  NODE_DISK:
+    type: size
+    default: 4096
+    description: The volume of each server. 90% of it is for streams
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents servers may run
+  SETTINGS:
+    description: Any settings of the server, as in "max_payload=8MB write_deadline=5s"
+  CLIENT_PORT:
+    type: port
+    default: 4222
+    description: The port for clients
+  ROUTE_PORT:
+    type: port
+    default: 6222
+    description: The port for the other servers
+  MONITOR_PORT:
+    type: port
+    default: 8222
+    description: The port for monitoring
+  WATCH_PORT:
+    type: port
+    default: 8223
+    description: The port for the disruption check
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 256
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   nats:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    count: {{NODE_COUNT}}
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     # A new server gets its streams from the others.
     min-serving-copies: majority
     # No server is stopped on purpose while a stream that it has is incomplete on another one.
@@ -41,45 +92,45 @@ pods:
         cmd: exec python3 server.py replace
     secrets:
       password:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}nats{{/FRAMEWORK_NAME}}/password
+        secret: {{{FRAMEWORK_NAME}}}/password
         env-key: NATS_PASSWORD
       system:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}nats{{/FRAMEWORK_NAME}}/system
+        secret: {{{FRAMEWORK_NAME}}}/system
         env-key: SYSTEM_PASSWORD
     uris:
-      - {{#NATS_URI}}{{{NATS_URI}}}{{/NATS_URI}}{{^NATS_URI}}https://github.com/nats-io/nats-server/releases/download/v2.15.1/nats-server-v2.15.1-linux-amd64.tar.gz{{/NATS_URI}}
+      - {{{NATS_URI}}}
       {{#NATS_CLI_URI}}
       - {{{NATS_CLI_URI}}}
       {{/NATS_CLI_URI}}
     volume:
       path: data
       type: ROOT
-      size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
+      size: {{NODE_DISK}}
     tasks:
       server:
         goal: RUNNING
         cmd: exec python3 server.py run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}0.5{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         # The lame duck mode of NATS: it hands over what it leads, and sends its clients to others.
         kill-signal: SIGUSR2
         kill-grace-period: 60
         env:
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
-          DISK_MB: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
-          SETTINGS: '{{#SETTINGS}}{{{SETTINGS}}}{{/SETTINGS}}'
+          MEMORY_MB: {{NODE_MEM}}
+          DISK_MB: {{NODE_DISK}}
+          SETTINGS: '{{{SETTINGS}}}'
         transport-encryption:
           - {name: server, type: TLS}
         ports:
           client:
-            port: {{#CLIENT_PORT}}{{CLIENT_PORT}}{{/CLIENT_PORT}}{{^CLIENT_PORT}}4222{{/CLIENT_PORT}}
+            port: {{CLIENT_PORT}}
             env-key: CLIENT_PORT
             advertise: true
           route:
-            port: {{#ROUTE_PORT}}{{ROUTE_PORT}}{{/ROUTE_PORT}}{{^ROUTE_PORT}}6222{{/ROUTE_PORT}}
+            port: {{ROUTE_PORT}}
             env-key: ROUTE_PORT
           monitor:
-            port: {{#MONITOR_PORT}}{{MONITOR_PORT}}{{/MONITOR_PORT}}{{^MONITOR_PORT}}8222{{/MONITOR_PORT}}
+            port: {{MONITOR_PORT}}
             env-key: MONITOR_PORT
             advertise: true
         configs:
@@ -106,10 +157,10 @@ pods:
         memory: 32
         kill-grace-period: 1
         env:
-          MONITOR_PORT: {{#MONITOR_PORT}}{{MONITOR_PORT}}{{/MONITOR_PORT}}{{^MONITOR_PORT}}8222{{/MONITOR_PORT}}
+          MONITOR_PORT: {{MONITOR_PORT}}
         ports:
           watch:
-            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}8223{{/WATCH_PORT}}
+            port: {{WATCH_PORT}}
             env-key: WATCH_PORT
             advertise: true
         configs:
@@ -151,7 +202,7 @@ backups:
   nightly:
     pod: nats
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     # Every server reaches all streams, so one backup does for all.
     member: exec python3 server.py healthy
     before: echo "VERSION=$(./*/nats-server --version)" >>"$BACKUP_NOTES"
@@ -161,7 +212,7 @@ backups:
     # The restored server is a new cluster, which the others join.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

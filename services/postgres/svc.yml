@@ -1,48 +1,104 @@
 # PostgreSQL that survives the loss of a machine: a leader and its standbys, run by Patroni.
 # README.md says what it guarantees, and how to connect, grow, restore and upgrade it.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   NODE_COUNT (3), NODE_CPUS (1), NODE_MEM (2048 MB; a quarter is PostgreSQL's cache), NODE_DISK (4096 MB)
-#   POSTGRES_PORT (5432), PATRONI_PORT (8008), WATCH_PORT (8009; for the disruption check)
-#   POSTGRES_BIN (/usr/lib/postgresql/15/bin): the folder of PostgreSQL's programs on the agents
-#   MAX_CONNECTIONS (100)
-#   STORAGE: a storage class; there is then a single server, on a replicated volume
-#   FAILOVER_SECS (60): with STORAGE, how long its agent must be lost before it starts on another one
-#   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (256 MB): for a backup or a restore
-#   WAL_ARCHIVE (s3://bucket/folder): where all changes go, to restore any point in time
-#   WAL_FOLDER (/mnt/wal): instead, a folder that all agents share
-#   WAL_ARCHIVE_OPTIONS: more options for barman-cloud, such as --endpoint-url https://s3.example.org
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#
 # Secrets: <service>/superuser, the first password of the user postgres; <service>/patroni, that of Patroni's
 # API; with WAL_ARCHIVE also <service>/archive-id and <service>/archive-key, the access key of S3.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}postgres{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: postgres
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  STORAGE:
+    description: A storage class. There is then a single server, on a replicated volume
+  FAILOVER_SECS:
+    type: seconds
+    default: 60
+    description: 'With STORAGE: how long its agent must be lost before the server starts on another one'
+  NODE_COUNT:
+    type: integer
+    default: '{{#STORAGE}}1{{/STORAGE}}{{^STORAGE}}3{{/STORAGE}}'
+    description: The number of members, at least 3. With STORAGE it is 1
+  NODE_CPUS:
+    type: cpus
+    default: 1
+    description: CPUs of each member
+  NODE_MEM:
+    type: size
+    default: 2048
+    description: Memory of each member. A quarter is PostgreSQL's cache
+  NODE_DISK:
+    type: size
+    default: 4096
+    description: The volume of each member
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents members may run
+  POSTGRES_BIN:
+    default: /usr/lib/postgresql/15/bin
+    description: The folder of PostgreSQL's programs on the agents
+  MAX_CONNECTIONS:
+    type: integer
+    default: 100
+    at-least: 1
+    description: The most connections that a server takes
+  POSTGRES_PORT:
+    type: port
+    default: 5432
+    description: The port for clients
+  PATRONI_PORT:
+    type: port
+    default: 8008
+    description: The port of Patroni's API and metrics
+  WATCH_PORT:
+    type: port
+    default: 8009
+    description: The port for the disruption check
+  WAL_ARCHIVE:
+    description: 'Where all changes go, to restore any point in time: s3://bucket/folder'
+  WAL_ARCHIVE_OPTIONS:
+    description: More options for barman-cloud, such as --endpoint-url https://s3.example.org
+  WAL_FOLDER:
+    description: 'Instead of WAL_ARCHIVE: a folder that all agents share, such as /mnt/wal'
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 256
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
   # PostgreSQL refuses to run as root: started by root, it runs as the agent's user postgres.
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   postgres:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^STORAGE}}{{^NODE_COUNT}}3{{/NODE_COUNT}}{{/STORAGE}}{{^NODE_COUNT}}{{#STORAGE}}1{{/STORAGE}}{{/NODE_COUNT}}
+    count: {{NODE_COUNT}}
     {{#STORAGE}}
     failover:
-      after-secs: {{#FAILOVER_SECS}}{{FAILOVER_SECS}}{{/FAILOVER_SECS}}{{^FAILOVER_SECS}}60{{/FAILOVER_SECS}}
+      after-secs: {{FAILOVER_SECS}}
     {{/STORAGE}}
     {{^STORAGE}}
     allow-decommission: true
     # Every member has all data, and a new one copies it from the leader.
     min-serving-copies: majority
     {{/STORAGE}}
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     {{^STORAGE}}
     # A member is stopped on purpose only while all others follow closely, and one of them can lead.
     disruption-check:
@@ -50,17 +106,17 @@ pods:
     {{/STORAGE}}
     secrets:
       superuser:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}postgres{{/FRAMEWORK_NAME}}/superuser
+        secret: {{{FRAMEWORK_NAME}}}/superuser
         env-key: SUPERUSER_PASSWORD
       patroni:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}postgres{{/FRAMEWORK_NAME}}/patroni
+        secret: {{{FRAMEWORK_NAME}}}/patroni
         env-key: PATRONI_RESTAPI_PASSWORD
       {{#WAL_ARCHIVE}}
       archive-id:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}postgres{{/FRAMEWORK_NAME}}/archive-id
+        secret: {{{FRAMEWORK_NAME}}}/archive-id
         env-key: AWS_ACCESS_KEY_ID
       archive-key:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}postgres{{/FRAMEWORK_NAME}}/archive-key
+        secret: {{{FRAMEWORK_NAME}}}/archive-key
         env-key: AWS_SECRET_ACCESS_KEY
       {{/WAL_ARCHIVE}}
     hooks:
@@ -75,20 +131,20 @@ pods:
       member:
         goal: RUNNING
         cmd: exec python3 ./{{#STORAGE}}single{{/STORAGE}}{{^STORAGE}}member{{/STORAGE}}.py run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}1{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}2048{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         kill-signal: SIGINT
         # Time for another member to take the lead, and for the last checkpoint.
         kill-grace-period: 300
         env:
-          ZOOKEEPER: {{#FRAMEWORK_ZOOKEEPER}}{{{FRAMEWORK_ZOOKEEPER}}}{{/FRAMEWORK_ZOOKEEPER}}{{^FRAMEWORK_ZOOKEEPER}}master.mesos:2181{{/FRAMEWORK_ZOOKEEPER}}
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}2048{{/NODE_MEM}}
-          DISK_MB: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
-          MAX_CONNECTIONS: {{#MAX_CONNECTIONS}}{{MAX_CONNECTIONS}}{{/MAX_CONNECTIONS}}{{^MAX_CONNECTIONS}}100{{/MAX_CONNECTIONS}}
-          POSTGRES_BIN: {{#POSTGRES_BIN}}{{{POSTGRES_BIN}}}{{/POSTGRES_BIN}}{{^POSTGRES_BIN}}/usr/lib/postgresql/15/bin{{/POSTGRES_BIN}}
+          ZOOKEEPER: {{{FRAMEWORK_ZOOKEEPER}}}
+          MEMORY_MB: {{NODE_MEM}}
+          DISK_MB: {{NODE_DISK}}
+          MAX_CONNECTIONS: {{MAX_CONNECTIONS}}
+          POSTGRES_BIN: {{{POSTGRES_BIN}}}
           {{#WAL_ARCHIVE}}
           WAL_ARCHIVE: {{{WAL_ARCHIVE}}}
-          WAL_ARCHIVE_OPTIONS: '{{#WAL_ARCHIVE_OPTIONS}}{{{WAL_ARCHIVE_OPTIONS}}}{{/WAL_ARCHIVE_OPTIONS}}'
+          WAL_ARCHIVE_OPTIONS: '{{{WAL_ARCHIVE_OPTIONS}}}'
           {{/WAL_ARCHIVE}}
           {{#WAL_FOLDER}}
           WAL_ARCHIVE: {{{WAL_FOLDER}}}
@@ -97,15 +153,15 @@ pods:
           - {name: member, type: TLS}
         ports:
           postgres:
-            port: {{#POSTGRES_PORT}}{{POSTGRES_PORT}}{{/POSTGRES_PORT}}{{^POSTGRES_PORT}}5432{{/POSTGRES_PORT}}
+            port: {{POSTGRES_PORT}}
             env-key: POSTGRES_PORT
             advertise: true
           patroni:
-            port: {{#PATRONI_PORT}}{{PATRONI_PORT}}{{/PATRONI_PORT}}{{^PATRONI_PORT}}8008{{/PATRONI_PORT}}
+            port: {{PATRONI_PORT}}
             env-key: PATRONI_PORT
             advertise: true
           watch:
-            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}8009{{/WATCH_PORT}}
+            port: {{WATCH_PORT}}
             env-key: WATCH_PORT
         volume:
           path: data
@@ -113,7 +169,7 @@ pods:
           {{#STORAGE}}
           storage: '{{{STORAGE}}}'
           {{/STORAGE}}
-          size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
+          size: {{NODE_DISK}}
         configs:
           member:
             template: member.py
@@ -267,7 +323,7 @@ backups:
   nightly:
     pod: postgres
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     late-after: 26h
     {{^STORAGE}}
     # All have the same data, and the leader has enough to do.
@@ -283,7 +339,7 @@ backups:
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
     prune: exec python3 ./backups.py prune
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

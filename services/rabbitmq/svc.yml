@@ -1,32 +1,85 @@
 # RabbitMQ with quorum queues: no acknowledged message is lost when a node is lost. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   NODE_COUNT (3), NODE_CPUS (1), NODE_MEM (1024 MB, at least 384), NODE_DISK (4096 MB)
-#   CLIENT_PORT (5671), MANAGEMENT_PORT (15671; web page and API), METRICS_PORT (15692; for Prometheus)
-#   PEER_PORT (25672; among nodes), WATCH_PORT (15670; for the disruption check)
-#   RABBITMQ_BIN (/usr/lib/rabbitmq/bin): the folder of RabbitMQ's programs on the agents
-#   SETTINGS: any line of rabbitmq.conf, as in "channel_max=100 consumer_timeout=3600000"
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#   BACKUP_REPOSITORY: where backups go, see docs/backups.md; default: none are made. A backup restarts each node
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (3h): how long a node may be down for its backup, and the time for a test restore
-#   BACKUP_MEM (512 MB): for a backup, and for the node that verifies it
-#
 # Secrets: <service>/password, that of the user rabbitmq; <service>/cookie, that of the nodes among themselves.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}rabbitmq{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: rabbitmq
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  RABBITMQ_BIN:
+    default: /usr/lib/rabbitmq/bin
+    description: The folder of RabbitMQ's programs on the agents
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of nodes, at least 3
+  NODE_CPUS:
+    type: cpus
+    default: 1
+    description: CPUs of each node
+  NODE_MEM:
+    type: size
+    default: 1024
+    description: Memory of each node, at least 384 MB
+  NODE_DISK:
+    type: size
+    default: 4096
+    description: The volume of each node
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents nodes may run
+  SETTINGS:
+    description: Any lines of rabbitmq.conf, as in "channel_max=100 consumer_timeout=3600000"
+  CLIENT_PORT:
+    type: port
+    default: 5671
+    description: The port for clients
+  MANAGEMENT_PORT:
+    type: port
+    default: 15671
+    description: The port of the web page and the API
+  METRICS_PORT:
+    type: port
+    default: 15692
+    description: The port for Prometheus
+  PEER_PORT:
+    type: port
+    default: 25672
+    description: The port for the other nodes
+  WATCH_PORT:
+    type: port
+    default: 15670
+    description: The port for the disruption check
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. A backup restarts each node. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: How long a node may be down for its backup, and the time for a test restore. Without it, 3h
+  BACKUP_MEM:
+    type: size
+    default: 512
+    description: Memory for a backup, and for the node that verifies it
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   rabbitmq:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    count: {{NODE_COUNT}}
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     # A new node gets the messages of its queues from the others.
     min-serving-copies: majority
     # No node is stopped on purpose while a queue would lose its majority.
@@ -43,46 +96,46 @@ pods:
         cmd: exec python3 server.py replace
     secrets:
       password:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}rabbitmq{{/FRAMEWORK_NAME}}/password
+        secret: {{{FRAMEWORK_NAME}}}/password
         env-key: PASSWORD
       cookie:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}rabbitmq{{/FRAMEWORK_NAME}}/cookie
+        secret: {{{FRAMEWORK_NAME}}}/cookie
         env-key: COOKIE
     volume:
       path: data
       type: ROOT
-      size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
+      size: {{NODE_DISK}}
     tasks:
       server:
         goal: RUNNING
         cmd: exec python3 server.py run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}1{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}1024{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         kill-grace-period: 60
         env:
-          CPUS: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}1{{/NODE_CPUS}}
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}1024{{/NODE_MEM}}
-          DISK_MB: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}4096{{/NODE_DISK}}
-          SETTINGS: '{{#SETTINGS}}{{{SETTINGS}}}{{/SETTINGS}}'
-          WATCH_PORT: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}15670{{/WATCH_PORT}}
-          RABBITMQ_BIN: {{#RABBITMQ_BIN}}{{{RABBITMQ_BIN}}}{{/RABBITMQ_BIN}}{{^RABBITMQ_BIN}}/usr/lib/rabbitmq/bin{{/RABBITMQ_BIN}}
+          CPUS: {{NODE_CPUS}}
+          MEMORY_MB: {{NODE_MEM}}
+          DISK_MB: {{NODE_DISK}}
+          SETTINGS: '{{{SETTINGS}}}'
+          WATCH_PORT: {{WATCH_PORT}}
+          RABBITMQ_BIN: {{{RABBITMQ_BIN}}}
         transport-encryption:
           - {name: server, type: TLS}
         ports:
           client:
-            port: {{#CLIENT_PORT}}{{CLIENT_PORT}}{{/CLIENT_PORT}}{{^CLIENT_PORT}}5671{{/CLIENT_PORT}}
+            port: {{CLIENT_PORT}}
             env-key: CLIENT_PORT
             advertise: true
           management:
-            port: {{#MANAGEMENT_PORT}}{{MANAGEMENT_PORT}}{{/MANAGEMENT_PORT}}{{^MANAGEMENT_PORT}}15671{{/MANAGEMENT_PORT}}
+            port: {{MANAGEMENT_PORT}}
             env-key: MANAGEMENT_PORT
             advertise: true
           metrics:
-            port: {{#METRICS_PORT}}{{METRICS_PORT}}{{/METRICS_PORT}}{{^METRICS_PORT}}15692{{/METRICS_PORT}}
+            port: {{METRICS_PORT}}
             env-key: METRICS_PORT
             advertise: true
           peer:
-            port: {{#PEER_PORT}}{{PEER_PORT}}{{/PEER_PORT}}{{^PEER_PORT}}25672{{/PEER_PORT}}
+            port: {{PEER_PORT}}
             env-key: PEER_PORT
         configs:
           server: {template: server.py, dest: server.py, render: false}
@@ -115,14 +168,14 @@ pods:
         memory: 32
         kill-grace-period: 1
         env:
-          CLIENT_PORT: {{#CLIENT_PORT}}{{CLIENT_PORT}}{{/CLIENT_PORT}}{{^CLIENT_PORT}}5671{{/CLIENT_PORT}}
-          METRICS_PORT: {{#METRICS_PORT}}{{METRICS_PORT}}{{/METRICS_PORT}}{{^METRICS_PORT}}15692{{/METRICS_PORT}}
-          MANAGEMENT_PORT: {{#MANAGEMENT_PORT}}{{MANAGEMENT_PORT}}{{/MANAGEMENT_PORT}}{{^MANAGEMENT_PORT}}15671{{/MANAGEMENT_PORT}}
+          CLIENT_PORT: {{CLIENT_PORT}}
+          METRICS_PORT: {{METRICS_PORT}}
+          MANAGEMENT_PORT: {{MANAGEMENT_PORT}}
         transport-encryption:
           - {name: server, type: TLS}
         ports:
           watch:
-            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}15670{{/WATCH_PORT}}
+            port: {{WATCH_PORT}}
             env-key: WATCH_PORT
             advertise: true
         configs:
@@ -156,7 +209,7 @@ backups:
   nightly:
     pod: rabbitmq
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     # RabbitMQ cannot export messages, and its files are consistent only while the node is stopped.
     snapshot: stop
     before: exec python3 server.py manifest
@@ -170,7 +223,7 @@ backups:
     # The data has no addresses: nodes find only the instances of their own service.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}512{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

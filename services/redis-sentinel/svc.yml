@@ -1,31 +1,78 @@
 # Redis that survives the loss of a machine: a leader and its replicas, chosen by Sentinel. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   NODE_COUNT (3), NODE_CPUS (0.5), NODE_MEM (512 MB; half is for data), NODE_DISK (1024 MB)
-#   REDIS_PORT (6379), SENTINEL_PORT (26379), WATCH_PORT (6380; for the disruption check, and to find the leader)
-#   DOWN_AFTER_MS (5000): after so long without an answer another server takes the lead
-#   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (256 MB): for a backup or a restore
-#   SETTINGS: any line of redis.conf, as in "maxmemory-policy=allkeys-lru timeout=300"
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#
 # Secret: <service>/password, that of clients and of the servers among themselves.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}redis-sentinel{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: redis-sentinel
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of servers, at least 3
+  NODE_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each server
+  NODE_MEM:
+    type: size
+    default: 512
+    description: Memory of each server. Half is for data
+  NODE_DISK:
+    type: size
+    default: 1024
+    description: The volume of each server
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents servers may run
+  DOWN_AFTER_MS:
+    type: milliseconds
+    default: 5000
+    description: After so long without an answer another server takes the lead
+  SETTINGS:
+    description: Any lines of redis.conf, as in "maxmemory-policy=allkeys-lru timeout=300"
+  REDIS_PORT:
+    type: port
+    default: 6379
+    description: The port for clients
+  SENTINEL_PORT:
+    type: port
+    default: 26379
+    description: The port of Sentinel
+  WATCH_PORT:
+    type: port
+    default: 6380
+    description: The port for the disruption check, and to find the leader
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 256
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   redis:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    count: {{NODE_COUNT}}
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     # Every server has all data, and a new one copies it from the leader.
     min-serving-copies: majority
     # No server is stopped on purpose while another one lacks data.
@@ -40,32 +87,32 @@ pods:
         cmd: exec python3 server.py replace
     secrets:
       password:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}redis-sentinel{{/FRAMEWORK_NAME}}/password
+        secret: {{{FRAMEWORK_NAME}}}/password
         env-key: PASSWORD
     volume:
       path: data
       type: ROOT
-      size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}1024{{/NODE_DISK}}
+      size: {{NODE_DISK}}
     tasks:
       server:
         goal: RUNNING
         cmd: exec python3 server.py run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}0.5{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         # Time for another server to take the lead.
         kill-grace-period: 60
         env: &ports
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
-          REDIS_PORT: {{#REDIS_PORT}}{{REDIS_PORT}}{{/REDIS_PORT}}{{^REDIS_PORT}}6379{{/REDIS_PORT}}
-          SENTINEL_PORT: {{#SENTINEL_PORT}}{{SENTINEL_PORT}}{{/SENTINEL_PORT}}{{^SENTINEL_PORT}}26379{{/SENTINEL_PORT}}
-          WATCH_PORT: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}6380{{/WATCH_PORT}}
-          DOWN_AFTER_MS: {{#DOWN_AFTER_MS}}{{DOWN_AFTER_MS}}{{/DOWN_AFTER_MS}}{{^DOWN_AFTER_MS}}5000{{/DOWN_AFTER_MS}}
-          SETTINGS: '{{#SETTINGS}}{{{SETTINGS}}}{{/SETTINGS}}'
+          MEMORY_MB: {{NODE_MEM}}
+          REDIS_PORT: {{REDIS_PORT}}
+          SENTINEL_PORT: {{SENTINEL_PORT}}
+          WATCH_PORT: {{WATCH_PORT}}
+          DOWN_AFTER_MS: {{DOWN_AFTER_MS}}
+          SETTINGS: '{{{SETTINGS}}}'
         transport-encryption: &certificate
           - {name: server, type: TLS}
         ports:
           redis:
-            port: {{#REDIS_PORT}}{{REDIS_PORT}}{{/REDIS_PORT}}{{^REDIS_PORT}}6379{{/REDIS_PORT}}
+            port: {{REDIS_PORT}}
             advertise: true
         configs: &files
           server: {template: server.py, dest: server.py, render: false}
@@ -95,7 +142,7 @@ pods:
         transport-encryption: *certificate
         ports:
           sentinel:
-            port: {{#SENTINEL_PORT}}{{SENTINEL_PORT}}{{/SENTINEL_PORT}}{{^SENTINEL_PORT}}26379{{/SENTINEL_PORT}}
+            port: {{SENTINEL_PORT}}
             advertise: true
         configs: *files
         readiness-check:
@@ -114,7 +161,7 @@ pods:
         transport-encryption: *certificate
         ports:
           watch:
-            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}6380{{/WATCH_PORT}}
+            port: {{WATCH_PORT}}
             advertise: true
         configs: *files
         # This task writes the warnings.
@@ -157,7 +204,7 @@ backups:
   nightly:
     pod: redis
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     # All have the same data, and the leader has enough to do.
     member: exec python3 server.py replica
     before: echo "VERSION=$(redis-server --version)" >>"$BACKUP_NOTES"
@@ -176,7 +223,7 @@ backups:
     # The data names no other server.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

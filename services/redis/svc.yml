@@ -1,38 +1,75 @@
 # One Redis that keeps every acknowledged write on its volume, whatever ends it.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   NODE_CPUS (0.5), NODE_MEM (512 MB; half is for data), NODE_DISK (1024 MB)
-#   STORAGE: a storage class; the volume is then replicated, and Redis survives the loss of its agent
-#   FAILOVER_SECS (60): with STORAGE, how long its agent must be lost before Redis starts on another one
-#   REDIS_PORT (6379)
-#   PASSWORD_SECRET: path of the secret that clients authenticate with
-#   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (256 MB): for a backup or a restore
-#   PLACEMENT_CONSTRAINT ([]: anywhere)
-#
 # Without STORAGE there is one copy of the data. While its agent is away Redis waits for it, and `pod replace`
 # begins with an empty volume; the former one is kept. So have backups: `holdfast restore` returns to one.
 # The agents need redis-server and redis-cli 7.0 or later in PATH. Traffic is not encrypted, and
 # without PASSWORD_SECRET whoever reaches the port can read and write.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}redis{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: redis
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  NODE_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of the server
+  NODE_MEM:
+    type: size
+    default: 512
+    description: Memory of the server. Half is for data
+  NODE_DISK:
+    type: size
+    default: 1024
+    description: The volume of the server
+  PLACEMENT_CONSTRAINT:
+    default: '[]'
+    description: On which agents the server may run. [] is anywhere
+  STORAGE:
+    description: A storage class. The volume is then replicated, and Redis survives the loss of its agent
+  FAILOVER_SECS:
+    type: seconds
+    default: 60
+    description: 'With STORAGE: how long its agent must be lost before Redis starts on another one'
+  PASSWORD_SECRET:
+    type: secret-path
+    description: The secret that clients authenticate with
+  REDIS_PORT:
+    type: port
+    default: 6379
+    description: The port for clients
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 256
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   redis:
     count: 1
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[]{{/PLACEMENT_CONSTRAINT}}'
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     {{#STORAGE}}
     failover:
-      after-secs: {{#FAILOVER_SECS}}{{FAILOVER_SECS}}{{/FAILOVER_SECS}}{{^FAILOVER_SECS}}60{{/FAILOVER_SECS}}
+      after-secs: {{FAILOVER_SECS}}
     {{/STORAGE}}
     {{#PASSWORD_SECRET}}
     secrets:
@@ -45,14 +82,14 @@ pods:
       server:
         goal: RUNNING
         cmd: exec sh ./server.sh run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}0.5{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         kill-grace-period: 30
         env:
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
+          MEMORY_MB: {{NODE_MEM}}
         ports:
           redis:
-            port: {{#REDIS_PORT}}{{REDIS_PORT}}{{/REDIS_PORT}}{{^REDIS_PORT}}6379{{/REDIS_PORT}}
+            port: {{REDIS_PORT}}
             env-key: REDIS_PORT
             advertise: true
         volume:
@@ -61,7 +98,7 @@ pods:
           {{#STORAGE}}
           storage: '{{{STORAGE}}}'
           {{/STORAGE}}
-          size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}1024{{/NODE_DISK}}
+          size: {{NODE_DISK}}
         configs:
           server:
             template: server.sh
@@ -89,7 +126,7 @@ backups:
   nightly:
     pod: redis
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     before: echo "VERSION=$(redis-server --version)" >>"$BACKUP_NOTES"
     command: >-
       redis-cli -h "$MESOS_CONTAINER_IP" -p "$REDIS_PORT" --no-auth-warning --rdb copy >&2 &&
@@ -114,7 +151,7 @@ backups:
     # The data names no other server.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

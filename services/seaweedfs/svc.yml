@@ -1,47 +1,148 @@
 # An S3 object store that keeps every acknowledged object when a machine is lost. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...)
-#   WEED_URI: the archive of a release; default: that of 4.48 for x86-64
-#   NODE_COUNT (3), NODE_CPUS (0.5), NODE_MEM (512 MB), NODE_DISK (10240 MB; for objects),
-#   NODE_DISK_TYPE (ROOT; MOUNT for a disk of its own)
-#   META_DISK (2048 MB; half is for the names of objects), GATEWAY_CPUS (0.5), GATEWAY_MEM (512 MB)
-#   REPLICATION (001: two copies on different agents; 002: three; 010: two in different zones)
-#   S3_PORT (8333), S3_GRPC_PORT (18333), MASTER_PORT (9333), MASTER_GRPC_PORT (19333),
-#   VOLUME_PORT (8082), VOLUME_GRPC_PORT (18082), FILER_PORT (8888),
-#   FILER_GRPC_PORT (18888; it must be FILER_PORT + 10000, or the gateway does not start),
-#   ETCD_PORT (2389), ETCD_PEER_PORT (2390), WATCH_PORT (8334; for the disruption check)
-#   MASTER_METRICS_PORT (9327), VOLUME_METRICS_PORT (9328), GATEWAY_METRICS_PORT (9329)
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (512 MB): for a backup or a restore
-#
 # Secret: <service>/secret-key, the secret access key of the user admin.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}seaweedfs{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: seaweedfs
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  WEED_URI:
+    default: https://github.com/seaweedfs/seaweedfs/releases/download/4.48/linux_amd64.tar.gz
+    description: The archive of a release
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of instances, at least 3
+  NODE_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each volume server
+  NODE_MEM:
+    type: size
+    default: 512
+    description: Memory of each volume server
+  NODE_DISK:
+    type: size
+    default: 10240
+    description: The volume of each instance for objects
+  NODE_DISK_TYPE:
+    default: ROOT
+    one-of: [ROOT, PATH, MOUNT]
+    description: The type of that volume. MOUNT is a disk of its own
+  META_DISK:
+    type: size
+    default: 2048
+    description: The other volume of each instance. Half of it is for the names of objects
+  GATEWAY_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each gateway
+  GATEWAY_MEM:
+    type: size
+    default: 512
+    description: Memory of each gateway
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents instances may run
+  REPLICATION:
+    default: '001'
+    description: 'The copies of each object. 001: two on different agents. 002: three. 010: two in different zones'
+  S3_PORT:
+    type: port
+    default: 8333
+    description: The port for clients
+  S3_GRPC_PORT:
+    type: port
+    default: 18333
+    description: The port of gateways for gRPC
+  MASTER_PORT:
+    type: port
+    default: 9333
+    description: The port of masters
+  MASTER_GRPC_PORT:
+    type: port
+    default: 19333
+    description: The port of masters for gRPC
+  VOLUME_PORT:
+    type: port
+    default: 8082
+    description: The port of volume servers
+  VOLUME_GRPC_PORT:
+    type: port
+    default: 18082
+    description: The port of volume servers for gRPC
+  FILER_PORT:
+    type: port
+    default: 8888
+    description: The port of filers
+  FILER_GRPC_PORT:
+    type: port
+    default: 18888
+    description: The port of filers for gRPC. It must be FILER_PORT + 10000, or the gateway does not start
+  ETCD_PORT:
+    type: port
+    default: 2389
+    description: The port of etcd for filers
+  ETCD_PEER_PORT:
+    type: port
+    default: 2390
+    description: The port of etcd for its other members
+  WATCH_PORT:
+    type: port
+    default: 8334
+    description: The port for the disruption check
+  MASTER_METRICS_PORT:
+    type: port
+    default: 9327
+    description: The port of masters for Prometheus
+  VOLUME_METRICS_PORT:
+    type: port
+    default: 9328
+    description: The port of volume servers for Prometheus
+  GATEWAY_METRICS_PORT:
+    type: port
+    default: 9329
+    description: The port of gateways for Prometheus
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 512
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   seaweedfs:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
-    {{^NODE_COUNT}}
+    count: {{NODE_COUNT}}
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
+    {{^NODE_COUNT.given}}
     # Of more than three, any two may have both copies of an object.
     min-serving-copies: majority
-    {{/NODE_COUNT}}
-    {{#NODE_COUNT}}
+    {{/NODE_COUNT.given}}
+    {{#NODE_COUNT.given}}
     {{#BACKUP_REPOSITORY}}
     # All instances are restored together. So many others never serve: only an operator replaces one.
     min-serving-copies: {{NODE_COUNT}}
     {{/BACKUP_REPOSITORY}}
-    {{/NODE_COUNT}}
+    {{/NODE_COUNT.given}}
     # No instance is stopped on purpose while an object lacks a copy, or another instance is down.
     disruption-check:
       url: 'http://${PEER_IP}:${PEER_PORT_WATCH}/may-stop?placed=${SEAWEEDFS_IPS}'
@@ -56,21 +157,21 @@ pods:
       - {restart: seaweedfs, index-below: 3}
     secrets:
       secret-key:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}seaweedfs{{/FRAMEWORK_NAME}}/secret-key
+        secret: {{{FRAMEWORK_NAME}}}/secret-key
         env-key: AWS_SECRET_ACCESS_KEY
     uris:
-      - {{#WEED_URI}}{{{WEED_URI}}}{{/WEED_URI}}{{^WEED_URI}}https://github.com/seaweedfs/seaweedfs/releases/download/4.48/linux_amd64.tar.gz{{/WEED_URI}}
+      - {{{WEED_URI}}}
     rlimits:
       RLIMIT_NOFILE: {soft: 100000, hard: 100000}
     volumes:
       data:
         path: data
         type: ROOT
-        size: &meta-disk {{#META_DISK}}{{META_DISK}}{{/META_DISK}}{{^META_DISK}}2048{{/META_DISK}}
+        size: &meta-disk {{META_DISK}}
       objects:
         path: objects
-        type: {{#NODE_DISK_TYPE}}{{NODE_DISK_TYPE}}{{/NODE_DISK_TYPE}}{{^NODE_DISK_TYPE}}ROOT{{/NODE_DISK_TYPE}}
-        size: &disk {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}10240{{/NODE_DISK}}
+        type: {{NODE_DISK_TYPE}}
+        size: &disk {{NODE_DISK}}
     tasks:
       etcd:
         goal: RUNNING
@@ -81,19 +182,19 @@ pods:
         env: &settings
           DISK_MB: *disk
           META_DISK_MB: *meta-disk
-          REPLICATION: '{{#REPLICATION}}{{{REPLICATION}}}{{/REPLICATION}}{{^REPLICATION}}001{{/REPLICATION}}'
+          REPLICATION: '{{{REPLICATION}}}'
           AWS_ACCESS_KEY_ID: admin
-          PEER_WATCH_PORT: &watch {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}8334{{/WATCH_PORT}}
-          CLIENT_PORT: &etcd {{#ETCD_PORT}}{{ETCD_PORT}}{{/ETCD_PORT}}{{^ETCD_PORT}}2389{{/ETCD_PORT}}
-          PEER_PORT: &etcd-peer {{#ETCD_PEER_PORT}}{{ETCD_PEER_PORT}}{{/ETCD_PEER_PORT}}{{^ETCD_PEER_PORT}}2390{{/ETCD_PEER_PORT}}
-          MASTER_PORT: &master {{#MASTER_PORT}}{{MASTER_PORT}}{{/MASTER_PORT}}{{^MASTER_PORT}}9333{{/MASTER_PORT}}
-          MASTER_GRPC_PORT: &master-grpc {{#MASTER_GRPC_PORT}}{{MASTER_GRPC_PORT}}{{/MASTER_GRPC_PORT}}{{^MASTER_GRPC_PORT}}19333{{/MASTER_GRPC_PORT}}
-          VOLUME_PORT: &volume {{#VOLUME_PORT}}{{VOLUME_PORT}}{{/VOLUME_PORT}}{{^VOLUME_PORT}}8082{{/VOLUME_PORT}}
-          VOLUME_GRPC_PORT: &volume-grpc {{#VOLUME_GRPC_PORT}}{{VOLUME_GRPC_PORT}}{{/VOLUME_GRPC_PORT}}{{^VOLUME_GRPC_PORT}}18082{{/VOLUME_GRPC_PORT}}
-          FILER_PORT: &filer {{#FILER_PORT}}{{FILER_PORT}}{{/FILER_PORT}}{{^FILER_PORT}}8888{{/FILER_PORT}}
-          FILER_GRPC_PORT: &filer-grpc {{#FILER_GRPC_PORT}}{{FILER_GRPC_PORT}}{{/FILER_GRPC_PORT}}{{^FILER_GRPC_PORT}}18888{{/FILER_GRPC_PORT}}
-          S3_PORT: &s3 {{#S3_PORT}}{{S3_PORT}}{{/S3_PORT}}{{^S3_PORT}}8333{{/S3_PORT}}
-          S3_GRPC_PORT: &s3-grpc {{#S3_GRPC_PORT}}{{S3_GRPC_PORT}}{{/S3_GRPC_PORT}}{{^S3_GRPC_PORT}}18333{{/S3_GRPC_PORT}}
+          PEER_WATCH_PORT: &watch {{WATCH_PORT}}
+          CLIENT_PORT: &etcd {{ETCD_PORT}}
+          PEER_PORT: &etcd-peer {{ETCD_PEER_PORT}}
+          MASTER_PORT: &master {{MASTER_PORT}}
+          MASTER_GRPC_PORT: &master-grpc {{MASTER_GRPC_PORT}}
+          VOLUME_PORT: &volume {{VOLUME_PORT}}
+          VOLUME_GRPC_PORT: &volume-grpc {{VOLUME_GRPC_PORT}}
+          FILER_PORT: &filer {{FILER_PORT}}
+          FILER_GRPC_PORT: &filer-grpc {{FILER_GRPC_PORT}}
+          S3_PORT: &s3 {{S3_PORT}}
+          S3_GRPC_PORT: &s3-grpc {{S3_GRPC_PORT}}
         ports:
           etcd: {port: *etcd}
           etcd-peer: {port: *etcd-peer}
@@ -121,27 +222,27 @@ pods:
         ports:
           master: {port: *master}
           master-grpc: {port: *master-grpc}
-          master-metrics: {port: {{#MASTER_METRICS_PORT}}{{MASTER_METRICS_PORT}}{{/MASTER_METRICS_PORT}}{{^MASTER_METRICS_PORT}}9327{{/MASTER_METRICS_PORT}}, env-key: METRICS_PORT, advertise: true}
+          master-metrics: {port: {{MASTER_METRICS_PORT}}, env-key: METRICS_PORT, advertise: true}
         transport-encryption: *certificate
         configs: *files
       volume:
         goal: RUNNING
-        cmd: exec env MEMORY_MB={{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}} python3 server.py volume
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}0.5{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}512{{/NODE_MEM}}
+        cmd: exec env MEMORY_MB={{NODE_MEM}} python3 server.py volume
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         kill-grace-period: 60
         env: *settings
         ports:
           volume: {port: *volume}
           volume-grpc: {port: *volume-grpc}
-          volume-metrics: {port: {{#VOLUME_METRICS_PORT}}{{VOLUME_METRICS_PORT}}{{/VOLUME_METRICS_PORT}}{{^VOLUME_METRICS_PORT}}9328{{/VOLUME_METRICS_PORT}}, env-key: METRICS_PORT, advertise: true}
+          volume-metrics: {port: {{VOLUME_METRICS_PORT}}, env-key: METRICS_PORT, advertise: true}
         transport-encryption: *certificate
         configs: *files
       gateway:
         goal: RUNNING
-        cmd: exec env MEMORY_MB={{#GATEWAY_MEM}}{{GATEWAY_MEM}}{{/GATEWAY_MEM}}{{^GATEWAY_MEM}}512{{/GATEWAY_MEM}} python3 server.py gateway
-        cpus: {{#GATEWAY_CPUS}}{{GATEWAY_CPUS}}{{/GATEWAY_CPUS}}{{^GATEWAY_CPUS}}0.5{{/GATEWAY_CPUS}}
-        memory: {{#GATEWAY_MEM}}{{GATEWAY_MEM}}{{/GATEWAY_MEM}}{{^GATEWAY_MEM}}512{{/GATEWAY_MEM}}
+        cmd: exec env MEMORY_MB={{GATEWAY_MEM}} python3 server.py gateway
+        cpus: {{GATEWAY_CPUS}}
+        memory: {{GATEWAY_MEM}}
         # It accepts requests until the end, so more time would not spare clients an error.
         kill-grace-period: 5
         env: *settings
@@ -150,7 +251,7 @@ pods:
           s3-grpc: {port: *s3-grpc}
           filer: {port: *filer}
           filer-grpc: {port: *filer-grpc}
-          gateway-metrics: {port: {{#GATEWAY_METRICS_PORT}}{{GATEWAY_METRICS_PORT}}{{/GATEWAY_METRICS_PORT}}{{^GATEWAY_METRICS_PORT}}9329{{/GATEWAY_METRICS_PORT}}, env-key: METRICS_PORT, advertise: true}
+          gateway-metrics: {port: {{GATEWAY_METRICS_PORT}}, env-key: METRICS_PORT, advertise: true}
         transport-encryption: *certificate
         configs: *files
         # It is about all servers of the instance. None has a health check: one that is busy, or reads its files,
@@ -214,7 +315,7 @@ backups:
   nightly:
     pod: seaweedfs
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     # Names and objects must be of the same moment, so one instance saves those of all.
     member: exec python3 server.py ready
     before: |
@@ -227,7 +328,7 @@ backups:
     # A backup has no addresses: etcd and the masters always begin as new clusters.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}512{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

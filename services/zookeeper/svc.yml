@@ -1,35 +1,91 @@
 # A ZooKeeper ensemble whose members keep their data and can be replaced one at a time. See README.md.
 #
-# Settings, all optional, are variables of the scheduler's environment:
-#   FRAMEWORK_NAME, FRAMEWORK_USER, FRAMEWORK_PRINCIPAL, FRAMEWORK_ZOOKEEPER (host:port,...; that of Mesos)
-#   ZOOKEEPER_URI: the archive of a release from 3.8 on; default: Apache's of 3.9.3
-#   JRE_URI: the archive of a Java runtime; default: the agent's own `java`
-#   NODE_COUNT (3), NODE_CPUS (0.5), NODE_MEM (1024 MB; three quarters are for Java), NODE_DISK (2048 MB)
-#   SECURE_PORT (2281): for clients, encrypted; CLIENT_PORT: for those that cannot encrypt; default: none
-#   CLIENT_CERTIFICATES (true: ask clients at SECURE_PORT for a certificate)
-#   QUORUM_PORT (2888), ELECTION_PORT (2889), WATCH_PORT (2280; for the disruption check and Prometheus)
-#   JVM_OPTIONS: more options for Java
-#   BACKUP_REPOSITORY: where a backup goes each night, a name in the file of --backup-repositories
-#   BACKUP_SCHEDULE (17 2 * * *): in the format of cron, in UTC
-#   BACKUP_TIMEOUT (24h): after so long a backup or a test restore is ended
-#   BACKUP_MEM (256 MB): for a backup or a restore
-#   SETTINGS: any line of zoo.cfg, as in "maxSessionTimeout=60000 snapCount=50000"
-#   PLACEMENT_CONSTRAINT ([["hostname", "UNIQUE"]])
-#
 # Secret: <service>/super, the password of the user super, who may do everything.
-name: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}zookeeper{{/FRAMEWORK_NAME}}
+settings:
+  FRAMEWORK_NAME:
+    default: zookeeper
+    description: The name of the service
+  FRAMEWORK_USER:
+    default: root
+    description: The user that runs the tasks
+  FRAMEWORK_PRINCIPAL:
+    description: The principal for Mesos. Without it, the name of the service with -principal
+  FRAMEWORK_ZOOKEEPER:
+    default: master.mesos:2181
+    description: 'The ZooKeeper of Mesos and of the scheduler: host:port,...'
+  ZOOKEEPER_URI:
+    default: https://archive.apache.org/dist/zookeeper/zookeeper-3.9.3/apache-zookeeper-3.9.3-bin.tar.gz
+    description: The archive of a release from 3.8 on
+  JRE_URI:
+    description: The archive of a Java runtime. Without it, the agent's own java
+  NODE_COUNT:
+    type: integer
+    default: 3
+    description: The number of servers, at least 3
+  NODE_CPUS:
+    type: cpus
+    default: 0.5
+    description: CPUs of each server
+  NODE_MEM:
+    type: size
+    default: 1024
+    description: Memory of each server. Three quarters are for Java
+  NODE_DISK:
+    type: size
+    default: 2048
+    description: The volume of each server
+  PLACEMENT_CONSTRAINT:
+    default: '[["hostname", "UNIQUE"]]'
+    description: On which agents servers may run
+  CLIENT_CERTIFICATES:
+    type: boolean
+    description: Clients at SECURE_PORT need a certificate
+  SETTINGS:
+    description: Any lines of zoo.cfg, as in "maxSessionTimeout=60000 snapCount=50000"
+  JVM_OPTIONS:
+    description: More options for Java
+  SECURE_PORT:
+    type: port
+    default: 2281
+    description: The port for clients, encrypted
+  CLIENT_PORT:
+    type: port
+    description: A port for clients that cannot encrypt. Without it, there is none
+  QUORUM_PORT:
+    type: port
+    default: 2888
+    description: The port on which the others follow the leader
+  ELECTION_PORT:
+    type: port
+    default: 2889
+    description: The port for elections
+  WATCH_PORT:
+    type: port
+    default: 2280
+    description: The port for Prometheus and the disruption check
+  BACKUP_REPOSITORY:
+    description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
+  BACKUP_SCHEDULE:
+    type: schedule
+    default: '17 2 * * *'
+    description: When backups are made, in UTC
+  BACKUP_TIMEOUT:
+    type: duration
+    description: After so long a backup or a test restore is ended. Without it, 24h
+  BACKUP_MEM:
+    type: size
+    default: 256
+    description: Memory for a backup or a restore
+
+name: {{{FRAMEWORK_NAME}}}
 scheduler:
-  user: {{#FRAMEWORK_USER}}{{{FRAMEWORK_USER}}}{{/FRAMEWORK_USER}}{{^FRAMEWORK_USER}}root{{/FRAMEWORK_USER}}
-  {{#FRAMEWORK_PRINCIPAL}}
+  user: {{{FRAMEWORK_USER}}}
   principal: {{{FRAMEWORK_PRINCIPAL}}}
-  {{/FRAMEWORK_PRINCIPAL}}
-  {{#FRAMEWORK_ZOOKEEPER}}
   zookeeper: {{{FRAMEWORK_ZOOKEEPER}}}
-  {{/FRAMEWORK_ZOOKEEPER}}
 pods:
   zookeeper:
-    count: {{#NODE_COUNT}}{{NODE_COUNT}}{{/NODE_COUNT}}{{^NODE_COUNT}}3{{/NODE_COUNT}}
-    placement: '{{#PLACEMENT_CONSTRAINT}}{{{PLACEMENT_CONSTRAINT}}}{{/PLACEMENT_CONSTRAINT}}{{^PLACEMENT_CONSTRAINT}}[["hostname", "UNIQUE"]]{{/PLACEMENT_CONSTRAINT}}'
+    count: {{NODE_COUNT}}
+    placement: '{{{PLACEMENT_CONSTRAINT}}}'
     # Every member has all data, and a new one gets it from the leader.
     min-serving-copies: majority
     # No member is stopped on purpose while another one does not serve.
@@ -44,28 +100,28 @@ pods:
         cmd: exec python3 server.py replace
     secrets:
       super:
-        secret: {{#FRAMEWORK_NAME}}{{{FRAMEWORK_NAME}}}{{/FRAMEWORK_NAME}}{{^FRAMEWORK_NAME}}zookeeper{{/FRAMEWORK_NAME}}/super
+        secret: {{{FRAMEWORK_NAME}}}/super
         env-key: SUPER_PASSWORD
     uris:
-      - {{#ZOOKEEPER_URI}}{{{ZOOKEEPER_URI}}}{{/ZOOKEEPER_URI}}{{^ZOOKEEPER_URI}}https://archive.apache.org/dist/zookeeper/zookeeper-3.9.3/apache-zookeeper-3.9.3-bin.tar.gz{{/ZOOKEEPER_URI}}
+      - {{{ZOOKEEPER_URI}}}
       {{#JRE_URI}}
       - {{{JRE_URI}}}
       {{/JRE_URI}}
     volume:
       path: data
       type: ROOT
-      size: {{#NODE_DISK}}{{NODE_DISK}}{{/NODE_DISK}}{{^NODE_DISK}}2048{{/NODE_DISK}}
+      size: {{NODE_DISK}}
     tasks:
       server:
         goal: RUNNING
         cmd: exec python3 server.py run
-        cpus: {{#NODE_CPUS}}{{NODE_CPUS}}{{/NODE_CPUS}}{{^NODE_CPUS}}0.5{{/NODE_CPUS}}
-        memory: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}1024{{/NODE_MEM}}
+        cpus: {{NODE_CPUS}}
+        memory: {{NODE_MEM}}
         kill-grace-period: 30
         env:
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}1024{{/NODE_MEM}}
-          JVM_OPTIONS: '{{#JVM_OPTIONS}}{{{JVM_OPTIONS}}}{{/JVM_OPTIONS}}'
-          SETTINGS: '{{#SETTINGS}}{{{SETTINGS}}}{{/SETTINGS}}'
+          MEMORY_MB: {{NODE_MEM}}
+          JVM_OPTIONS: '{{{JVM_OPTIONS}}}'
+          SETTINGS: '{{{SETTINGS}}}'
           {{#CLIENT_CERTIFICATES}}
           CLIENT_CERTIFICATES: 'true'
           {{/CLIENT_CERTIFICATES}}
@@ -74,7 +130,7 @@ pods:
           - {name: server, type: KEYSTORE}
         ports:
           secure:
-            port: {{#SECURE_PORT}}{{SECURE_PORT}}{{/SECURE_PORT}}{{^SECURE_PORT}}2281{{/SECURE_PORT}}
+            port: {{SECURE_PORT}}
             env-key: SECURE_PORT
             advertise: true
           {{#CLIENT_PORT}}
@@ -84,10 +140,10 @@ pods:
             advertise: true
           {{/CLIENT_PORT}}
           quorum:
-            port: {{#QUORUM_PORT}}{{QUORUM_PORT}}{{/QUORUM_PORT}}{{^QUORUM_PORT}}2888{{/QUORUM_PORT}}
+            port: {{QUORUM_PORT}}
             env-key: QUORUM_PORT
           election:
-            port: {{#ELECTION_PORT}}{{ELECTION_PORT}}{{/ELECTION_PORT}}{{^ELECTION_PORT}}2889{{/ELECTION_PORT}}
+            port: {{ELECTION_PORT}}
             env-key: ELECTION_PORT
         configs:
           server: {template: server.py, dest: server.py, render: false}
@@ -112,14 +168,14 @@ pods:
         memory: 32
         kill-grace-period: 1
         env:
-          MEMORY_MB: {{#NODE_MEM}}{{NODE_MEM}}{{/NODE_MEM}}{{^NODE_MEM}}1024{{/NODE_MEM}}
-          JVM_OPTIONS: '{{#JVM_OPTIONS}}{{{JVM_OPTIONS}}}{{/JVM_OPTIONS}}'
-          SECURE_PORT: {{#SECURE_PORT}}{{SECURE_PORT}}{{/SECURE_PORT}}{{^SECURE_PORT}}2281{{/SECURE_PORT}}
+          MEMORY_MB: {{NODE_MEM}}
+          JVM_OPTIONS: '{{{JVM_OPTIONS}}}'
+          SECURE_PORT: {{SECURE_PORT}}
         transport-encryption:
           - {name: server, type: TLS}
         ports:
           watch:
-            port: {{#WATCH_PORT}}{{WATCH_PORT}}{{/WATCH_PORT}}{{^WATCH_PORT}}2280{{/WATCH_PORT}}
+            port: {{WATCH_PORT}}
             env-key: WATCH_PORT
             advertise: true
         configs:
@@ -160,7 +216,7 @@ backups:
   nightly:
     pod: zookeeper
     to: {{{BACKUP_REPOSITORY}}}
-    schedule: '{{#BACKUP_SCHEDULE}}{{{BACKUP_SCHEDULE}}}{{/BACKUP_SCHEDULE}}{{^BACKUP_SCHEDULE}}17 2 * * *{{/BACKUP_SCHEDULE}}'
+    schedule: '{{{BACKUP_SCHEDULE}}}'
     # Every member has all data, so one backup does for all.
     member: exec python3 server.py alive
     before: echo "VERSION=$(echo */lib/zookeeper-*.jar | cut -d/ -f1)" >>"$BACKUP_NOTES"
@@ -169,7 +225,7 @@ backups:
     # The restored member begins an ensemble of its own, which the others join.
     new-identity: 'true'
     keep: {daily: 14, weekly: 8}
-    memory: {{#BACKUP_MEM}}{{BACKUP_MEM}}{{/BACKUP_MEM}}{{^BACKUP_MEM}}256{{/BACKUP_MEM}}
+    memory: {{BACKUP_MEM}}
     {{#BACKUP_TIMEOUT}}
     timeout: {{BACKUP_TIMEOUT}}
     {{/BACKUP_TIMEOUT}}

@@ -23,6 +23,8 @@ import requests
 
 from holdfast.service.load import load
 from holdfast.service.problems import ServiceError
+from holdfast.service.settings.model import Type
+from holdfast.service.settings.section import declared_in
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.collecting import files
@@ -149,7 +151,8 @@ def deployed(
 
 def other_ports(service: Service, shift: int) -> dict[str, str]:
     """Return the settings of all ports for a second service on the same agents."""
-    usual = re.findall(r"{{\^(\w+_PORT)}}(\d+)", service.svc_yml.read_text())
+    settings = declared_in(service.svc_yml.read_text()).settings.values()
+    usual = [(s.name, s.default) for s in settings if s.type is Type.PORT and s.default.isdigit()]
     assert usual, f"{service.svc_yml} has no setting of a port"
     return {name: str(int(port) + shift) for name, port in usual}
 

@@ -22,6 +22,7 @@ REPLICATED: Steps = ("pods", "copied", "volume")
 
 EXAMPLE: Mapping[str, Any] = yaml.safe_load("""
 name: queue
+settings: {COUNT: {type: integer}}
 scheduler: {user: root}
 replacement-failure-policy: {min-replace-delay-secs: 1}
 disaster: {lost-agents: 3}
@@ -72,6 +73,7 @@ plans:
 
 PLACES: Mapping[str, Steps] = {
     "svc.yml": (),
+    "settings.*": ("settings", "COUNT"),
     "scheduler": ("scheduler",),
     "replacement-failure-policy": ("replacement-failure-policy",),
     "disaster": ("disaster",),

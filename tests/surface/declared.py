@@ -176,6 +176,15 @@ def ready_made_services(root):
             yield f"service {name} {parameter}"
         for parameter, default in re.findall(r"{{\^(\w+)}}([^{\n]*){{/\1}}", text):
             yield with_value(f"service {name} {parameter}", default)
+        if "\nsettings:" in text:  # since 0.12.0
+            yield from _settings(f"service {name}", _named("declared_in")(text).settings)
+
+
+def _settings(service, settings):
+    for name, value in _named("values_of")(settings, {}).of.items():
+        yield f"{service} {name}"
+        if value.default:
+            yield with_value(f"{service} {name}", value.default)
 
 
 def package_options(root):

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import chain, islice
 from pathlib import Path
 
-from holdfast.inputs.document import Null, parse
+from holdfast.inputs.document import MapNode, Null, Scalar, parse
 from holdfast.inputs.limits import DEFINITION, TEMPLATE
 from holdfast.inputs.problems import InputError, Problem, Report, Stopped, Warn
 from holdfast.inputs.section import Entry, open_section
@@ -35,6 +35,8 @@ from holdfast.service.places import Locate, places_in
 from holdfast.service.problems import ServiceError
 from holdfast.service.sandbox_files import BOOTSTRAP_URI, SDK_BOOTSTRAP
 from holdfast.service.service_section import read_service
+from holdfast.service.settings.section import KEY, MISPLACED, declared_in
+from holdfast.service.settings.values import check_values, values_of
 from holdfast.service.size import MOST_SETTINGS, too_large
 from holdfast.service.task_env import SETTING
 from holdfast.service.template_lines import KEEP_BRACES, Rendered, render
@@ -183,12 +185,13 @@ def _read(
     """Return the service in `text`; messages name templates as files in `folder`."""
     report = Report(source, vocabulary.PLACES)
     found = rendered = None
+    given = environment
     with suppress(Stopped):  # the reason is in the report
-        rendered = _rendered(text, report, environment)
+        rendered, environment = _rendered(text, report, given)
         found = _definition(rendered, report, read_template, environment, folder)
     if rendered is not None:
         if numbers := bare_numbers(rendered, environment, report):
-            return _read(text, source, read_template, {**environment, **numbers}, folder=folder)
+            return _read(text, source, read_template, {**given, **numbers}, folder=folder)
         report.errors = [with_rendered_line(each, rendered, environment) for each in report.errors]
     report.warnings.sort(key=lambda each: (each.source != source, each.source, each.line))
     if found is None or report.errors:
@@ -214,6 +217,8 @@ def _definition(
     section = open_section(Entry("", root, root.line, ""), vocabulary.SERVICE, report)
     if section is None:
         return None
+    if KEY in section.node.entries:
+        report.stop(section.node.lines[KEY], KEY, MISPLACED)
     for_tasks = {name: value for name, value in environment.items() if name.startswith(SETTING)}
     if len(for_tasks) > MOST_SETTINGS:
         text = f"found {len(for_tasks)} variables {SETTING}...; at most {MOST_SETTINGS} are allowed"
@@ -243,21 +248,56 @@ def _definition(
     return spec, locate
 
 
-def values_for(environment: Mapping[str, str]) -> dict[str, object]:
-    """Return the values for the tags of svc.yml."""
-    values = mustache.env_values(environment)
+def values_for(text: str, environment: Mapping[str, str]) -> tuple[str, dict[str, object]]:
+    """Return the template in svc.yml, and the values for its tags. Raises TemplateError."""
+    declared = declared_in(text)
+    settings = values_of(declared.settings, environment)
+    values = mustache.env_values(settings.in_environment(environment))
+    values |= settings.for_tags(declared.template, declared.settings)
     values.setdefault(CONFIG_TEMPLATE_PATH, "")
-    if not environment.get(BOOTSTRAP_URI):
+    if values.get(BOOTSTRAP_URI, "") == "":
         values[BOOTSTRAP_URI] = SDK_BOOTSTRAP  # nothing is fetched from this address
-    return values
+    return declared.template, values
 
 
-def _rendered(text: str, report: Report, environment: Mapping[str, str]) -> Rendered:
-    """Return the text with its variables filled in. Raises Stopped."""
+def name_in(text: str, environment: Mapping[str, str]) -> str:
+    """Return the name of the service, even if its other settings are wrong; "" if it has none."""
+    with suppress(mustache.TemplateError, Stopped):
+        if len(text) <= DEFINITION.characters:
+            root = parse(
+                mustache.render(*values_for(text, environment)), (), Report(""), DEFINITION
+            )
+            if isinstance(root, MapNode) and isinstance(name := root.entries.get("name"), Scalar):
+                return name.text
+    return ""
+
+
+def _with_settings(text: str, report: Report, given: Mapping[str, str]) -> dict[str, str]:
+    """Return the variables as the file gets them. Raises Stopped, or TemplateError."""
+    declared = declared_in(text)
+    for problem in declared.warnings:
+        report.remark(problem.line, problem.path, problem.message)
+    for problem in declared.errors:
+        report.error(problem.line, problem.path, problem.message)
+    if report.errors:
+        raise Stopped
+    values = values_of(declared.settings, given)
+    check_values(declared, values, given, report)
+    if report.errors:
+        raise Stopped  # each use of a wrong value would be another error
+    return values.in_environment(given)
+
+
+def _rendered(
+    text: str, report: Report, given: Mapping[str, str]
+) -> tuple[Rendered, dict[str, str]]:
+    """Return the text with its variables filled in, and those with the defaults. Raises Stopped."""
     if len(text) > DEFINITION.characters:
         report.stop(0, "", too_many_characters(report.source, DEFINITION).problem.message)
     try:
-        rendered = render(text, values_for(environment))
+        environment = _with_settings(text, report, given)
+        text, values = values_for(text, given)
+        rendered = render(text, values)
     except mustache.TemplateError as error:
         report.stop(0, "", f"invalid Mustache template: {error}; {KEEP_BRACES}")
     for line, warning in chain(switched_on(text, environment), unit_twice(text, environment)):
@@ -273,4 +313,4 @@ def _rendered(text: str, report: Report, environment: Mapping[str, str]) -> Rend
             report.warn(
                 line, "", f"{{{{{name}}}}} {told}; to prevent that, write {{{{{{{name}}}}}}}"
             )
-    return rendered
+    return rendered, environment

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from holdfast.service.failure_section import REPLACEMENT_SETTINGS
 from holdfast.service.load import open_file
+from holdfast.service.settings.section import declared_in
 from holdfast.service.task_env import SETTING, env_name
-from holdfast_executor.contract import mustache
 
 ALIKE = 0.82
 """NODE_MEMORY is so like NODE_MEM, but DATA_NODE_COUNT is not like NODE_COUNT."""
@@ -35,7 +35,7 @@ def misspelt(
 def settings_of(svc_yml: Path, environment: Mapping[str, str]) -> dict[str, str]:
     """Return the variables that a valid file names, and those that count without being named."""
     text, _ = open_file(svc_yml)
-    used = mustache.names(text).union(REPLACEMENT_SETTINGS)
+    used = declared_in(text).names.union(REPLACEMENT_SETTINGS)
     return {
         name: value
         for name, value in environment.items()

@@ -18,8 +18,17 @@ SERVICE = Keys(
     (
         *("name", "web-url", "scheduler", "pods", "plans", "endpoints", "validation"),
         *("replacement-failure-policy", "disaster", "backups"),
-        "clients",
+        *("clients", "settings"),
     )
+)
+SETTING = Keys(
+    ("type", "default", "description", "required", "one-of", "at-least", "at-most", "matches"),
+    synonyms={
+        **dict.fromkeys(("enum", "choices"), "one-of"),
+        **dict.fromkeys(("min", "minimum"), "at-least"),
+        **dict.fromkeys(("max", "maximum"), "at-most"),
+        **{"pattern": "matches", "value": "default", "help": "description"},
+    },
 )
 BACKUP = Keys(
     (

@@ -1,0 +1,227 @@
+"""Reads the key `settings` of svc.yml.
+
+The rest of the file depends on it. So it is cut out and read before Mustache fills in anything.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import lru_cache
+
+from holdfast.inputs.document import MapNode, parse
+from holdfast.inputs.limits import DEFINITION
+from holdfast.inputs.problems import Problem, Report, Stopped
+from holdfast.inputs.section import Section, open_section
+from holdfast.inputs.spelling import did_you_mean
+from holdfast.service import vocabulary
+from holdfast.service.patterns import PatternError, check_pattern
+from holdfast.service.redact import looks_secret
+from holdfast.service.settings.model import NUMBERS, Setting, Type, as_number
+from holdfast_executor.contract import mustache
+
+KEY = "settings"
+GIVEN = ".given"
+"""`{{#NAME.given}}` is true if the setting has a value of its own, not its default."""
+
+MOST = 300
+MOST_CHARACTERS = 50_000
+MISPLACED = (
+    "is read before the variables are filled in. Write it once, at the start of a line, and"
+    " outside all {{#...}} sections"
+)
+
+_START = re.compile(r"""^(["']?)settings\1[ \t]*:(?=\s|\Z)""", re.MULTILINE)
+_END = re.compile(r"^(?![\s#}]|- )", re.MULTILINE)
+_NAME = re.compile(r"[A-Z_][A-Z0-9_]{0,99}\Z")
+_OF_SECRETS = re.compile(r"\b(secrets?|env-key): ")
+_BEFORE_TEXT = re.compile(r":\s*([|>][+-]?)?\s*\Z")
+_NEAR = 200
+"""So many characters before a tag tell whether it is the value of a password."""
+
+
+@dataclass(frozen=True, slots=True)
+class Declared:
+    """The settings of a svc.yml by name, the line of each, and the problems of the key.
+
+    `template` is the file with empty lines in place of the key. `names` are all variables of the
+    file, and `secrets` those whose values must not be shown.
+    """
+
+    template: str
+    settings: Mapping[str, Setting]
+    lines: Mapping[str, int]
+    names: frozenset[str] = frozenset()
+    secrets: frozenset[str] = frozenset()
+    errors: tuple[Problem, ...] = ()
+    warnings: tuple[Problem, ...] = ()
+
+
+def variable_of(tag: str) -> str:
+    """Return the variable that a tag such as `MODE=fast` or `COUNT.given` asks about."""
+    return tag.partition("=")[0].removesuffix(GIVEN)
+
+
+@lru_cache(maxsize=32)
+def declared_in(text: str) -> Declared:
+    """Return what the text of a svc.yml declares. Raises mustache.TemplateError."""
+    start, end = _place(text)
+    template = text[:start] + "\n" * text.count("\n", start, end) + text[end:]
+    report = Report("", vocabulary.PLACES)
+    settings: dict[str, Setting] = {}
+    lines: dict[str, int] = {}
+    with suppress(Stopped):  # the reason is in the report
+        for line, setting in _read(text[start:end], text.count("\n", 0, start) + 1, report):
+            settings[setting.name], lines[setting.name] = setting, line
+        _check_tags(template, settings, report)
+    names = {
+        variable_of(name) if variable_of(name) in settings else name
+        for name in mustache.names(template)
+    }.union(settings)
+    secrets = frozenset(
+        name
+        for name in (*filter(looks_secret, names), *_in_secret_places(template))
+        if name not in settings or settings[name].type is Type.TEXT
+    )
+    settings = {name: replace(each, secret=name in secrets) for name, each in settings.items()}
+    problems = tuple(report.errors), tuple(report.warnings)
+    return Declared(template, settings, lines, frozenset(names), secrets, *problems)
+
+
+def _place(text: str) -> tuple[int, int]:
+    """Return where the key begins and ends; (0, 0) if it is not there, outside of all tags."""
+    found = _START.search(text)
+    if found is None:
+        return 0, 0
+    try:
+        mustache.names(text[: found.start()])
+    except mustache.TemplateError:
+        return 0, 0
+    end = _END.search(text, found.end())
+    return found.start(), end.start() if end else len(text)
+
+
+def _read(text: str, first: int, report: Report) -> Iterator[tuple[int, Setting]]:
+    if len(text) > MOST_CHARACTERS:
+        report.stop(first, KEY, f"is too long: at most {MOST_CHARACTERS} characters are allowed")
+    lines = range(first, first + text.count("\n") + 1)
+    root = parse(text, lines, report, DEFINITION) if text else None
+    if not isinstance(root, MapNode):
+        return
+    entries = Section("", first, root, report).named(KEY, what="setting")
+    if len(entries) > MOST:
+        report.stop(first, KEY, f"has {len(entries)} settings; at most {MOST} are allowed")
+    above: list[str] = []
+    for entry in entries:
+        if not _NAME.match(entry.name):
+            why = "is the name of a variable: use up to 100 capital letters, digits and _"
+            report.error(entry.line, entry.path, why)
+        elif section := open_section(entry, vocabulary.SETTING, report):
+            yield entry.line, _setting(entry.name, section, above)
+        above.append(entry.name)
+
+
+def _setting(name: str, section: Section, above: list[str]) -> Setting:
+    type_ = section.member("type", Type) or Type.TEXT
+    setting = Setting(
+        name,
+        type_,
+        section.text("default", ""),
+        " ".join(section.text("description", "").split()),
+        section.boolean("required", False),
+        at_least=_bound(section, "at-least", type_),
+        at_most=_bound(section, "at-most", type_),
+        matches=_pattern(section, type_),
+        secret=type_ is Type.TEXT and looks_secret(name),
+    )
+    least, most = setting.at_least, setting.at_most
+    if least is not None and most is not None and least > most:
+        section.error("at-most", "is less than `at-least`, so no value is possible")
+    choices = list(section.texts("one-of"))
+    for line, path, text in choices:
+        if why := setting.why_not(text):
+            section.report.error(line, path, why)
+    if choices and type_ is Type.BOOLEAN:
+        section.error("one-of", "is not for a boolean, which is true or false; remove it")
+    setting = replace(setting, one_of=tuple(setting.filled_in(text) for _, _, text in choices))
+    if why := _why_no_default(setting, above):
+        section.error("default", why)
+    return setting
+
+
+def _bound(section: Section, key: str, type_: Type) -> float | None:
+    if not section.has(key):
+        return None
+    text = section.text(key)
+    number = as_number(type_ if type_ in NUMBERS else Type.NUMBER, text.strip())
+    if number is None:
+        section.error(key, f"expected a value of the setting's type, found {text[:60]!r}")
+    elif type_ not in NUMBERS:
+        section.error(key, f"is for the types {', '.join(NUMBERS)}; this setting is a {type_}")
+    return number
+
+
+def _pattern(section: Section, type_: Type) -> str:
+    pattern = section.text("matches", "")
+    try:
+        check_pattern(pattern)
+    except PatternError as error:
+        section.error("matches", f"invalid regular expression: {error}")
+        return ""
+    if pattern and type_ not in (Type.TEXT, Type.SECRET_PATH):
+        section.error("matches", f"is for texts; this setting is a {type_}")
+        return ""
+    return pattern
+
+
+def _why_no_default(setting: Setting, above: list[str]) -> str:
+    """Return what is wrong with the default. One with tags is checked when they are filled in."""
+    default = setting.default
+    if not default:
+        return ""
+    if setting.required:
+        return "cannot be used together with `required`; remove one"
+    try:
+        tags = sorted(map(variable_of, mustache.names(default)))
+    except mustache.TemplateError as error:
+        return f"invalid Mustache template: {error}"
+    for name in filter(mustache.USUAL_NAME.match, tags):
+        if name not in above:
+            return f"uses {name}{did_you_mean(name, above)}, which must be a setting above this one"
+    if tags:
+        return ""
+    if setting.type is Type.BOOLEAN and default.lower() not in mustache.BOTH_BOOLEANS:
+        return f"expected true or false, found {default[:60]!r}"
+    if not setting.is_set_by(default):
+        return "is false, which turns a variable off; write `type: boolean`, or remove the default"
+    return setting.why_not(default)
+
+
+def _check_tags(template: str, settings: Mapping[str, Setting], report: Report) -> None:
+    """Refuse `{{#MODE=fsat}}`: its section would silently never count."""
+    for tag in mustache.tags(template) if settings else ():
+        name, sign, value = tag.name.partition("=")
+        if tag.kind not in ("#", "^") or not mustache.USUAL_NAME.match(variable_of(name)):
+            continue
+        if variable_of(name) not in settings:
+            if sign or name.endswith(GIVEN):
+                name = variable_of(name)
+                report.error(
+                    tag.line, "", f"there is no setting {name}{did_you_mean(name, settings)}"
+                )
+        elif sign and name in settings and (why := settings[name].why_not(value)):
+            report.error(tag.line, "", f"setting {name} never has this value: {why}")
+
+
+def _in_secret_places(template: str) -> Iterator[str]:
+    """Yield the variables that fill in a password or the like, as in `TOKEN: {{NAME}}`."""
+    before, position = "", 0
+    for tag in mustache.tags(template):
+        before, position = (before + template[position : tag.start])[-_NEAR:], tag.end
+        if tag.kind in ("", "&"):
+            above, _, line = before.rpartition("\n")
+            if not line.strip() and _BEFORE_TEXT.search(above):
+                line = above.rpartition("\n")[2]
+            words = " ".join(line.split()[-2:]) + " "
+            if looks_secret(words) and not _OF_SECRETS.search(words):
+                yield tag.name
