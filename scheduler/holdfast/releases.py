@@ -97,6 +97,17 @@ DECLARED: Mapping[str, Feature] = {
             "CsiAccess.MULTI_NODE_MULTI_WRITER",
         ),
     ),
+    "downloads": Feature(
+        8,
+        (
+            "PodSpec.downloads",
+            "DownloadSpec.uri",
+            "DownloadSpec.sha256",
+            "DownloadSpec.sha512",
+            "DownloadSpec.mirrors",
+        ),
+    ),
+    "kept-settings": Feature(8),
 }
 """Declare each new feature here."""
 

@@ -100,8 +100,9 @@ def pod_changed(old: PodSpec, new: PodSpec) -> bool:
 
     Not for `count`, placement and the like, which matter for new instances or for how updates
     proceed; not for hooks, which run in new instances only; not for resource sets that no task
-    uses; not for the FREE and BY_MOVE fields of volumes; not for `fenced`. Of replicated volumes
-    they notice only the paths, and so it is when volumes get another kind.
+    uses; not for the FREE and BY_MOVE fields of volumes; not for `fenced`; not for checksums and
+    mirrors of `uris`. Of replicated volumes they notice only the paths, and so it is when volumes
+    get another kind.
     """
     old, new = _of_one_kind(old, new)
     return running_part(old) != running_part(_as_kept(old, new))
@@ -174,6 +175,7 @@ def running_part(pod: PodSpec) -> PodSpec:
         replacement=None,
         disruption_check=None,
         failover=None,
+        downloads=(),
         replicated_volumes=tuple(
             ReplicatedVolumeSpec(each.path, 0, "") for each in pod.replicated_volumes
         ),

@@ -42,6 +42,9 @@ def _pod_differences(old: PodSpec, new: PodSpec) -> Iterator[str]:
     for field in fields(old):
         if field.name == "tasks":
             yield from task_differences(old, new)
+        elif field.name == "downloads":
+            if old.downloads != new.downloads and old.uris == new.uris:
+                yield "uris"
         elif field.name != "read_by" and getattr(old, field.name) != getattr(new, field.name):
             yield field_name(field.name)
 

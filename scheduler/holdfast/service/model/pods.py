@@ -8,6 +8,7 @@ from typing import Final
 
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import ReplacementPolicy
+from holdfast.service.model.downloads import DownloadSpec
 from holdfast.service.model.replicated import FailoverPolicy, ReplicatedVolumeSpec
 from holdfast.service.model.resources import (
     ResourceSetSpec,
@@ -224,7 +225,8 @@ class PodSpec:
     instances wait for an operator. `disruption_check` is asked before the scheduler stops an
     instance on purpose. Clients are not led to it any more `shutdown_delay` seconds before it is
     stopped. `read_by` is set if the pod is as an earlier release read it. A pod has either
-    `volumes` or `replicated_volumes`; `failover` is only for the latter.
+    `volumes` or `replicated_volumes`; `failover` is only for the latter. `downloads` say
+    which of the `uris` are proven and cached.
     """
 
     type: str
@@ -257,6 +259,7 @@ class PodSpec:
     read_by: ReadBy | None = None
     replicated_volumes: tuple[ReplicatedVolumeSpec, ...] = ()
     failover: FailoverPolicy | None = None
+    downloads: tuple[DownloadSpec, ...] = ()
 
     @property
     def uses_host_ports(self) -> bool:
