@@ -10,17 +10,15 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from holdfast.ready_made import SvcYml
-from holdfast_cli import output
+from holdfast_cli import output, setting_options
 from holdfast_cli.connection import Connection
+from holdfast_cli.earlier_releases.schedulers import require_settings
 from holdfast_cli.errors import Invalid, NotFound
 
 if TYPE_CHECKING:
     from holdfast.inputs.problems import Problem, Warn
     from holdfast.service.load import Definition
     from holdfast.service.model import ServiceSpec
-
-_FOR_TASKS = "TASKCFG_"
-"""Prefix of variables that are passed to the tasks even if the file does not name them."""
 
 OF_THE_SCHEDULER = "FRAMEWORK_"
 """Prefix of variables that a running scheduler knows."""
@@ -144,7 +142,7 @@ class Given:
     @property
     def without_merge(self) -> dict[str, Any]:
         """The body for a service that keeps no stored variables, such as a new one."""
-        return {key: value for key, value in self.body.items() if key != "merge"}
+        return {key: value for key, value in self.body.items() if key not in ("merge", "keep")}
 
 
 def given(
@@ -152,21 +150,26 @@ def given(
     svc_yml: Path,
     env_file: Path | None,
     options: Mapping[str, str] | None = None,
+    *,
+    any_boolean: bool = False,
 ) -> Given:
     """Read the file as the scheduler at `api` will.
 
     The variables are those of `env_file`, or else those of this shell that the file uses; `options`
     override them. Missing ones are taken from the scheduler, and without `env_file` from the
-    running service, if that is one of many.
+    running service, if that keeps them: one of many does, and with `options` any.
     """
     from holdfast.inputs.problems import Kind, Problem
     from holdfast.service.failure_section import REPLACEMENT_SETTINGS
-    from holdfast.service.load import open_file, values_for
+    from holdfast.service.load import name_in, open_file, values_for
     from holdfast.service.problems import ServiceError
+    from holdfast.service.settings.model import Hidden
     from holdfast.service.settings.section import declared_in
     from holdfast.service.used_variables import misspelt
     from holdfast_executor.contract import mustache
 
+    if wrong := list(setting_options.problems(svc_yml, options or {}, any_boolean)):
+        return Given(None, wrong, {}, ())
     variables = {**environment(env_file, output.warn), **(options or {})}
     here = set(variables)
     try:
@@ -181,24 +184,32 @@ def given(
         """Return whether the value that the scheduler has is used if there is none here."""
         if env_file is not None:
             return name.startswith(OF_THE_SCHEDULER)
-        return name in wanted or name.startswith(_FOR_TASKS)
+        return name in wanted or name.startswith(setting_options.FOR_TASKS)
 
     if env_file is None:
         variables = {name: value for name, value in variables.items() if counts(name)}
     body = {"yaml": text, "environment": variables, "merge": env_file is None}
+    if options:
+        body["keep"] = True
+    if declared_in(text).settings:
+        require_settings(api, f"read the key `settings` of {svc_yml}")
 
     @cache
     def known(*below: str) -> dict[str, str]:
         """Return the settings that the scheduler or the running service has."""
-        told = api.get(*below, "configurations", "variables").data
-        return {n: _SECRET if told[n] is None else told[n] for n in filter(counts, told)}
+        query = {"keep": "true"} if options else None
+        told = api.get(*below, "configurations", "variables", query=query).data
+        return {n: Hidden(_SECRET) if told[n] is None else told[n] for n in filter(counts, told)}
 
     if any(name.startswith(OF_THE_SCHEDULER) for name in wanted.difference(variables)):
         variables = known() | variables
     found, problems = read(svc_yml, variables)
-    if env_file is None and found is not None:
+    name = found.spec.name if found else ""
+    if not found and (options or declared_in(text).settings):
+        name = name_in(text, variables)  # it may be valid with the settings that the service keeps
+    if env_file is None and name:
         try:
-            running = known("service", in_path(found.spec.name))
+            running = known("service", in_path(name))
         except NotFound:  # it is new, or `api` is its own address
             running = known()
         if running.keys() - variables.keys():

@@ -33,6 +33,7 @@ from holdfast_cli.recover import recover
 from holdfast_cli.restore import restore
 from holdfast_cli.run import playground_module, run
 from holdfast_cli.service import describe, endpoints, health
+from holdfast_cli.settings import settings
 from holdfast_cli.status import status
 from holdfast_cli.storage import storage
 from holdfast_cli.terminal import accept_all_characters, accept_closed_input, full_disk_explained
@@ -146,6 +147,7 @@ debug.add_command(debug_pod)
 main.add_command(version)
 main.add_command(agents)
 main.add_command(connect)
+main.add_command(settings)
 main.add_command(status)
 main.add_command(conditions_command)
 main.add_command(

@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from holdfast_cli import definition, output, uninstall_watch, watched
+from holdfast_cli import definition, output, setting_options, uninstall_watch, watched
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.earlier_releases.names import service_update
 from holdfast_cli.earlier_releases.schedulers import require_later_release
@@ -47,15 +47,20 @@ def _table(services: list[dict[str, Any]]) -> None:
 
 
 def _deploy(
-    api: Connection, svc_yml: Path, env_file: Path | None, **_options: object
+    api: Connection,
+    svc_yml: Path,
+    env_file: Path | None,
+    options: dict[str, str],
+    **_others: object,
 ) -> watched.Watched:
-    name = definition.given(api, svc_yml, env_file).name
+    name = definition.given(api, svc_yml, env_file, options).name
     return watched.plan(api, "deploy", "service", definition.in_path(name))
 
 
 @service.command()
 @definition.svc_yml_argument
 @definition.env_file_option
+@setting_options.option
 @click.option(
     "--from",
     "source",
@@ -71,6 +76,7 @@ def add(
     api: Connection,
     svc_yml: Path,
     env_file: Path | None,
+    options: dict[str, str],
     source: str | None,
     moment: str | None,
 ) -> Reply:
@@ -79,7 +85,7 @@ def add(
         raise click.UsageError("--time is for --from")
     if source:
         require_later_release(api, "--from")
-    given = definition.given(api, svc_yml, env_file)
+    given = definition.given(api, svc_yml, env_file, options)
     name = given.name
     if name in _names(api):
         raise Refused(f"{name} already exists. To change it, type `holdfast update start`.")

@@ -48,7 +48,7 @@ _COLOURS = {
     ),
 }
 _COLOUR_OF = {word.upper(): colour for colour, words in _COLOURS.items() for word in words}
-SENTENCES = ("reason", "message")
+SENTENCES = ("reason", "message", "description")
 """Headings of columns that hold sentences."""
 
 FOR_ONE_SERVICE = ("as_json", "watch", "follow", "leader", "yes_without_quorum")

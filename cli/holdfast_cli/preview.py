@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from holdfast_cli import definition, output
+from holdfast_cli import definition, output, setting_options
 from holdfast_cli.connection import Connection
+from holdfast_cli.earlier_releases.schedulers import require_settings
 from holdfast_cli.errors import EXIT_INVALID
 
 if TYPE_CHECKING:
@@ -46,15 +47,22 @@ class Preview:
 @click.command("preview")
 @definition.svc_yml_argument
 @definition.env_file_option
+@setting_options.option
 @output.json_option
 @click.pass_context
-def preview(context: click.Context, svc_yml: Path, env_file: Path | None, as_json: bool) -> None:
+def preview(
+    context: click.Context,
+    svc_yml: Path,
+    env_file: Path | None,
+    options: dict[str, str],
+    as_json: bool,
+) -> None:
     """Show what an update to SVC_YML would do to each pod instance. Changes nothing.
 
     The scheduler checks the file as it does for `update start` and `service add`. Exits with 9 if
     it would refuse the file.
     """
-    found = look_ahead(context.obj, svc_yml, env_file)
+    found = look_ahead(context.obj, svc_yml, env_file, options)
     if as_json:
         body = {
             "accepted": found.accepted,
@@ -87,17 +95,29 @@ def show(svc_yml: Path, found: Preview) -> None:
         )
 
 
-def look_ahead(api: Connection, svc_yml: Path, env_file: Path | None) -> Preview:
+def look_ahead(
+    api: Connection, svc_yml: Path, env_file: Path | None, options: Mapping[str, str]
+) -> Preview:
     """Let the scheduler compare the file with what it runs.
 
     Errors that this machine can find are returned without asking the scheduler.
     """
-    given = definition.given(api, svc_yml, env_file)
+    from holdfast.inputs.problems import Kind, Problem
+
+    given = definition.given(api, svc_yml, env_file, options)
     if given.found is None:
         return Preview("", given.body, (), (), "", (), given.problems)
+    if options:
+        require_settings(api, "keep the settings that -o does not name")
     answer = api.post("configurations", "check", body=given.body).data
     problems = [_problem(given.found, each, svc_yml, "error") for each in answer["problems"]]
     on_data = [_problem(given.found, each, svc_yml, "warning") for each in answer["on_data"]]
+    if resets := answer.get("resets"):
+        text = (
+            f"this update does not set {', '.join(resets)}, so the default applies again. To keep"
+            " the settings that you do not name, give the others with -o"
+        )
+        problems.append(Problem(0, "", text, str(svc_yml), Kind.WARNING))
     below = tuple(part for part in answer["at"].split("/") if part)
     return Preview(
         *(given.name, given.body, given.unset, below, answer["former"], answer["pods"]),

@@ -13,7 +13,7 @@ from click.core import ParameterSource
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.units import SECONDS
 from holdfast.ready_made import SUMMARIES, SvcYml
-from holdfast_cli import definition, output, watched
+from holdfast_cli import definition, output, setting_options, watched
 from holdfast_cli.connection import Connection, access_for
 from holdfast_cli.errors import Failure, Invalid, NotFound, Refused, Unreachable
 from holdfast_cli.storage import CONF_ENDPOINT
@@ -27,19 +27,10 @@ CONNECT = "connect"
 CEPH = "ceph"
 """The service that a playground also gets as a storage class."""
 
-FOR_TASKS = "TASKCFG_"
-
 
 @click.command()
 @click.argument("svc_yml", metavar="[NAME]", type=SvcYml(only_names=True), required=False)
-@click.option(
-    "-o",
-    "--option",
-    "options",
-    multiple=True,
-    metavar="SETTING=VALUE",
-    help="A setting of the service; repeatable. The first lines of its svc.yml list them.",
-)
+@setting_options.option
 @click.option(
     "--timeout",
     type=Amount(SECONDS),
@@ -50,7 +41,7 @@ FOR_TASKS = "TASKCFG_"
 )
 @click.pass_context
 def run(
-    context: click.Context, svc_yml: Path | None, options: tuple[str, ...], timeout: float
+    context: click.Context, svc_yml: Path | None, options: dict[str, str], timeout: float
 ) -> None:
     """Start the ready-made service NAME, wait for it, and show how to connect.
 
@@ -67,17 +58,17 @@ def run(
             )
         _list_services()
         return
-    settings = _settings(svc_yml, options)
+    _check(svc_yml, options)
     has_url = context.find_root().get_parameter_source("url") is not ParameterSource.DEFAULT
     api, folder = _framework(context.obj, has_url)
-    given = definition.given(api, svc_yml, None, settings)
+    given = definition.given(api, svc_yml, None, options, any_boolean=True)
     key = definition.in_path(given.name)
     if given.name in [each["service"] for each in api.get("multi").data]:
         if options:
             raise Refused(
-                f"{given.name} already exists. To change it, type `HOLDFAST_URL={api.url} holdfast"
-                f" update start {svc_yml.parent.name}` with what changes as variables. For another"
-                " service, add --option FRAMEWORK_NAME=..."
+                f"{given.name} already exists. To change it, type `holdfast --url"
+                f" {api.url}/v1/service/{key} update start {svc_yml.parent.name} -o SETTING=VALUE`."
+                " For another service, add --option FRAMEWORK_NAME=..."
             )
         click.echo(f"{given.name} already exists on the scheduler at {api.url}.")
     else:
@@ -102,24 +93,14 @@ def _list_services() -> None:
     click.echo("\nTo start one, type `holdfast run NAME`.")
 
 
-def _settings(svc_yml: Path, options: tuple[str, ...]) -> dict[str, str]:
-    """Return the options by name. Raises Invalid for those that the service does not have."""
-    from holdfast.inputs.spelling import did_you_mean
-    from holdfast.service.settings.section import declared_in
-
-    known = declared_in(svc_yml.read_text()).names
-    settings = {}
-    for option in options:
-        name, sign, value = option.partition("=")
-        if not sign:
-            raise click.UsageError(f"--option {option}: expected SETTING=VALUE")
-        if name not in known and not name.startswith(FOR_TASKS):
-            raise Invalid(
-                f"{svc_yml.parent.name} has no setting {name!r}{did_you_mean(name, known)}. It has"
-                f" {', '.join(sorted(known))}, and {FOR_TASKS}ALL_X for a variable X of its tasks."
-            )
-        settings[name] = value
-    return settings
+def _check(svc_yml: Path, options: dict[str, str]) -> None:
+    """Raise Invalid for wrong options, before a playground is started for nothing."""
+    problems = list(setting_options.problems(svc_yml, options, any_boolean=True))
+    if options and not problems:
+        variables = {**definition.environment(None, output.warn), **options}
+        _, problems = definition.read(svc_yml, variables)
+    if not definition.is_valid(problems):
+        raise Invalid("\n".join(str(problem) for problem in problems if problem.kind == "error"))
 
 
 def _framework(api: Connection, has_url: bool) -> tuple[Connection, Path | None]:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from holdfast_cli import definition, output, plans, preview, watched
+from holdfast_cli import definition, output, plans, preview, setting_options, watched
 from holdfast_cli.completion import completes_phase, completes_step
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import Invalid, NotFound, Trouble
@@ -23,8 +23,10 @@ def _deploy(api: Connection, **_arguments: object) -> watched.Watched:
     return watched.plan(api, DEPLOY)
 
 
-def _started(api: Connection, svc_yml: Path, env_file: Path | None, yes: bool) -> watched.Watched:
-    below = preview.look_ahead(api, svc_yml, env_file).below
+def _started(
+    api: Connection, svc_yml: Path, env_file: Path | None, options: dict[str, str], yes: bool
+) -> watched.Watched:
+    below = preview.look_ahead(api, svc_yml, env_file, options).below
     deploy, target = watched.plan(api, DEPLOY, *below), _target(api, below)
 
     def read() -> watched.Plan:
@@ -42,22 +44,29 @@ def _started(api: Connection, svc_yml: Path, env_file: Path | None, yes: bool) -
 @update.command("start")
 @definition.svc_yml_argument
 @definition.env_file_option
+@setting_options.option
 @click.option("--yes", is_flag=True, help="Agree to run tasks on existing data, or to end backups.")
 @click.pass_obj
 @watched.orders(_started)
-def start_update(api: Connection, svc_yml: Path, env_file: Path | None, yes: bool) -> Reply:
+def start_update(
+    api: Connection, svc_yml: Path, env_file: Path | None, options: dict[str, str], yes: bool
+) -> Reply:
     """Update the service to the definition SVC_YML, after showing what will change.
 
     The scheduler stores the definition with all files that it names. Later schedulers of the
     service use it, too. An invalid definition is refused and changes nothing.
+
+    With -o, the settings that you do not name keep their values, also in later updates. Only
+    --env-file replaces them all.
     """
-    found = preview.look_ahead(api, svc_yml, env_file)
+    found = preview.look_ahead(api, svc_yml, env_file, options)
     if output.is_for_people():
         preview.show(svc_yml, found)
         click.echo()
     if not found.accepted:
         said = preview.refusal(svc_yml, found)
-        raise Invalid(f"{said} `holdfast plan preview {svc_yml}` says why.")
+        same = " with the same -o" if options else ""
+        raise Invalid(f"{said} `holdfast plan preview {svc_yml}`{same} says why.")
     if not found.former:
         raise _unknown(api, found.name)
     if found.unset:

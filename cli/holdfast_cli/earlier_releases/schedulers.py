@@ -20,6 +20,7 @@ _ADDED = re.compile(
 
 _OF_REPLICATED = re.compile(r"GET volumes/snapshots|POST (pod/[^/]+/failover|volumes/.+/snapshot)")
 _REPLICATED_FORMAT = 7
+_SETTINGS_FORMAT = 8
 
 
 class TooOld(Trouble):
@@ -74,6 +75,16 @@ def _require_replicated_volumes(api: Connection) -> None:
         raise Trouble(
             f"The scheduler at {api.url} is older than 0.11.0, and has no replicated volumes."
             " Nothing was changed."
+        )
+
+
+def require_settings(api: Connection, what: str) -> None:
+    """Raises Trouble for a scheduler before 0.12.0, which cannot do `what`."""
+    told = api.of_scheduler().get("version", good=(200, 404)).data
+    if told.get("format", 0) < _SETTINGS_FORMAT:
+        raise Trouble(
+            f"The scheduler at {api.url} is older than 0.12.0, and cannot {what}. Nothing was"
+            " changed. Upgrade it, or use the command line of its release."
         )
 
 

@@ -90,8 +90,8 @@ class Context:
     """The scheduler, as a request sees it.
 
     `many` is true with `--multi`; otherwise the framework has one service, of the same name. `read`
-    and `settings` are for that one: how a definition is read, and the variables that its ready-made
-    definition was read with. `artifacts` are the files that agents fetch, by name. `answer_seconds`
+    and `settings` are for that one: how a definition is read, and the variables that its own
+    svc.yml was read with. `artifacts` are the files that agents fetch, by name. `answer_seconds`
     is how long a command waits for the engine.
     """
 

@@ -27,6 +27,7 @@ from holdfast.mesos.messages import (
 from holdfast.mesos.room import Room
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
+from holdfast.service.settings.present import PresentSettings
 from holdfast_executor.contract.progress import Progress
 from holdfast_executor.contract.report import CheckState
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
@@ -578,7 +579,7 @@ class DefineService:
 
     `spec` is what `hosted` says, once read. It is answered as a `Command` is. If `former` is given
     and the service has another configuration than that one, the order is refused. `sources` are the
-    backups that instances of a new service begin with, by name.
+    backups that instances of a new service begin with, by name. `settings` are those of `hosted`.
     """
 
     id: str
@@ -587,6 +588,7 @@ class DefineService:
     by: str = ""
     former: str | None = None
     sources: Mapping[str, BackupSource] = NO_SOURCES
+    settings: PresentSettings | None = None
 
 
 @dataclass(frozen=True, slots=True)

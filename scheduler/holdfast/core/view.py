@@ -28,6 +28,7 @@ from holdfast.core.volumes.quarantined import Quarantined
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec
+from holdfast.service.settings.present import PresentSettings
 from holdfast.service.task_env import Domains
 from holdfast_executor.contract.volume_use import VolumeUse
 
@@ -92,6 +93,7 @@ class View:
     there was one when the target was set; `files` are those operators stored, by name.
     `notes` are remarks for operators that change nothing about how the service is. `held` says that
     the ready-made definition of this release waits for an operator's order.
+    `present_settings` are those that the definition of a single service was read with, if known.
     `verdicts` say what becomes of failed pod instances, `disaster` what is lost too much at once;
     `signer` makes the certificates of tasks; `former_ids` are those the framework had before;
     `away` are the agents out of reach, and since when; `settings` those of all launches.
@@ -139,6 +141,7 @@ class View:
     former_ids: tuple[str, ...] = ()
     notes: Sequence[str] = ()
     held: bool = False
+    present_settings: PresentSettings | None = None
     away: Map[str, float] = field(default_factory=Map)
     refused: Sequence[str] = ()
     failing: Mapping[str, str] = field(default_factory=dict)

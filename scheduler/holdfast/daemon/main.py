@@ -54,12 +54,13 @@ from holdfast.ready_made import SvcYml, shipped_version
 from holdfast.secrets.settings import SecretSettings, SettingsError
 from holdfast.service.expansion import beyond_limits
 from holdfast.service.hosted import Hosted
-from holdfast.service.load import load
+from holdfast.service.load import load, open_file
 from holdfast.service.model import ServiceSpec
 from holdfast.service.name_clashes import name_clashes
 from holdfast.service.problems import ServiceError
 from holdfast.service.redact import rendered, without_login
 from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
+from holdfast.service.settings.present import present_settings
 from holdfast.service.used_variables import settings_of
 from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
 from holdfast.state.zookeeper import ZooKeeperStore
@@ -301,8 +302,11 @@ def _run(options: Options) -> None:
     own_settings: Mapping[str, str] = {}
     if service is not None and options.svc_yml is not None:
         shipped = shipped_version(options.svc_yml)
-        start = SchedulerStart(scheduler, service, settings.app_version, shipped=shipped)
-        own_settings = settings_of(options.svc_yml, environment) if shipped else {}
+        own_settings = settings_of(options.svc_yml, environment)
+        present = present_settings(open_file(options.svc_yml)[0], own_settings, own_settings)
+        start = SchedulerStart(
+            scheduler, service, settings.app_version, shipped=shipped, settings=present
+        )
     store = ZooKeeperStore(
         records.hosts,
         framework.name,

@@ -11,6 +11,7 @@ from typing import Any
 import structlog
 
 from holdfast import __version__
+from holdfast.codec import Codec
 from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import LEADERS_PATH, leaders
 from holdfast.core.records.ledger import TARGET_PATH, config_path
@@ -27,9 +28,12 @@ from holdfast.core.updates.update import named, other_definition
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_UNINSTALLING, Fatal
 from holdfast.service.encode import config_id, from_json
 from holdfast.service.hosted import record_path
+from holdfast.service.settings.present import PresentSettings
 from holdfast.state.store import Record, StoreError
 
 log = structlog.get_logger("holdfast")
+
+_SETTINGS = Codec(PresentSettings)
 
 
 def announced(start: SchedulerStart) -> Record:
@@ -37,7 +41,8 @@ def announced(start: SchedulerStart) -> Record:
 
     It has no key `id`: with that, a leader of 0.2.0 would take the start as its own release's.
     """
-    return {**start_to_json(start), "config": config_id(start.definition)}
+    settings = {"settings": _SETTINGS.to_json(start.settings)} if start.settings else {}
+    return {**start_to_json(start), "config": config_id(start.definition), **settings}
 
 
 def hear(post: Callable[[ev.Event], None], since: float, standby: Mapping[str, Any]) -> None:
@@ -71,6 +76,8 @@ def _start_of(announcement: Mapping[str, Any], since: float) -> SchedulerStart |
     """Return the announced start; None if this scheduler reads it differently."""
     try:
         start = start_from_json({**announcement, "since": since})
+        if "settings" in announcement:
+            start = replace(start, settings=_SETTINGS.from_json(announcement["settings"]))
     except (KeyError, TypeError, ValueError):
         return None
     return start if config_id(start.definition) == announcement.get("config") else None

@@ -1,11 +1,13 @@
 """Hides values whose names look like secrets in the text of a svc.yml, however it spells them."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 import yaml
 
+from holdfast.service.load import values_for
 from holdfast.service.redact import NOT_SHOWN, looks_secret, shown_pairs, without_logins
+from holdfast.service.settings.section import declared_in
 from holdfast_executor.contract import credentials, mustache
 
 _PAIRS_IN_TEXT = ("labels", "driver-options")
@@ -30,7 +32,7 @@ def shown_definition(text: str, environment: Mapping[str, str]) -> ShownDefiniti
     """
     try:
         shown = _hidden(text, environment)
-        rendered = mustache.render(shown.yaml, mustache.env_values(shown.environment))
+        rendered = mustache.render(*values_for(shown.yaml, shown.environment))
         if all(node.value in ("", NOT_SHOWN) for node in _secret_values(rendered)):
             return shown
     except (yaml.YAMLError, mustache.TemplateError, RecursionError):
@@ -47,7 +49,7 @@ def _hidden(text: str, environment: Mapping[str, str]) -> ShownDefinition:
     for tag in tags:
         if tag.name in variables and tag.start in secret:  # as in ?password={{NAME}}
             variables[tag.name] = NOT_SHOWN
-    values = _secret_values(plain)
+    values = _secret_values(plain, declared_in(text).secrets)
     for node in sorted(values, key=lambda node: node.start_mark.index):
         start = node.start_mark.index
         written = text[start : node.end_mark.index].rstrip()
@@ -74,8 +76,11 @@ def _without_tags(text: str, tags: list[mustache.Tag]) -> str:
     return "".join([*parts, text[position:]])
 
 
-def _secret_values(text: str) -> Iterator[yaml.ScalarNode]:
-    """Yield each secret value once; for an alias that is the value at its anchor."""
+def _secret_values(text: str, settings: Collection[str] = ()) -> Iterator[yaml.ScalarNode]:
+    """Yield each secret value once; for an alias that is the value at its anchor.
+
+    The defaults of the `settings` are secret, too.
+    """
     todo = [("", yaml.compose(text, Loader=yaml.SafeLoader))]
     seen: set[int] = set()
     while todo:
@@ -84,7 +89,10 @@ def _secret_values(text: str) -> Iterator[yaml.ScalarNode]:
             continue
         if isinstance(node, yaml.MappingNode):
             seen.add(id(node))
-            todo += [(str(key.value), value) for key, value in node.value]
+            names = {"default": "secret"} if name in settings else {}
+            todo += [
+                (names.get(str(key.value), str(key.value)), value) for key, value in node.value
+            ]
         elif isinstance(node, yaml.SequenceNode):
             seen.add(id(node))
             todo += [(name, item) for item in node.value]

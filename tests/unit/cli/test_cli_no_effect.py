@@ -123,6 +123,7 @@ CASES = (
     Case("uninstall --yes-uninstall dv", REFUSED, "not 'dv'; nothing was changed"),
     Case("service add svc.yml", UNKNOWN, "not started with --multi"),
     Case("service remove dv --yes-uninstall dv", UNKNOWN, "not started with --multi"),
+    Case("update start svc.yml -o SERVER_FLAG=1", INVALID, "has no setting 'SERVER_FLAG'"),
     Case("run etcd -o NODE_MEMORY=1", INVALID, "has no setting 'NODE_MEMORY'"),
 )
 
@@ -137,6 +138,7 @@ CHANGE_NOTHING = {
     *("backup runs", "backup show", "conditions", "dns", "import", "version"),
     *("volumes snapshots", "storage add", "storage install", "storage check", "storage driver"),
     "storage accept",
+    "settings",
 }
 """Commands that give the scheduler no order that could change a service."""
 

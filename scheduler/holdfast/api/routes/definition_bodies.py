@@ -1,18 +1,18 @@
 """Reads a definition from a request body, in all supported formats."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple, TypeVar
 
 from fastapi import Request
 from starlette.exceptions import HTTPException
 
-from holdfast.api.auth.access import caller_role
-from holdfast.api.auth.credentials import Role
 from holdfast.api.context import Context
+from holdfast.api.routes.known_settings import NOT_KEPT, NOT_KNOWN, keeps, known_settings
 from holdfast.api.server.bodies import bad_body, field_of, json_of
 from holdfast.core.framework.config import framework_of
 from holdfast.inputs.limits import DEFINITION
@@ -24,10 +24,16 @@ from holdfast.service.admission.admit import Former, Source, require_admission
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.instance_names import service_key
+from holdfast.service.load import name_in
 from holdfast.service.model import ServiceSpec
 from holdfast.service.problems import ServiceError
-from holdfast.service.redact import looks_secret, shown_pairs, without_login, without_url_logins
-from holdfast.service.shown_definition import ShownDefinition, shown_definition
+from holdfast.service.redact import without_login
+from holdfast.service.settings.present import PresentSettings, present_settings
+from holdfast.service.settings.section import declared_in
+from holdfast.service.task_env import SETTING
+from holdfast_executor.contract.mustache import TemplateError
+
+T = TypeVar("T")
 
 UNCHANGED = "Nothing was changed."
 _TEXTS = {"type": "object", "additionalProperties": {"type": "string"}}
@@ -38,8 +44,13 @@ _PROPERTIES = {
     "merge": {
         "type": "boolean",
         "description": "With `true`, variables that are not in `environment` keep the values that"
-        " the service was added or last updated with. A scheduler of one service does not know"
-        " them; it uses its own while a ready-made definition waits after an upgrade.",
+        " the service was added or last updated with. A scheduler of one service needs `keep`"
+        " for that; else it uses its own while a ready-made definition waits after an upgrade.",
+    },
+    "keep": {
+        "type": "boolean",
+        "description": "With `true`, `merge` works on a scheduler of one service, too: in this"
+        " update, and in all later ones up to the first without `merge`.",
     },
 }
 _YAML = "name: web\npods: ..."
@@ -103,53 +114,70 @@ def variables(context: Context) -> dict[str, str]:
     }
 
 
-def known_settings(context: Context, name: str = "") -> Mapping[str, str]:
-    """Return the variables that the service of the request, or else that of `name`, was added or
-    last updated with, if they are known.
+class Sent(NamedTuple):
+    """A definition in a request, the service that it describes, and its settings.
 
-    A single service has those of the scheduler's ready-made definition while that waits: the update
-    that the scheduler advises must not reset them.
+    `resets` are the settings of the running service that it leaves out, and does not keep.
     """
-    if not context.many:
-        return context.settings if context.settings and context.view.held else {}
-    hosted = context.source.view.hosted.get(context.service or name)
-    if hosted is None:
-        return {}
-    if caller_role.get() is Role.OPERATOR:
-        return hosted.environment
-    shown = shown_to_caller(hosted).environment  # the route hides those with names of secrets
-    return {
-        key: value if looks_secret(key) else shown[key] for key, value in hosted.environment.items()
-    }
+
+    hosted: Hosted
+    spec: ServiceSpec
+    settings: PresentSettings
+    resets: Sequence[str]
 
 
-async def definition_in(
-    context: Context, request: Request, name: str | None
-) -> tuple[Hosted, ServiceSpec]:
-    """Return the definition in the request and the service it describes.
+async def definition_in(context: Context, request: Request, name: str | None) -> Sent:
+    """Return the definition in the request.
 
     `name` is the expected service; None for any. Raises HTTPException if it is invalid.
     """
-    yaml, given, files, merge = await _parts(request)
+    yaml, given, files, merge, keep = await _parts(request)
     environment, _ = without_login(given)
     environment = {**variables(context), **environment}
-    hosted = Hosted(name or "a service", yaml, environment, files)
-    spec = await _read(context, hosted)
-    known = known_settings(context, spec.name) if merge else {}
-    if known.keys() - environment.keys():
-        hosted = replace(hosted, environment={**known, **environment})
-        spec = await _read(context, hosted)
+    if merge:
+        named = context.service or await _in_turn(name_in, yaml, environment)
+        environment = {**await _kept(context, yaml, environment, named, keep), **environment}
+    spec = await _read(context, Hosted(name or "a service", yaml, environment, files))
     if name is not None and _key(name) != _key(spec.name):
         raise HTTPException(
             400, f"The command is for {name!r}, but svc.yml names {spec.name!r}. {UNCHANGED}"
         )
-    return Hosted(spec.name, yaml, hosted.environment, files), spec
+    settings = await _in_turn(present_settings, yaml, environment, context.settings)
+    before = None if context.many or not merge else context.view.present_settings
+    declared = {setting.name for setting in settings.declared}
+    return Sent(
+        Hosted(spec.name, yaml, environment, files),
+        spec,
+        replace(settings, keep=keep or (merge and keeps(context))),
+        sorted(before.names & declared - environment.keys()) if before else (),
+    )
+
+
+async def _kept(
+    context: Context, yaml: str, given: Mapping[str, str], name: str, keep: bool
+) -> Mapping[str, str]:
+    """Return the variables that the service keeps. Raises Unusable if one would be lost."""
+    known = known_settings(context, name, keep)
+    missing = known.missing - given.keys()
+    if missing:
+        with suppress(TemplateError):  # reading the definition tells why
+            used = (await _in_turn(declared_in, yaml)).names
+            missing = frozenset(n for n in missing if n in used or n.startswith(SETTING))
+    if known.lost or missing:
+        text = NOT_KNOWN if known.lost else NOT_KEPT
+        why = text.format(name=name, names=", ".join(sorted(missing)))
+        raise Unusable(f"The update is refused: {why}. {UNCHANGED}", [Problem(0, "", why)])
+    return known.values
+
+
+async def _in_turn(read: Callable[..., T], *arguments: object) -> T:
+    return await asyncio.get_running_loop().run_in_executor(_READER, read, *arguments)
 
 
 async def _read(context: Context, hosted: Hosted) -> ServiceSpec:
     read = partial(_admitted, context) if context.many else context.read
     try:
-        return await asyncio.get_running_loop().run_in_executor(_READER, read, hosted)
+        return await _in_turn(read, hosted)
     except ServiceError as error:
         raise Unusable(str(error), error.errors) from None
     except SettingsError as error:
@@ -172,15 +200,15 @@ def _key(name: str) -> str:
     return service_key(name.replace(".", "/"))
 
 
-async def _parts(request: Request) -> tuple[str, dict[str, str], dict[str, str], bool]:
+async def _parts(request: Request) -> tuple[str, dict[str, str], dict[str, str], bool, bool]:
     kind = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     if kind in FORMS:
         text = await field_of(request, "yaml", 10)
         if text is None:
             raise HTTPException(400, f"Expected a form with the field `yaml`. {UNCHANGED}")
-        return _text(text), {}, {}, False
+        return _text(text), {}, {}, False, False
     if kind != "application/json":
-        return _text(await request.body()), {}, {}, False
+        return _text(await request.body()), {}, {}, False, False
     given = await json_of(request, _bad)
     if not isinstance(given, dict):
         raise _bad("the body is not a JSON object")
@@ -188,10 +216,11 @@ async def _parts(request: Request) -> tuple[str, dict[str, str], dict[str, str],
         raise _bad(f"unknown key {key!r}{did_you_mean(key, _PROPERTIES)}")
     if not isinstance(given.get("yaml"), str):
         raise _bad("`yaml` is not a string" if "yaml" in given else "`yaml` is missing")
-    if not isinstance(given.get("merge", False), bool):
-        raise _bad("`merge` is neither true nor false")
+    for key in ("merge", "keep"):
+        if not isinstance(given.get(key, False), bool):
+            raise _bad(f"`{key}` is neither true nor false")
     environment, files = (_texts(given, key) for key in ("environment", "files"))
-    return given["yaml"], environment, files, given.get("merge", False)
+    return given["yaml"], environment, files, given.get("merge", False), given.get("keep", False)
 
 
 def _texts(given: dict[str, Any], key: str) -> dict[str, str]:
@@ -206,10 +235,3 @@ def _text(content: bytes) -> str:
         return text_of(content, "svc.yml", DEFINITION)
     except InputError as error:
         raise Unusable(f"{error}. {UNCHANGED}", [error.problem]) from None
-
-
-def shown_to_caller(hosted: Hosted) -> ShownDefinition:
-    """Return what the caller may see. Operators get a svc.yml that they can send again."""
-    if caller_role.get() is Role.OPERATOR:
-        return ShownDefinition(without_url_logins(hosted.yaml), shown_pairs(hosted.environment))
-    return shown_definition(hosted.yaml, hosted.environment)

@@ -1,9 +1,10 @@
 """Routes that update the service, or show what an update would do."""
 
 from collections.abc import Iterable
-from typing import Annotated
+from typing import Annotated, NotRequired
 
 from fastapi import Query, Request, Response
+from starlette.concurrency import run_in_threadpool
 from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
@@ -13,9 +14,10 @@ from holdfast.api.routes.definition_bodies import (
     SERVICE_BODY,
     Unusable,
     definition_in,
-    known_settings,
     variables,
 )
+from holdfast.api.routes.known_settings import known_settings, shown_settings
+from holdfast.api.server.parameters import Flag
 from holdfast.core import events as ev
 from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.guard import cannot_be_hosted
@@ -55,7 +57,8 @@ class CheckBody(TypedDict):
 
     `on_data` has tasks that would run on existing data, and backups that would end. `former` is the
     id of the configuration to replace, empty for a new service. `at` is the path of the service's
-    API, relative to this one.
+    API, relative to this one. `resets` is there if settings of a single service would return to
+    their defaults because the update leaves them out.
     """
 
     accepted: Annotated[bool, Example(True)]
@@ -64,6 +67,7 @@ class CheckBody(TypedDict):
     pods: list[InstancePreviewBody]
     former: Annotated[str, Example("7c1f5a3e9b2d4c6f8a0b1d2e3f405162")]
     at: Annotated[str, Example("")]
+    resets: NotRequired[Annotated[list[str], Example(["NODE_COUNT"])]]
 
 
 Former = Annotated[
@@ -73,6 +77,7 @@ Former = Annotated[
         " a newer one."
     ),
 ]
+Keep = Annotated[Flag, Query(description="true: those of an update with `keep`.")]
 
 Compared = tuple[View | None, str, Problem | None]
 """The service to compare a definition with (None if it is new), the path of its API, and why it
@@ -88,7 +93,7 @@ cannot be added (None if it can).
 async def check_definition(context: Current, request: Request) -> Response:
     """Show what an update to the definition in the body would do. Changes nothing."""
     try:
-        _, spec = await definition_in(context, request, None)
+        _, spec, _, resets = await definition_in(context, request, None)
     except Unusable as error:
         return as_json(_check_body(error.problems))
     view, at, cannot = (
@@ -108,6 +113,8 @@ async def check_definition(context: Current, request: Request) -> Response:
     else:
         on_data = update_warnings(view.service, spec, view.deployed is not None)
         body = _check_body((), on_data, preview_update(launched_as(view), spec))
+    if resets:
+        body["resets"] = list(resets)
     return as_json({**body, "former": view.target_id, "at": at})
 
 
@@ -120,15 +127,18 @@ async def check_definition(context: Current, request: Request) -> Response:
         )
     },
 )
-async def show_variables(context: Current) -> Response:
+async def show_variables(context: Current, keep: Keep = False) -> Response:
     """Show the variables of the scheduler that are filled in when a definition is read.
 
     For a service of a scheduler with `--multi` also those that it was added or last updated
-    with: null if the value is secret.
+    with, and for a single one those that it keeps: null if the value is secret.
     """
-    settings = known_settings(context)
+    settings = known_settings(context, keep=keep).values
     shown = shown_pairs(settings)
     kept = {name: value if shown[name] == value else None for name, value in settings.items()}
+    if None in kept.values() and (present := await run_in_threadpool(shown_settings, context)):
+        # Only texts can be secret: the value of NUM_TOKENS is needed to read the definition.
+        kept |= {name: value for name, value in present.values.items() if name in kept}
     return as_json({**kept, **variables(context)})
 
 
@@ -166,9 +176,11 @@ async def update_service(context: Current, request: Request, former: Former = No
     plain YAML.
     """
     name = context.view.service.name
-    hosted, spec = await definition_in(context, request, name)
+    hosted, spec, settings, _ = await definition_in(context, request, name)
     by = caller.get()
-    future = context.source.order(lambda id_: ev.DefineService(id_, hosted, spec, by, former))
+    future = context.source.order(
+        lambda id_: ev.DefineService(id_, hosted, spec, by, former, settings=settings)
+    )
     answer = await answered(future, f"update start {name}", context.answer_seconds)
     return as_json(answer.body, answer.status)
 

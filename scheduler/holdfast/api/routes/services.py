@@ -13,9 +13,10 @@ from holdfast.api.context import Current, answered
 from holdfast.api.dcos import plans
 from holdfast.api.routes import pod_bodies
 from holdfast.api.routes.conditions import ConditionsBody, conditions_body, of_request
-from holdfast.api.routes.definition_bodies import SERVICE_BODY, definition_in, shown_to_caller
+from holdfast.api.routes.definition_bodies import SERVICE_BODY, definition_in
 from holdfast.api.routes.endpoints import UNDECIDED, Format, all_with_ports, in_form
 from holdfast.api.routes.health import HealthBody, health
+from holdfast.api.routes.known_settings import shown_to_caller
 from holdfast.api.routes.plans import SHOWN
 from holdfast.api.routes.pod_bodies import FailuresBody
 from holdfast.api.routes.restore import PointInTime
@@ -123,7 +124,7 @@ async def host_service(
     The body is JSON with `yaml`, `environment` and `files`; a form with the field `yaml`; or
     the YAML itself.
     """
-    hosted, spec = await definition_in(context, request, name)
+    hosted, spec, settings, _ = await definition_in(context, request, name)
     sources, notes = NO_SOURCES, ""
     if from_backup:
         try:
@@ -134,7 +135,7 @@ async def host_service(
             raise HTTPException(409, f"{error}. Nothing was changed.") from None
     by = caller.get()
     future = context.source.order(
-        lambda id_: ev.DefineService(id_, hosted, spec, by, sources=sources)
+        lambda id_: ev.DefineService(id_, hosted, spec, by, sources=sources, settings=settings)
     )
     answer = await answered(future, f"service add {spec.name}", context.answer_seconds)
     if notes and answer.status == 200:

@@ -22,6 +22,7 @@ from holdfast.core.updates.file_commands import (
     still_used,
     stored_file_commands,
 )
+from holdfast.core.updates.kept_settings import KeptSettings
 from holdfast.core.updates.update import (
     StartResult,
     UpdateAnswer,
@@ -82,10 +83,16 @@ class HostedService:
         self._leaders = EndpointLeaders(ledger, stored)
         self._ordered = False
         self._view: View | None = None
-        self._taken: list[StartResult] = (
-            [] if start is None else [take_start(ledger, start, leads=True)]
-        )
+        self._settings = KeptSettings(ledger, stored, start)
+        self._taken = [] if start is None else [self._take_start(start, leads=True)]
         self._begin(None)
+
+    def _take_start(self, start: SchedulerStart, leads: bool) -> StartResult:
+        former = self.ledger.target_id
+        taken = take_start(self.ledger, start, leads)
+        if self.ledger.target_id != former and (lost := self._settings.started(start, former)):
+            return replace(taken, text=f"{taken.text}. {lost}", warning=True)
+        return taken
 
     def _begin(self, former: Core | None) -> None:
         """Go on with the definition that the records have now."""
@@ -142,6 +149,7 @@ class HostedService:
                 view,
                 notes=(*view.notes, *self._notes),
                 held=self._held,
+                present_settings=self._settings.present(self._held),
                 policy=self.policy,
                 roles=self._leaders.status,
             )
@@ -156,7 +164,12 @@ class HostedService:
         effects = self.core.step(events, now)
         self.roles = subscribed_roles(self.ledger)
         self.stepped, self._view = now, None
-        return [*self._keep_file_commands(), *effects, *self._leaders.step(now)]
+        return [
+            *self._keep_file_commands(),
+            *self._settings.writes(),
+            *effects,
+            *self._leaders.step(now),
+        ]
 
     def role_answered(self, event: ev.RoleAnswered, now: float) -> Iterator[ef.Effect]:
         """Take in whether an instance leads. The core is not concerned, so it takes no step."""
@@ -211,6 +224,9 @@ class HostedService:
         """Carry out an operator's order for another definition, and answer it as `added` does."""
         answer = ordered_update(self.ledger, order.spec, order.former, self.policy)
         self._ordered |= answer.changed
+        if answer.outcome is Outcome.DONE and self._keep_settings(order, answer.changed):
+            text = f"the settings of {self.ledger.service.name} are stored. They do not change its"
+            answer = replace(answer, text=f"{text} definition, so nothing restarts")
         if answer.changed and self._start is not None:
             # Perhaps the file of this scheduler is the service's now.
             take_start(self.ledger, self._start, leads=True)
@@ -220,10 +236,17 @@ class HostedService:
         yield from self._answer(ev.Verb.UPDATE_START, order, answer, now, warning)
         yield from self._go_on(now)
 
+    def _keep_settings(self, order: ev.DefineService, changed: bool) -> bool:
+        """Take the settings of an accepted order; return whether `-o` has changed nothing else."""
+        if self.hosted is None:
+            return self._settings.ordered(order.settings, changed) and not changed
+        differs = order.hosted.environment != self.hosted.environment
+        return bool(order.settings and order.settings.keep and differs and not changed)
+
     def started(self, start: SchedulerStart, now: float) -> Iterator[ef.Effect]:
         """Another scheduler of the service was started, which may order an update."""
         if self.ledger.uninstalling is None:
-            self._taken.append(take_start(self.ledger, start, leads=False))
+            self._taken.append(self._take_start(start, leads=False))
             yield from self._tell(now)
             yield from self._go_on(now)
 

@@ -6,7 +6,7 @@ gives no order by starting: that file may be meant for another service.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import Any
 from urllib.parse import quote
@@ -15,6 +15,7 @@ from holdfast.releases import REQUIRES
 from holdfast.service.earlier_reading import with_earlier_reading
 from holdfast.service.encode import config_id, from_json, to_json
 from holdfast.service.model import ServiceSpec
+from holdfast.service.settings.present import PresentSettings
 
 STARTS = "starts/"
 MOST_STARTS = 20
@@ -34,7 +35,8 @@ class SchedulerStart:
     says why the update that it ordered was refused. `ordered` has the ids of the definitions that
     operators gave the service by order since then, the last ones. `shipped` is NAME@DIGEST if the
     file is a ready-made service as Holdfast ships it; `held` says that it changed with Holdfast,
-    and that the service was not updated to it.
+    and that the service was not updated to it. `settings` are those that the definition was read
+    with; they are not part of its record.
     """
 
     scheduler: str
@@ -45,6 +47,7 @@ class SchedulerStart:
     ordered: tuple[str, ...] = ()
     shipped: str = ""
     held: bool = False
+    settings: PresentSettings | None = field(default=None, compare=False)
 
     def after_order(self, config: str) -> "SchedulerStart":
         """Return the start with another definition that was given to the service by order."""

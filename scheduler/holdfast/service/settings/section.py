@@ -36,6 +36,8 @@ _END = re.compile(r"^(?![\s#}]|- )", re.MULTILINE)
 _NAME = re.compile(r"[A-Z_][A-Z0-9_]{0,99}\Z")
 _OF_SECRETS = re.compile(r"\b(secrets?|env-key): ")
 _BEFORE_TEXT = re.compile(r":\s*([|>][+-]?)?\s*\Z")
+_IN_URL = re.compile(r"://[^\s/@]*\Z")
+_UP_TO_HOST = re.compile(r"[^\s/]*@")
 _NEAR = 200
 """So many characters before a tag tell whether it is the value of a password."""
 
@@ -223,5 +225,8 @@ def _in_secret_places(template: str) -> Iterator[str]:
             if not line.strip() and _BEFORE_TEXT.search(above):
                 line = above.rpartition("\n")[2]
             words = " ".join(line.split()[-2:]) + " "
-            if looks_secret(words) and not _OF_SECRETS.search(words):
+            is_login = _IN_URL.search(line) and _UP_TO_HOST.match(
+                template, tag.end, tag.end + _NEAR
+            )
+            if is_login or (looks_secret(words) and not _OF_SECRETS.search(words)):
                 yield tag.name

@@ -1,0 +1,79 @@
+"""The option `-o SETTING=VALUE` of the commands that read a definition."""
+
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+if TYPE_CHECKING:
+    from holdfast.inputs.problems import Problem
+
+FOR_TASKS = "TASKCFG_"
+"""Prefix of variables that are passed to the tasks even if the file does not name them."""
+
+_BOOLEANS = ("true", "false", "yes", "on", "1")
+_MOST_NAMES = 60
+
+
+def _by_name(
+    _context: click.Context, _parameter: click.Parameter, options: tuple[str, ...]
+) -> dict[str, str]:
+    pairs = [option.partition("=") for option in options]
+    for name, sign, _ in pairs:
+        if not sign:
+            raise click.UsageError(f"--option {name}: expected SETTING=VALUE")
+    return {name: value for name, _, value in pairs}
+
+
+option = click.option(
+    "-o",
+    "--option",
+    "options",
+    multiple=True,
+    metavar="SETTING=VALUE",
+    callback=_by_name,
+    help="Change a setting; repeatable. An empty VALUE is its default. See `holdfast settings`.",
+)
+
+
+def problems(
+    svc_yml: Path, options: Mapping[str, str], any_boolean: bool = False
+) -> "Iterator[Problem]":
+    """Yield an error for each option that the file does not have, or whose value is wrong.
+
+    With `any_boolean` all values count as a boolean, as those of variables do.
+    """
+    from holdfast.inputs.problems import Problem
+    from holdfast.inputs.spelling import did_you_mean
+    from holdfast.service.failure_section import REPLACEMENT_SETTINGS
+    from holdfast.service.load import open_file
+    from holdfast.service.problems import ServiceError
+    from holdfast.service.settings.model import Type
+    from holdfast.service.settings.section import KEY, declared_in
+    from holdfast_executor.contract.mustache import TemplateError
+
+    if not options:
+        return
+    try:
+        declared = declared_in(open_file(svc_yml)[0])
+    except (ServiceError, TemplateError):
+        return  # reading the definition tells why
+    for name, value in options.items() if not declared.errors else ():
+        setting, why = declared.settings.get(name), ""
+        if setting is not None and setting.is_set_by(value):
+            why = setting.why_not(value)
+            if setting.type is Type.BOOLEAN and not any_boolean and value.lower() not in _BOOLEANS:
+                why = f"expected true or false, found {value[:60]!r}"
+        if why:
+            yield Problem(declared.lines[name], f"{KEY}.{name}", why, str(svc_yml))
+        if name not in declared.names.union(REPLACEMENT_SETTINGS) and not name.startswith(
+            FOR_TASKS
+        ):
+            known = "".join(f"{each}, " for each in sorted(declared.names)[:_MOST_NAMES])
+            text = (
+                f"the service has no setting {name!r}{did_you_mean(name, declared.names)}. It has"
+                f" {known}{'and' if known else 'only'} {FOR_TASKS}ALL_X for a variable X of its"
+                " tasks"
+            )
+            yield Problem(0, "", text, str(svc_yml))

@@ -1,0 +1,58 @@
+"""The route that lists the settings of the service."""
+
+from fastapi import Response
+from starlette.concurrency import run_in_threadpool
+from starlette.exceptions import HTTPException
+from typing_extensions import TypedDict
+
+from holdfast.api.answers import as_json, documented, new_router, ok
+from holdfast.api.context import Current
+from holdfast.api.routes.known_settings import NOT_KNOWN, shown_settings
+from holdfast.service.settings.listing import SettingBody, listing
+
+router = new_router("configurations")
+
+
+class SettingsBody(TypedDict):
+    """The settings of a service. With `kept`, an update keeps those that it does not name.
+
+    While a ready-made definition is `waiting` after an upgrade, they may be those of the scheduler,
+    and not yet in force.
+    """
+
+    settings: list[SettingBody]
+    kept: bool
+    waiting: bool
+
+
+_COUNT: SettingBody = {
+    "name": "NODE_COUNT",
+    "type": "integer",
+    "value": "5",
+    "given": True,
+    "hidden": False,
+    "default": "3",
+    "required": False,
+    "one_of": [],
+    "at_least": 3,
+    "at_most": None,
+    "matches": None,
+    "description": "The number of servers",
+}
+_EXAMPLE: SettingsBody = {"settings": [_COUNT], "kept": True, "waiting": False}
+
+
+@router.get("/settings", responses=documented(ok(SettingsBody, example=_EXAMPLE), 409))
+async def show_settings(context: Current) -> Response:
+    """List the settings of the service with their present values, except secret ones."""
+    view = context.view
+    present = await run_in_threadpool(shown_settings, context)
+    if present is None:
+        text = NOT_KNOWN.format(name=view.service.name)
+        raise HTTPException(409, f"{text[0].upper()}{text[1:]}.")
+    body: SettingsBody = {
+        "settings": await run_in_threadpool(listing, present),
+        "kept": context.many or present.keep,
+        "waiting": view.held,
+    }
+    return as_json(body)
