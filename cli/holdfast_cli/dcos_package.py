@@ -170,6 +170,8 @@ def wrong_options(schema: Mapping[str, Any], options: Mapping[str, Any]) -> Iter
                     (*path, name),
                     f"unknown option; {_home(name, schema) or nearest(name, known)}",
                 )
+        elif error.validator == "anyOf" and not path and "title" in error.schema:
+            yield path, error.schema["title"]
         elif error.validator == "anyOf":
             known = [name for one in error.schema["anyOf"] for name in one.get("properties", ())]
             yield path, f"expected one of {', '.join(known)}" if known else error.message

@@ -13,6 +13,7 @@ from referencing import Registry
 from referencing.jsonschema import DRAFT4
 
 from holdfast import __version__, ready_made
+from holdfast.service.load import load
 from holdfast_cli.dcos_package import PackageError
 from holdfast_package import package, render
 from holdfast_package.artifacts import Artifact
@@ -197,6 +198,18 @@ def test_every_ready_made_service_can_be_named(definition: dict[str, Any]) -> No
     }
 
 
+def test_the_settings_of_a_service_are_options(definition: dict[str, Any]) -> None:
+    service = {"service": {"ready_made": "redis-sentinel"}}
+    settings = {"node_mem": "1GB", "placement_constraint": '[["rack", "UNIQUE"]]', "settings": ""}
+    env = rendered(definition, {**service, "redis-sentinel": settings})["env"]
+    assert dict(env.items() - rendered(definition, service)["env"].items()) == {
+        "NODE_MEM": "1GB",
+        "PLACEMENT_CONSTRAINT": '[["rack", "UNIQUE"]]',
+    }
+    pod = load(ready_made.SERVICES / "redis-sentinel" / "svc.yml", env).pods[0]
+    assert pod.tasks[0].memory_mb == 1024
+
+
 def test_a_definition_of_ones_own_goes_through_unchanged(definition: dict[str, Any]) -> None:
     text = "name: '{{FRAMEWORK_NAME}}'\n# \"quoted\" \\ $HOME ü & <\n"
     env = rendered(definition, {"service": {"definition": text, "environment": "A=1\nB=2"}})["env"]
@@ -221,8 +234,13 @@ def test_artifacts_are_named_by_url_and_content(definition: dict[str, Any]) -> N
             "nodes.cout: unknown option; did you mean 'count'?",
         ),
         (
-            {"etcd": {"count": 5}},
-            "expected one of backoff, nodes, security, service",
+            {"other": {"count": 5}},
+            "other: unknown option; expected one of backoff, ",
+        ),
+        ({"kafka": {"node_count": "5"}}, "kafka can be used only if service.ready_made is kafka"),
+        (
+            {"service": {"ready_made": "kafka"}, "kafka": {"node_count": "many"}},
+            "kafka.node_count: 'many' does not match",
         ),
         ({"nodes": {"count": "5"}}, "nodes.count: '5' is not of type 'integer'"),
         ({"nodes": {"count": 0}}, "nodes.count: 0 is less than the minimum of 1"),
