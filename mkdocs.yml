@@ -49,6 +49,7 @@ nav:
       - svc.yml: svc-yml.md
       - Service and pods: svc-yml/pods.md
       - Settings: svc-yml/settings.md
+      - Checksums, mirrors and the cache: svc-yml/downloads.md
       - Tasks: svc-yml/tasks.md
       - Resources and volumes: svc-yml/resources.md
       - Containers and networks: svc-yml/containers.md

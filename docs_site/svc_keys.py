@@ -19,6 +19,7 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("clients.*", "svc-yml/pods.md#clients", words.CLIENT),
     ("validation[]", "svc-yml/changes.md#validation", words.RULE),
     ("pods.*", "svc-yml/pods.md#pods", words.POD),
+    ("pods.*.uris[]", "svc-yml/downloads.md", words.URI),
     ("pods.*.hooks", "svc-yml/plans.md#hooks", words.HOOKS),
     ("pods.*.hooks.*", "svc-yml/plans.md#hooks", words.HOOK),
     ("pods.*.after-replace[]", "svc-yml/plans.md#after-a-replacement", words.AFTER_REPLACE),

@@ -1,6 +1,7 @@
 """The entry point of the archive.
 
-Runs the executor; or `bootstrap`, called by a task; or `unpack`, called by the executor.
+Runs the executor; or `bootstrap`, called by a task; or `download` or `unpack`, called by the
+executor.
 """
 
 from __future__ import annotations
@@ -10,21 +11,23 @@ import sys
 import time
 from typing import TYPE_CHECKING, Callable, Mapping, Sequence
 
-from holdfast_executor.contract import BOOTSTRAP_NAME, UNPACK_NAME
+from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, UNPACK_NAME
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run `bootstrap` or `unpack` if asked to; without arguments run the executor until it
-    is done.
-    """
+    """Run the program that is asked for; without arguments run the executor until it is done."""
     words = list(sys.argv[1:] if arguments is None else arguments)
     if words[:1] == [BOOTSTRAP_NAME]:
         from holdfast_executor import bootstrap
 
         return bootstrap.main(words[1:], os.environ)
+    if words[:1] == [DOWNLOAD_NAME]:
+        from holdfast_executor.downloads import main as download
+
+        return download.main(words[1:], os.environ)
     if words[:1] == [UNPACK_NAME]:
         from holdfast_executor import unpack
 

@@ -14,7 +14,8 @@ class TaskPlan(NamedTuple):
     """What to run. `mark` is in the environment of its processes; `ports` are those on the agent.
 
     `volumes` has all that is mounted in the sandbox; `persistent` has the pod's own volumes, with
-    their settings. `replicated` are the paths of those that a storage keeps.
+    their settings. `replicated` are the paths of those that a storage keeps. `downloads` is the
+    executor's DOWNLOADS_LABEL.
     """
 
     task_id: str
@@ -29,6 +30,7 @@ class TaskPlan(NamedTuple):
     ports: tuple[int, ...]
     address: str
     replicated: tuple[str, ...] = ()
+    downloads: str = ""
 
 
 class StartingTask(Protocol):

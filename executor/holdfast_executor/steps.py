@@ -30,7 +30,7 @@ def preparation_steps(
         Vanished(),
         HalfCopied(),
         HalfRestored(log),
-        FetchedFiles(reactor, environment, stderr.write),
+        FetchedFiles(reactor, environment, stderr.write, log),
         TaskFiles(log),
         HookGate(),
         TaskState(log),

@@ -14,6 +14,7 @@ from holdfast_executor import checks, environment, port_users, secret_files, sta
 from holdfast_executor.agent_link import AgentLink
 from holdfast_executor.container_runner import ContainerRunner
 from holdfast_executor.contract import (
+    DOWNLOADS_LABEL,
     ENV_CONTAINER,
     ENV_SECRET_FILES,
     ENV_SECRET_VARIABLES,
@@ -114,6 +115,7 @@ class Supervisor:
         self._volumes: Volumes | None = None
         self._persistent: dict[str, Volume] = {}
         self._replicated: tuple[str, ...] = ()
+        self._labels: dict[str, str] = {}
         self._watch = FenceWatch(reactor, self._groups, self._on_fenced, self._reporter.measure_now)
         self._named_streams: dict[str, tuple[Sink, Sink]] = {}
         self._secret_files: set[str] = set()
@@ -141,6 +143,8 @@ class Supervisor:
             self._volumes = Volumes(sandbox, [*volumes_of(executor), *mounts_of(executor)])
             self._persistent = {path: Volume(path, {}) for path in volumes_of(executor)}
             self._replicated = tuple(replicated_ids(executor))
+            labels = executor.get("labels", {}).get("labels", ())
+            self._labels = {label["key"]: label.get("value", "") for label in labels}
             mounted = (path for path in self._replicated if not why_not_mounted(sandbox, path))
             self._watch.start({path: os.path.join(sandbox, path) for path in mounted})
             self._reporter.start(sandbox, executor, self._watch.hangs_for)
@@ -304,6 +308,7 @@ class Supervisor:
             ports=port_users.ports_of(info),
             address=address,
             replicated=self._replicated,
+            downloads=self._labels.get(DOWNLOADS_LABEL, ""),
         )
 
     def _runner(self, plan: TaskPlan, info: Message) -> Runner:

@@ -68,6 +68,34 @@ def place_all(sandbox: str, volumes: Volumes, say: Callable[[str], None]) -> Non
             os.removedirs(os.path.join(folder, number))
 
 
+def is_whole(path: str, name: str) -> bool:
+    """Return whether an archive or a compressed file of that name can be read to its end."""
+    import gzip
+    import tarfile
+    import zipfile
+
+    damaged: tuple[type[Exception], ...] = (
+        *(OSError, EOFError, ValueError, RuntimeError, tarfile.TarError, zipfile.BadZipFile),
+        *_decoding_errors(),
+    )
+    try:
+        if not name.endswith(ARCHIVES):
+            with gzip.open(path) as packed:
+                while packed.read(CHUNK):
+                    pass
+            return os.path.getsize(path) > 0
+        if tarfile.is_tarfile(path):
+            with tarfile.open(path) as archive:
+                archive.getmembers()
+                while archive.fileobj and archive.fileobj.read(CHUNK):
+                    pass
+            return True
+        with zipfile.ZipFile(path) as zipped:
+            return zipped.testzip() is None
+    except damaged:
+        return False
+
+
 def _decoding_errors() -> tuple[type[Exception], ...]:
     """Return the exceptions for damaged content; lzma may be missing in Python."""
     import zlib
@@ -247,7 +275,7 @@ class Ground:
         path = os.path.join(inside, last)
         if path in self._volumes_at:
             reason = _is_volume(self._volumes_at[path])
-        elif clean in OURS:
+        elif not reason and path[len(self._sandbox) + 1 :].partition("/")[0] in OURS:
             reason = "the sandbox has its own file of that name"
         if reason:
             self.leave_out(name, reason)

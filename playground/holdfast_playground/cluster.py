@@ -366,6 +366,8 @@ class Cluster:
             storage.prepare(self.layout)
         if state.spec.agent_disk_mb is not None and not machine.is_mount():
             disks.mount(self.layout.agent_disk(number), state.spec.agent_disk_mb, machine)
+        self.layout.agent_cache(number).mkdir(exist_ok=True)
+        self.layout.agent_cache(number).chmod(0o1777)
         command = mesos_command.mesos_command("agent", state)
         if state.spec.network_namespaces:
             command = self.network.within(name, command)

@@ -140,6 +140,10 @@ class Layout:
         """
         return self.agent(number) / "agents" / "0" / "work"
 
+    def agent_cache(self, number: int) -> Path:
+        """Return what an agent has in the place of /var/tmp, for the caches of downloads."""
+        return self.agent(number) / "cache"
+
     def agent_runtime(self, number: int) -> Path:
         """Return an agent's runtime_dir, which a machine loses with its power, like /run."""
         return self.agent(number) / "agents" / "0" / "run"

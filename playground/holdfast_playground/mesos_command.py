@@ -136,12 +136,14 @@ def agent_environment(number: int, state: ClusterState, layout: Layout) -> dict[
         settings["MESOS_ISOLATION"] = POSIX_ISOLATION
     address = state.block.agent(number)
     common = _common_environment(address, AGENT_PORT, spec.zone(number), spec, layout)
-    if spec.tls:  # an agent passes only the listed ones of its settings to executors
+    # An agent passes only the listed variables to executors.
+    inherited = {"HOLDFAST_FETCH_CACHE_DIR": str(layout.agent_cache(number))}
+    if spec.tls:
         # Without its key, because tasks have the executor's user and could read it.
         encryption = {k: v for k, v in common.items() if k.startswith("LIBPROCESS_SSL_")}
-        inherited = basic_environment() | encryption
+        inherited |= basic_environment() | encryption
         del inherited["LIBPROCESS_SSL_CERT_FILE"], inherited["LIBPROCESS_SSL_KEY_FILE"]
-        settings["MESOS_EXECUTOR_ENVIRONMENT_VARIABLES"] = json.dumps(inherited)
+    settings["MESOS_EXECUTOR_ENVIRONMENT_VARIABLES"] = json.dumps(inherited)
     if spec.credentials:
         settings |= access.agent_settings(layout.access)
     return common | settings | dict(spec.settings(number))

@@ -38,6 +38,7 @@ pods:
     replacement-failure-policy: {min-replace-delay-secs: 1}
     hooks: {create: {cmd: run}, replace: {cmd: run}}
     after-replace: [{restart: node}]
+    uris: [{uri: "http://a/b"}]
     disruption-check: {url: "http://a/"}
     rlimits: {RLIMIT_NOFILE: {soft: 1, hard: 2}}
     networks: {inner: {labels: "a:b"}}
@@ -85,6 +86,7 @@ PLACES: Mapping[str, Steps] = {
     "clients.*": ("clients", "shell"),
     "validation[]": ("validation", 0),
     "pods.*": POD,
+    "pods.*.uris[]": (*POD, "uris", 0),
     "pods.*.hooks": (*POD, "hooks"),
     "pods.*.hooks.*": (*POD, "hooks", "create"),
     "pods.*.after-replace[]": (*POD, "after-replace", 0),

@@ -37,6 +37,9 @@ volume can have this name.
 """
 BOOTSTRAP_NAME = "bootstrap"
 UNPACK_NAME = "unpack"
+DOWNLOAD_NAME = "download"
+DOWNLOADS_LABEL = "holdfast_downloads"
+"""The label of an ExecutorInfo with the files of `downloads.py`."""
 ARCHIVE_NAME = "holdfast-executor.pyz"
 
 NOTE_SECONDS = 10

@@ -22,6 +22,7 @@ DISK_FULL = "disk_full"
 PORT_IN_USE = "port_in_use"
 NOT_STARTED = "not_started"
 HALF_RESTORED = "half_restored"
+FETCH_FAILED = "fetch_failed"
 
 
 class Causes(NamedTuple):

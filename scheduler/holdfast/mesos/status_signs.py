@@ -22,7 +22,7 @@ class Sign(StrEnum):
     PORT_IN_USE = causes.PORT_IN_USE
     NOT_STARTED = causes.NOT_STARTED
     HALF_RESTORED = causes.HALF_RESTORED
-    FETCH_FAILED = "fetch_failed"
+    FETCH_FAILED = causes.FETCH_FAILED
     UNKNOWN_USER = "unknown_user"
     EXECUTOR_TERMINATED = "executor_terminated"
     """All that an agent says when it could not prepare the executor's container."""

@@ -40,7 +40,7 @@ from holdfast.service.replicated_section import (
     read_replicated,
 )
 from holdfast.service.resource_section import read_resources, read_volumes
-from holdfast.service.sandbox_files import check_files, read_uris
+from holdfast.service.sandbox_files import check_files
 from holdfast.service.size import MOST_INSTANCES, MOST_TASKS
 from holdfast.service.task_env import routed_settings
 from holdfast.service.task_section import (
@@ -49,6 +49,7 @@ from holdfast.service.task_section import (
     read_shm_size,
     read_task,
 )
+from holdfast.service.uri_section import read_uris
 
 HOOK_TIMEOUT_S = 300.0
 MOST_SHUTDOWN_DELAY = 600
@@ -99,7 +100,7 @@ def read_pod(
     for id_, (_, where) in sets.items():
         found = list(read_replicated(where, service))
         replicated += found if any(task.resource_set == id_ for task in tasks) else ()
-    uris = read_uris(section, settings)
+    uris, downloads = read_uris(section, settings)
     count = section.whole("count", least=0, most=MOST_INSTANCES)
     pod = PodSpec(
         type=type_,
@@ -107,6 +108,7 @@ def read_pod(
         tasks=tuple(tasks),
         placement=read_placement(section),
         uris=tuple(text for _, _, text in uris),
+        downloads=downloads,
         rlimits=read_rlimits(section),
         hooks=_hooks(section),
         allow_decommission=section.boolean("allow-decommission", False),

@@ -2,10 +2,11 @@
 
 import posixpath
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 
 from holdfast.inputs.section import Section
 from holdfast.service.model import PodSpec
+from holdfast.service.redact import without_logins
 from holdfast_executor.contract import BOOTSTRAP_NAME, CONFIG_TEMPLATE_FOLDER
 
 TAKEN = frozenset({BOOTSTRAP_NAME, CONFIG_TEMPLATE_FOLDER, "containers", "stdout", "stderr"})
@@ -18,25 +19,6 @@ BOOTSTRAP_URI = "BOOTSTRAP_URI"
 """The variable with the address of `bootstrap` in definitions of dcos-commons."""
 SDK_BOOTSTRAP = "bootstrap.zip"
 """The archive that contains `bootstrap`."""
-
-
-def read_uris(section: Section, settings: Mapping[str, str]) -> list[Item]:
-    """Return the URIs that a pod fetches, without the `bootstrap` of dcos-commons.
-
-    That program waits for names that only DC/OS resolves. The executor has its own.
-    """
-    wanted = []
-    for item in section.texts("uris"):
-        line, path, uri = item
-        if uri == settings.get(BOOTSTRAP_URI) or fetched_name(uri) == SDK_BOOTSTRAP:
-            text = (
-                "is not fetched, because Holdfast has its own `bootstrap`, which works without "
-                "DC/OS"
-            )
-            section.report.warn(line, path, text)
-        else:
-            wanted.append(item)
-    return wanted
 
 
 def fetched_name(uri: str) -> str:
@@ -58,7 +40,7 @@ def check_files(
     for line, path, uri in uris:
         name = fetched_name(uri)
         if name in ("", ".", ".."):
-            text = f"expected an address that ends with a file name, found {uri!r}"
+            text = f"expected an address that ends with a file name, found {without_logins(uri)!r}"
             section.report.error(line, path, text)
         elif name in taken:
             text = f"would be saved as {name!r}, which is a volume; rename the file or the volume"

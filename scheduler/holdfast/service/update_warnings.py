@@ -1,12 +1,15 @@
-"""Warns of changes that are allowed, but may cost data."""
+"""Warns of changes that are allowed, but may cost data or not do what was meant."""
+
+from collections.abc import Iterator
 
 from holdfast.inputs.problems import Kind, Problem
-from holdfast.service.model import ServiceSpec
+from holdfast.service.model import DownloadSpec, ServiceSpec
 from holdfast.service.one_off import runs_on_data
+from holdfast.service.sandbox_files import fetched_name
 
 
 def update_warnings(old: ServiceSpec, new: ServiceSpec, deployed: bool) -> tuple[Problem, ...]:
-    """Warn of tasks that would run on existing data, and of backups that would end.
+    """Warn of tasks that would run on existing data, of backups that would end, and of checksums.
 
     `deployed`: the service was deployed before.
     """
@@ -21,4 +24,34 @@ def update_warnings(old: ServiceSpec, new: ServiceSpec, deployed: bool) -> tuple
         for plan, (pod, backup) in old.backups.items()
         if plan not in new.backups
     )
-    return (*runs_on_data(old, new, deployed), *ended)
+    return (*runs_on_data(old, new, deployed), *ended, *_checksums(old, new))
+
+
+def _checksums(old: ServiceSpec, new: ServiceSpec) -> Iterator[Problem]:
+    """A new release has another address and another checksum. One of them is easily forgotten."""
+    former = {pod.type: pod.downloads for pod in old.pods}
+    for pod in new.pods:
+        for now in pod.downloads:
+            before = former.get(pod.type, ())
+            same = [was for was in before if was.uri == now.uri]
+            gone = [was for was in before if was.uri not in pod.uris]
+            if any(False in _agreements(was, now) for was in same):
+                text = (
+                    "has another checksum and the same address: nothing restarts, and each instance"
+                    " gets the other file at its next start. To update them now, rename the file"
+                )
+            elif not same and any(True in _agreements(was, now) for was in gone):
+                text = (
+                    "has another address and the same checksum: instances restart with the SAME"
+                    " file as before. If this is another release, change the checksum, too"
+                )
+            else:
+                continue
+            path = f"pods.{pod.type}.uris[{pod.uris.index(now.uri)}]"
+            yield Problem(0, path, f"{fetched_name(now.uri)} {text}", kind=Kind.WARNING)
+
+
+def _agreements(was: DownloadSpec, now: DownloadSpec) -> list[bool]:
+    """Return whether they are equal, for each kind of checksum that both have."""
+    pairs = ((was.sha256, now.sha256), (was.sha512, now.sha512))
+    return [one == other for one, other in pairs if one and other]

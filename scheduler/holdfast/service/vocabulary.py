@@ -70,6 +70,10 @@ POD = Keys(
         **{"containers": "tasks", "fetch": "uris", "ulimits": "rlimits"},
     },
 )
+URI = Keys(
+    ("uri", "sha256", "sha512", "mirrors"),
+    synonyms={**dict.fromkeys(("url", "value", "source"), "uri"), "checksum": "sha256"},
+)
 REPLACEMENT = Keys(
     ("permanent-failure-timeout-secs", "min-replace-delay-secs", "max-replacements-per-hour")
 )
@@ -169,6 +173,7 @@ PLACES = {
     "under `replacement-failure-policy`": REPLACEMENT,
     "under `after-replace`": AFTER_REPLACE,
     "under `failover`": FAILOVER,
+    "in an item of `uris`": URI,
     "under `snapshots`": SNAPSHOTS,
     "under `clone`": CLONE,
 }

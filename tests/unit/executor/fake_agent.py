@@ -73,6 +73,7 @@ class FakeAgent:
         self.capabilities: list[Message] = []
         self.resources: list[Message] = []
         self.volumes: list[Message] = []
+        self.labels: list[Message] = []
         self.subscribes: list[Message] = []
         self.updates: list[Message] = []
         self.messages: list[str] = []
@@ -184,6 +185,7 @@ class FakeAgent:
             "executor_info": {
                 "executor_id": call["executor_id"],
                 "resources": self.resources,
+                "labels": {"labels": self.labels},
                 **({"container": {"volumes": self.volumes}} if self.volumes else {}),
             },
             "framework_info": {"user": "root", "name": "test", "capabilities": self.capabilities},

@@ -118,6 +118,14 @@ def to_yaml(spec: ServiceSpec) -> str:
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True)
 
 
+def _uri(pod: PodSpec, uri: str) -> Yaml | str:
+    for each in pod.downloads:
+        if each.uri == uri:
+            checksums = {"sha256": each.sha256, "sha512": each.sha512}
+            return {"uri": uri, **checksums, "mirrors": list(each.mirrors)}
+    return uri
+
+
 def _pod(pod: PodSpec) -> Yaml:
     return {
         "count": pod.count,
@@ -127,7 +135,7 @@ def _pod(pod: PodSpec) -> Yaml:
         "min-ready-secs": pod.min_ready_secs,
         "shutdown-delay": pod.shutdown_delay,
         "allow-decommission": pod.allow_decommission,
-        "uris": list(pod.uris),
+        "uris": [_uri(pod, uri) for uri in pod.uris],
         "rlimits": {r.name: {"soft": r.soft, "hard": r.hard} for r in pod.rlimits},
         "image": pod.image,
         "networks": {

@@ -22,6 +22,7 @@ from holdfast.service.model import (
     CsiAccess,
     CsiSpec,
     DiscoverySpec,
+    DownloadSpec,
     EncryptionType,
     ExternalVolumeSpec,
     FailoverPolicy,
@@ -322,6 +323,9 @@ def pods(draw: st.DrawFn, type_: str, number: int) -> PodSpec:
         replacement=draw(st.none() | REPLACEMENT),
         disruption_check=draw(st.none() | DISRUPTION_CHECK),
     )
+    if pod.uris and draw(st.booleans()):
+        proven = DownloadSpec(pod.uris[0], "1" * 64, "a" * 128, ("https://y/z",))
+        pod = replace(pod, downloads=(draw(st.sampled_from([proven, DownloadSpec(proven.uri)])),))
     pod = replace(pod, external_volumes=(*pod.external_volumes, *draw(OF_A_PLUGIN)))
     if draw(st.integers(0, 3)):
         return pod

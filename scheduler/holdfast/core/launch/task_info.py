@@ -14,6 +14,7 @@ from holdfast.core.launch.executor_release import (
     release_labels,
     release_of,
 )
+from holdfast.core.launch.fetching import agent_uris, download_labels
 from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.records.half_restored import RESTORE_LABEL, made_for, source_to_text
@@ -35,9 +36,8 @@ from holdfast.service.model import (
     TaskSpec,
     backup_task,
 )
-from holdfast.service.sandbox_files import fetched_name
 from holdfast.service.task_env import USUAL_DOMAINS, Domains, discovered_name, task_environment
-from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER
+from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.launch import ConfigTemplate, Hook, RLimit, TaskLaunch
 from holdfast_executor.contract.replicated import replicated_mounts
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
@@ -149,12 +149,14 @@ def executor_info(
     settings: LaunchSettings,
     cached: bool = True,
     replicated: Sequence[Json] = (),
+    agents_turn: bool = False,
 ) -> Json:
     """Return the ExecutorInfo of a pod instance; tasks that join it later must repeat it exactly.
 
     `cached` lets the agent take the executor from its cache, where a damaged copy would stay.
-    `replicated` are the mounts of its replicated volumes.
+    `replicated` are the mounts of its replicated volumes. For `agents_turn` see `fetching`.
     """
+    uris = agent_uris(spec, agents_turn)
     container = executor_container(service.name, spec, index, held.ports, replicated)
     # The volumes belong to the executor, so that Mesos itself keeps a second one off them.
     share = holding.share(settings.executor.cpus, settings.executor.memory_mb)
@@ -168,17 +170,11 @@ def executor_info(
         grace=max(task.kill_grace_period for task in spec.tasks),
         # An entry of the cache is complete when all URIs of its container are (fetcher.cpp,
         # __fetch). Until then, every other launch on that agent waits for it.
-        cached=cached and not spec.uris,
+        cached=cached and not uris,
     )
-    # The agent leaves them packed: it would unpack them over the volumes. The executor does it.
-    info["command"]["uris"] += (
-        {
-            "value": uri,
-            "output_file": f"{FETCHED_FOLDER}/{number}/{fetched_name(uri)}",
-            "extract": False,
-        }
-        for number, uri in enumerate(spec.uris)
-    )
+    info["command"]["uris"] += uris
+    if spec.downloads:
+        info["labels"] = as_labels({**release_labels(), **download_labels(spec)})
     if container:
         info["container"] = container
     if settings.secret_space is None:

@@ -84,7 +84,7 @@ def cause(
         text = f"memory limit of {limit} MB exceeded{parts}: raise `memory` in svc.yml"
     elif status.reason == OVER_MEMORY:
         text = "memory limit exceeded: raise `memory` in svc.yml"
-    elif Sign.FETCH_FAILED in signs:
+    elif Sign.FETCH_FAILED in signs and status.source != "SOURCE_EXECUTOR":
         text = f"cannot fetch {_fetched(spec)}: `holdfast logs` tells why"
     elif staging and Sign.EXECUTOR_TERMINATED in signs and (limits := raised_limits(spec)):
         names = ", ".join(limit.name for limit in limits)

@@ -9,6 +9,7 @@ from math import inf
 
 from holdfast.core.evidence.checks import Health
 from holdfast.core.instances.requirement import Reason
+from holdfast.core.records.fetched import fetched_by_agent
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.tasks.cause import how_failed
@@ -94,7 +95,7 @@ class Readiness:
 
     def _agents_work(self, pod: Pod) -> str:
         """Return what an agent does before it tells anything of a launch."""
-        uris = " and ".join(map(without_logins, self._ledger.spec_of(pod).uris))
+        uris = " and ".join(map(without_logins, fetched_by_agent(pod)))
         return f"its agent fetches {uris}" if uris else "its agent prepares its container"
 
     def knows_all(self, now: float) -> bool:

@@ -274,7 +274,7 @@ class TaskTracker:
         is_answer = task.failed is not None and task.failed.trouble == Trouble.LEFT_TO_ANOTHER
         if task.failed is not None and task.failed is not before.failed and not is_answer:
             self._out.count(f"task_failures.{task.failed.kind}")
-            if task.failed.kind is FailureKind.FETCH:
+            if task.failed.kind is FailureKind.FETCH and status.source != "SOURCE_EXECUTOR":
                 self._read_fetch_error(new, task.id)
         if task.failures > before.failures and task.not_before > now and not is_answer:
             wait = task.not_before - now

@@ -1,0 +1,10 @@
+"""Downloads, proves and caches `uris`. The executor imports only `runner`, and only for them."""
+
+ENV_DOWNLOADS = "HOLDFAST_DOWNLOADS"
+"""Gives the program its list. All users could read credentials in its arguments."""
+
+PROGRESS, NOTE, USES, FAILED, FULL = "progress", "note", "uses", "failed", "full"
+"""The first words of the lines that the program writes for the executor."""
+
+RENEW_SECONDS = 900.0
+"""How often an executor sets the time of the cached files that it uses."""
