@@ -19,8 +19,17 @@ settings:
   CASSANDRA_URI:
     default: https://archive.apache.org/dist/cassandra/5.0.5/apache-cassandra-5.0.5-bin.tar.gz
     description: The archive of a release from 4.1 on
+  CASSANDRA_SHA256:
+    default: '{{#CASSANDRA_URI=https://archive.apache.org/dist/cassandra/5.0.5/apache-cassandra-5.0.5-bin.tar.gz}}17097f52fe9627a45867efefd8eee42d5fa4c4cbab6e2a92474aa1d370ea0aca{{/CASSANDRA_URI=https://archive.apache.org/dist/cassandra/5.0.5/apache-cassandra-5.0.5-bin.tar.gz}}'
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of CASSANDRA_URI. With another address there is no default
+  CASSANDRA_MIRROR:
+    description: Another address of the same file, which is tried first. It needs CASSANDRA_SHA256
   JRE_URI:
     description: The archive of a Java runtime. Without it, the agent's own java
+  JRE_SHA256:
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of JRE_URI
   NODE_COUNT:
     type: integer
     default: 3
@@ -104,9 +113,15 @@ pods:
         secret: {{{FRAMEWORK_NAME}}}/password
         env-key: CASSANDRA_PASSWORD
     uris:
-      - {{{CASSANDRA_URI}}}
+      - uri: {{{CASSANDRA_URI}}}
+        sha256: '{{{CASSANDRA_SHA256}}}'
+        {{#CASSANDRA_MIRROR}}
+        mirrors:
+          - {{{CASSANDRA_MIRROR}}}
+        {{/CASSANDRA_MIRROR}}
       {{#JRE_URI}}
-      - {{{JRE_URI}}}
+      - uri: {{{JRE_URI}}}
+        sha256: '{{{JRE_SHA256}}}'
       {{/JRE_URI}}
     rlimits:
       # Each table has many open files, and each client a connection.

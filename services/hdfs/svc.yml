@@ -14,8 +14,18 @@ settings:
   HADOOP_URI:
     default: https://archive.apache.org/dist/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz
     description: The archive of a Hadoop release
+  HADOOP_SHA512:
+    default: '{{#HADOOP_URI=https://archive.apache.org/dist/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz}}04ab94496cc00c8b7a28d03f6308eff8d2a4e7f37a9da5e8e086e4d6fc990e7a94d661908f6a6136039536efb362614b8aecdef185b5fb8ed588f0b152c7aa16{{/HADOOP_URI=https://archive.apache.org/dist/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz}}'
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of HADOOP_URI. With another address there is no default
+  HADOOP_MIRROR:
+    default: '{{#HADOOP_URI=https://archive.apache.org/dist/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz}}https://dlcdn.apache.org/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz{{/HADOOP_URI=https://archive.apache.org/dist/hadoop/common/hadoop-3.5.0/hadoop-3.5.0.tar.gz}}'
+    description: Another address of the same file, which is tried first. It needs HADOOP_SHA512
   JRE_URI:
     description: The archive of a Java runtime. Without it, the agent's own java
+  JRE_SHA256:
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of JRE_URI
   HDFS_ZOOKEEPER:
     default: '{{{FRAMEWORK_ZOOKEEPER}}}/{{{FRAMEWORK_NAME}}}'
     description: 'Where it keeps its records in ZooKeeper: host:port,.../path. It cannot change'
@@ -158,9 +168,15 @@ pods:
     # It is ready only when it could do all that the others do, so no more patience is needed.
     min-ready-secs: 5
     uris: &software
-      - {{{HADOOP_URI}}}
+      - uri: {{{HADOOP_URI}}}
+        sha512: '{{{HADOOP_SHA512}}}'
+        {{#HADOOP_MIRROR}}
+        mirrors:
+          - {{{HADOOP_MIRROR}}}
+        {{/HADOOP_MIRROR}}
       {{#JRE_URI}}
-      - {{{JRE_URI}}}
+      - uri: {{{JRE_URI}}}
+        sha256: '{{{JRE_SHA256}}}'
       {{/JRE_URI}}
     rlimits: &limits
       RLIMIT_NOFILE: {soft: 100000, hard: 100000}

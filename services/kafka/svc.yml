@@ -18,8 +18,17 @@ settings:
   KAFKA_URI:
     default: https://archive.apache.org/dist/kafka/3.9.1/kafka_2.13-3.9.1.tgz
     description: 'The archive of a release from 2.3 to 3.9: a URL, or a path on all agents'
+  KAFKA_SHA512:
+    default: '{{#KAFKA_URI=https://archive.apache.org/dist/kafka/3.9.1/kafka_2.13-3.9.1.tgz}}1ea204ba73411737a275429ca976d440f007ff0957b90b19be41dc5a4bae52617267769be9f0b5791714d0b3c4c760605bd426faea39edd90763585523fa2cfe{{/KAFKA_URI=https://archive.apache.org/dist/kafka/3.9.1/kafka_2.13-3.9.1.tgz}}'
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of KAFKA_URI. With another address there is no default
+  KAFKA_MIRROR:
+    description: Another address of the same file, which is tried first. It needs KAFKA_SHA512
   JRE_URI:
     description: The archive of a Java runtime. Without it, the agent's own java
+  JRE_SHA256:
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of JRE_URI
   KAFKA_ZOOKEEPER:
     default: '{{{FRAMEWORK_ZOOKEEPER}}}/{{{FRAMEWORK_NAME}}}'
     description: 'Where it keeps its records in ZooKeeper: host:port,.../path. It cannot change'
@@ -116,9 +125,15 @@ pods:
     # A broker is ready only when all its partitions are in sync, so no more patience is needed.
     min-ready-secs: 5
     uris:
-      - {{{KAFKA_URI}}}
+      - uri: {{{KAFKA_URI}}}
+        sha512: '{{{KAFKA_SHA512}}}'
+        {{#KAFKA_MIRROR}}
+        mirrors:
+          - {{{KAFKA_MIRROR}}}
+        {{/KAFKA_MIRROR}}
       {{#JRE_URI}}
-      - {{{JRE_URI}}}
+      - uri: {{{JRE_URI}}}
+        sha256: '{{{JRE_SHA256}}}'
       {{/JRE_URI}}
     secrets:
       password:

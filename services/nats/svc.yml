@@ -16,8 +16,17 @@ settings:
   NATS_URI:
     default: https://github.com/nats-io/nats-server/releases/download/v2.15.1/nats-server-v2.15.1-linux-amd64.tar.gz
     description: The archive of a release from 2.10 on
+  NATS_SHA256:
+    default: '{{#NATS_URI=https://github.com/nats-io/nats-server/releases/download/v2.15.1/nats-server-v2.15.1-linux-amd64.tar.gz}}bf5edc7b1ce98e885c368cb43a886eb148dc5d0551d99f3cf6141fb5e1954c70{{/NATS_URI=https://github.com/nats-io/nats-server/releases/download/v2.15.1/nats-server-v2.15.1-linux-amd64.tar.gz}}'
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of NATS_URI. With another address there is no default
+  NATS_MIRROR:
+    description: Another address of the same file, which is tried first. It needs NATS_SHA256
   NATS_CLI_URI:
     description: The archive of the program `nats`, for `holdfast connect` on agents without it
+  NATS_CLI_SHA256:
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of NATS_CLI_URI
   NODE_COUNT:
     type: integer
     default: 3
@@ -98,9 +107,15 @@ pods:
         secret: {{{FRAMEWORK_NAME}}}/system
         env-key: SYSTEM_PASSWORD
     uris:
-      - {{{NATS_URI}}}
+      - uri: {{{NATS_URI}}}
+        sha256: '{{{NATS_SHA256}}}'
+        {{#NATS_MIRROR}}
+        mirrors:
+          - {{{NATS_MIRROR}}}
+        {{/NATS_MIRROR}}
       {{#NATS_CLI_URI}}
-      - {{{NATS_CLI_URI}}}
+      - uri: {{{NATS_CLI_URI}}}
+        sha256: '{{{NATS_CLI_SHA256}}}'
       {{/NATS_CLI_URI}}
     volume:
       path: data

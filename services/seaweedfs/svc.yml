@@ -16,6 +16,12 @@ settings:
   WEED_URI:
     default: https://github.com/seaweedfs/seaweedfs/releases/download/4.48/linux_amd64.tar.gz
     description: The archive of a release
+  WEED_SHA256:
+    default: '{{#WEED_URI=https://github.com/seaweedfs/seaweedfs/releases/download/4.48/linux_amd64.tar.gz}}4a7d108384d044d95212d1342cdda9533fa55842c1c9b41f606ca3c8a9561124{{/WEED_URI=https://github.com/seaweedfs/seaweedfs/releases/download/4.48/linux_amd64.tar.gz}}'
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of WEED_URI. With another address there is no default
+  WEED_MIRROR:
+    description: Another address of the same file, which is tried first. It needs WEED_SHA256
   NODE_COUNT:
     type: integer
     default: 3
@@ -160,7 +166,12 @@ pods:
         secret: {{{FRAMEWORK_NAME}}}/secret-key
         env-key: AWS_SECRET_ACCESS_KEY
     uris:
-      - {{{WEED_URI}}}
+      - uri: {{{WEED_URI}}}
+        sha256: '{{{WEED_SHA256}}}'
+        {{#WEED_MIRROR}}
+        mirrors:
+          - {{{WEED_MIRROR}}}
+        {{/WEED_MIRROR}}
     rlimits:
       RLIMIT_NOFILE: {soft: 100000, hard: 100000}
     volumes:

@@ -16,8 +16,17 @@ settings:
   ZOOKEEPER_URI:
     default: https://archive.apache.org/dist/zookeeper/zookeeper-3.9.3/apache-zookeeper-3.9.3-bin.tar.gz
     description: The archive of a release from 3.8 on
+  ZOOKEEPER_SHA512:
+    default: '{{#ZOOKEEPER_URI=https://archive.apache.org/dist/zookeeper/zookeeper-3.9.3/apache-zookeeper-3.9.3-bin.tar.gz}}d44d870c1691662efbf1a8baf1859c901b820dc5ff163b36e81beb27b6fbf3cd31b5f1f075697edaaf6d3e7a4cb0cc92f924dcff64b294ef13d535589bdaf143{{/ZOOKEEPER_URI=https://archive.apache.org/dist/zookeeper/zookeeper-3.9.3/apache-zookeeper-3.9.3-bin.tar.gz}}'
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of ZOOKEEPER_URI. With another address there is no default
+  ZOOKEEPER_MIRROR:
+    description: Another address of the same file, which is tried first. It needs ZOOKEEPER_SHA512
   JRE_URI:
     description: The archive of a Java runtime. Without it, the agent's own java
+  JRE_SHA256:
+    matches: '[0-9A-Fa-f ]+'
+    description: The checksum of JRE_URI
   NODE_COUNT:
     type: integer
     default: 3
@@ -103,9 +112,15 @@ pods:
         secret: {{{FRAMEWORK_NAME}}}/super
         env-key: SUPER_PASSWORD
     uris:
-      - {{{ZOOKEEPER_URI}}}
+      - uri: {{{ZOOKEEPER_URI}}}
+        sha512: '{{{ZOOKEEPER_SHA512}}}'
+        {{#ZOOKEEPER_MIRROR}}
+        mirrors:
+          - {{{ZOOKEEPER_MIRROR}}}
+        {{/ZOOKEEPER_MIRROR}}
       {{#JRE_URI}}
-      - {{{JRE_URI}}}
+      - uri: {{{JRE_URI}}}
+        sha256: '{{{JRE_SHA256}}}'
       {{/JRE_URI}}
     volume:
       path: data

@@ -1,6 +1,7 @@
 """The ready-made services take the variables of release 0.11.1, and mean the same by them."""
 
 import subprocess
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
@@ -89,6 +90,9 @@ def document(text, variables):
     loader = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
     found = yaml.load(mustache.render(*values_for(text, variables)), loader)
     found["scheduler"] = {"principal": "", "zookeeper": DEFAULT_ZOOKEEPER, **found["scheduler"]}
+    for pod in found["pods"].values():  # checksums and mirrors restart nothing
+        if "uris" in pod:
+            pod["uris"] = [each if isinstance(each, str) else each["uri"] for each in pod["uris"]]
     return found
 
 
@@ -107,6 +111,7 @@ def test_the_definition_is_the_same_so_nothing_restarts(name):
         now = load(file, variables)
         if name not in CHANGED:
             _, read = open_file(file)
+            now = replace(now, pods=tuple(replace(pod, downloads=()) for pod in now.pods))
             assert now == loads(
                 released(name), source=FILE, read_template=read, environment=variables
             )
