@@ -7,6 +7,7 @@ import sys
 from typing import Callable, Mapping
 
 from holdfast_executor import sandbox_bootstrap
+from holdfast_executor.checks import Warnings
 from holdfast_executor.contract import FETCHED_FOLDER, UNPACK_NAME
 from holdfast_executor.contract.causes import NO_CAUSES
 from holdfast_executor.output import Pump
@@ -64,7 +65,14 @@ class FetchedFiles(Step):
             else:
                 self._end(failure)
 
-        DownloadRunner(self._reactor, self._log, self._report, ended).start(plan, self._environment)
+        runner = DownloadRunner(self._reactor, self._log, self._report, self._warn, ended)
+        runner.start(plan, self._environment)
+
+    def _warn(self, text: str) -> None:
+        """Log each warning, and report the first: it has the remedy."""
+        self._log(text)
+        if not self.warnings.lines:
+            self.warnings = Warnings(text, self._reactor.now())
 
     def _report(self, doing: str) -> None:
         self._doing = doing

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Callable, Mapping, NamedTuple, Protocol
 
-from holdfast_executor.checks import CommandCheck, HealthPolicy
+from holdfast_executor.checks import CommandCheck, HealthPolicy, Warnings
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.launch import Hook, TaskLaunch, Volume
 from holdfast_executor.volumes.paths import Volumes
@@ -63,6 +63,8 @@ class Step:
 
     waits_for = ""
     """Completes the message "killed while waiting for ..."."""
+    warnings = Warnings()
+    """Problems that kept no task from starting. A task reports them with its first check."""
 
     def __init__(self) -> None:
         self.waiting: list[StartingTask] = []

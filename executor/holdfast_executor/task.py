@@ -202,7 +202,9 @@ class Task:
                 state = state._replace(failing_for=lasted, output=streak.output)
             flapping = self._flapping.get(kind, checks.Flapping())
             of_flaps = checks.Warnings(flapping.warning(kind), flapping.since or 0.0)
-            if found := [w for w in (self._warnings.get(kind), of_flaps) if w and w.lines]:
+            of_steps = () if states else (step.warnings for step in self._reached)
+            known = (self._warnings.get(kind), of_flaps, *of_steps)
+            if found := [w for w in known if w and w.lines]:
                 lasted = round(now - min(each.since for each in found), 1)
                 lines = "\n".join(each.lines for each in found)
                 state = state._replace(warnings=lines, warning_for=lasted)

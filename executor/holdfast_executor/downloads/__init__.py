@@ -3,7 +3,8 @@
 ENV_DOWNLOADS = "HOLDFAST_DOWNLOADS"
 """Gives the program its list. All users could read credentials in its arguments."""
 
-PROGRESS, NOTE, USES, FAILED, FULL = "progress", "note", "uses", "failed", "full"
+PROGRESS, NOTE, WARNING, USES = "progress", "note", "warning", "uses"
+FAILED, FULL = "failed", "full"
 """The first words of the lines that the program writes for the executor."""
 
 RENEW_SECONDS = 900.0

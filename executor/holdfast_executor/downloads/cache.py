@@ -49,8 +49,8 @@ class Record(NamedTuple):
     validators: Mapping[str, str]
 
 
-def open_cache(environment: Mapping[str, str]) -> Cache:
-    """Return the cache of this user; create it if there is none. Raises OSError.
+def open_cache(environment: Mapping[str, str]) -> Cache | None:
+    """Return the cache of this user, and create it; None if its size is 0. Raises OSError.
 
     Any user can take a name in a shared folder. So a folder counts only if it is this user's alone,
     and the name gets a random ending if the plain one is taken.
@@ -58,6 +58,8 @@ def open_cache(environment: Mapping[str, str]) -> Cache:
     size = environment.get(ENV_CACHE_MB) or str(USUAL_MB)
     if not size.isdecimal():
         raise CacheError(f"{ENV_CACHE_MB}: expected a whole number of MB, found {size!r}")
+    if not int(size):
+        return None
     parent = environment.get(ENV_CACHE_DIR) or USUAL_DIR
     if not os.path.isabs(parent):
         raise CacheError(f"{ENV_CACHE_DIR}: expected an absolute path, found {parent!r}")

@@ -15,7 +15,16 @@ from typing import Callable, Iterable, Iterator, Mapping, Sequence
 
 from holdfast_executor.contract import FETCHED_FOLDER
 from holdfast_executor.contract.downloads import Download, decode, is_http
-from holdfast_executor.downloads import ENV_DOWNLOADS, FAILED, FULL, NOTE, PROGRESS, USES, proof
+from holdfast_executor.downloads import (
+    ENV_DOWNLOADS,
+    FAILED,
+    FULL,
+    NOTE,
+    PROGRESS,
+    USES,
+    WARNING,
+    proof,
+)
 from holdfast_executor.downloads.cache import Cache, Record, open_cache
 from holdfast_executor.downloads.proof import MB, Content, NoRoom, Unusable
 
@@ -47,7 +56,7 @@ def fetch_all(
         if any(is_http(each.uri) for each in downloads):
             cache = open_cache(environment)
     except OSError as error:
-        say(NOTE, f"nothing is cached, so the next start downloads again: {error}")
+        say(WARNING, f"nothing is cached, so the next start downloads again: {error}")
     for download in downloads:
         try:
             Fetch(download, sandbox, cache if is_http(download.uri) else None, say).run()
@@ -140,7 +149,7 @@ class Fetch:
             cache.store(content.sha256, self._target, records)
         except OSError as error:
             text = f"{self._name} is not cached, so the next start downloads it again: {error}"
-            self._say(NOTE, text)
+            self._say(WARNING, text)
         if cache.has(content.sha256):
             keys = {*records, self._address} if known.sha256 == content.sha256 else records
             for name in (content.sha256, *(f"{key}.json" for key in keys)):

@@ -16,6 +16,7 @@ from holdfast_executor.downloads import (
     PROGRESS,
     RENEW_SECONDS,
     USES,
+    WARNING,
 )
 from holdfast_executor.output import Pump
 from holdfast_executor.preparation import Failure, TaskPlan
@@ -24,18 +25,23 @@ from holdfast_executor.reactor import Reactor
 
 
 class DownloadRunner:
-    """`on_progress` gets texts for the tasks' statuses. `on_end` gets None if all is proven."""
+    """`on_progress` gets texts for the tasks' statuses. `on_end` gets None if all is proven.
+
+    `on_warning` gets the reasons why the next start would need a server.
+    """
 
     def __init__(
         self,
         reactor: Reactor,
         log: Callable[[str], None],
         on_progress: Callable[[str], None],
+        on_warning: Callable[[str], None],
         on_end: Callable[[Failure | None], None],
     ) -> None:
         self._reactor = reactor
         self._log = log
         self._on_progress = on_progress
+        self._on_warning = on_warning
         self._on_end = on_end
         self._unread = b""
         self._used: list[str] = []
@@ -67,6 +73,8 @@ class DownloadRunner:
             word, _, text = line.partition(" ")
             if word == PROGRESS:
                 self._on_progress(text)
+            elif word == WARNING:
+                self._on_warning(text)
             elif word == USES:
                 self._used.append(text)
             elif word in (FAILED, FULL):
@@ -83,7 +91,8 @@ class DownloadRunner:
                 os.utime(path, follow_symlinks=False)
             except OSError as error:
                 self._used.remove(path)
-                self._log(f"the next start may have to download again: {path}: {error.strerror}")
+                text = f"the next start may have to download again: {os.path.dirname(path)}"
+                self._on_warning(f"{text} has lost a file ({error.strerror})")
         if self._used:
             self._reactor.call_later(RENEW_SECONDS, self._renew)
 

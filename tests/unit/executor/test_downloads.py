@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast_executor.contract import DOWNLOADS_LABEL, FETCHED_FOLDER
+from holdfast_executor.contract import DOWNLOADS_LABEL, FETCHED_FOLDER, report
 from holdfast_executor.contract.causes import CAUSES_LABEL
 from holdfast_executor.contract.downloads import ENV_CACHE_DIR, ENV_CACHE_MB, Download, encode
 from holdfast_executor.downloads import FAILED, FULL, cache, main, proof, runner, source
@@ -64,6 +64,7 @@ def machine(tmp_path, monkeypatch):
     for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
         monkeypatch.delenv(name)
     monkeypatch.setattr(cache, "LEFT_FREE", 0)
+    monkeypatch.setattr(main, "ASK_SECONDS", 30)
     return Machine(tmp_path)
 
 
@@ -157,9 +158,8 @@ def test_what_a_power_cut_has_left_does_no_harm(machine, serve, record):
     assert not (machine.cache / "part").exists()
 
 
-def test_each_bad_mirror_is_passed_and_named(machine, serve, monkeypatch):
-    monkeypatch.setattr(source, "SILENT_SECONDS", 0.5)
-    down, go = serve(), threading.Event()
+def test_each_bad_mirror_is_passed_and_named(machine, serve):
+    down = serve()
     bad = {
         serve(None): "HTTP 404 Not Found",
         serve(PAGE): "wrong sha256",
@@ -168,18 +168,24 @@ def test_each_bad_mirror_is_passed_and_named(machine, serve, monkeypatch):
         serve(redirect(PATH)): "more than 10 redirects",
         serve(redirect(f"file://{__file__}")): "it redirects to an address that is neither",
         serve(lambda handler: handler.wfile.write(b"hello\r\n")): "its answer is not HTTP",
-        serve(held_back(go)): "nothing came for 0.5 s",
-        hangs(serve()): "no",
         down: "Connection refused",
     }
     origin = serve(redirect(serve().url + PATH))
     down.stop()
     mirrors = tuple(server.url + PATH for server in bad)
     assert machine.start(origin.url + PATH, mirrors=mirrors, **PROVEN) == FILE
-    go.set()
     for server, why in bad.items():
         assert f"{server.host}: {why}" in machine.text
     assert machine.cached() == {sha256(FILE)}
+
+
+def test_a_server_that_hangs_is_given_up(machine, serve, monkeypatch):
+    monkeypatch.setattr(source, "SILENT_SECONDS", 0.2)
+    origin, go = hangs(serve()), threading.Event()
+    mirror = serve(held_back(go))
+    assert machine.start(origin.url + PATH, mirrors=(mirror.url + PATH,), **PROVEN) is None
+    go.set()
+    assert machine.said[-1][1].count(" 0.2 s") == 2
 
 
 def test_a_good_mirror_spares_the_origin(machine, serve):
@@ -383,12 +389,17 @@ def test_without_a_cache_it_starts_and_says_so(machine, serve, wrong):
 def test_a_running_executor_keeps_its_files_in_use(machine, serve):
     machine.start(serve().url + PATH, sha512=sha512(FILE))
     kept = [path for path in machine.cache.iterdir() if path.suffix != ".lock"]
-    running = runner.DownloadRunner(Reactor(), print, print, print)
+    warnings = []
+    running = runner.DownloadRunner(Reactor(), print, print, warnings.append, print)
     running._read("".join(f"{word} {text}\n" for word, text in machine.said).encode())
     for path in kept:
         os.utime(path, (1, 1))
     running._renew()
     assert [path.stat().st_mtime > 1 for path in kept] == [True] * 3
+    assert not warnings
+    kept[0].unlink()
+    running._renew()
+    assert ["may have to download again" in text for text in warnings] == [True]
 
 
 def test_a_failure_names_its_own_address_first(machine, serve):
@@ -406,7 +417,7 @@ def test_a_failure_names_its_own_address_first(machine, serve):
 def start(agent, start_executor, tmp_path):
     def begin_with(*downloads, **options):
         agent.labels = [{"key": DOWNLOADS_LABEL, "value": encode(downloads)}]
-        return start_executor(**{ENV_CACHE_DIR: str(tmp_path)}, **options)
+        return start_executor(**{ENV_CACHE_DIR: str(tmp_path), **options})
 
     return begin_with
 
@@ -439,6 +450,20 @@ def test_a_wrong_file_is_not_unpacked_and_nothing_runs(agent, start, serve):
     assert failed["labels"]["labels"] == [{"key": CAUSES_LABEL, "value": "fetch_failed"}]
     assert executor.wait() == 0
     assert not {"ran", "db", NAME} & set(os.listdir(executor.sandbox))
+
+
+@pytest.mark.parametrize(
+    ("variables", "warning"),
+    [({}, ""), ({ENV_CACHE_MB: "0"}, ""), ({ENV_CACHE_DIR: "/no/such"}, "nothing is cached")],
+)
+def test_a_task_warns_if_its_next_start_needs_a_server(agent, start, serve, variables, warning):
+    executor = start(Download(0, NAME, serve().url + PATH), **variables)
+    check = {"type": "COMMAND", "command": {"command": {"value": "true"}}, "delay_seconds": 0}
+    executor.launch("sleep 600", check=check)
+    agent.status("TASK_RUNNING")
+    agent.cut()  # it reports at once when it has subscribed again
+    checks = eventually(lambda: [c for m in agent.messages if (c := report.decode(m).checks)], "it")
+    assert checks[0]["t1"][report.READINESS].warnings.partition(",")[0] == warning
 
 
 def test_a_kill_ends_the_download(agent, start, serve):
