@@ -96,7 +96,7 @@ def _kind(row: Row) -> str:
     least, most = (f"{n:.15g}" if (n := row[key]) is not None else "" for key in _BOUNDS)
     if row["one_of"]:
         return "|".join(row["one_of"])
-    kind: str = _UNITS.get(row["type"], row["type"])
+    kind = _UNITS.get(row["type"]) or str(row["type"])
     return f"{kind} {least}..{most}" if least or most else kind
 
 

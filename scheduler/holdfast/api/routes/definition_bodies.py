@@ -135,7 +135,9 @@ async def definition_in(context: Context, request: Request, name: str | None) ->
     environment, _ = without_login(given)
     environment = {**variables(context), **environment}
     if merge:
-        named = context.service or await _in_turn(name_in, yaml, environment)
+        named = context.service or ""
+        if not named:
+            named = await _in_turn(name_in, yaml, environment)
         environment = {**await _kept(context, yaml, environment, named, keep), **environment}
     spec = await _read(context, Hosted(name or "a service", yaml, environment, files))
     if name is not None and _key(name) != _key(spec.name):
