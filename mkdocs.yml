@@ -80,6 +80,7 @@ nav:
       - Notifications: notifications.md
       - Connecting to a service: connecting.md
       - Load balancers and monitoring: endpoints.md
+      - Leaders and switchovers: switchover.md
       - DNS: dns.md
       - Web page: web-page.md
       - Many services: multi-service.md

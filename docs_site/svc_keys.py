@@ -16,6 +16,7 @@ MAPPINGS: Sequence[tuple[str, str, Keys]] = (
     ("backups.*.verify", "backups.md", words.VERIFY),
     ("endpoints.*", "svc-yml/pods.md#endpoints", words.ENDPOINT),
     ("endpoints.*.role", "endpoints.md", words.ROLE),
+    ("endpoints.*.switchover", "switchover.md#the-command-in-svcyml", words.SWITCHOVER),
     ("clients.*", "svc-yml/pods.md#clients", words.CLIENT),
     ("validation[]", "svc-yml/changes.md#validation", words.RULE),
     ("pods.*", "svc-yml/pods.md#pods", words.POD),

@@ -227,6 +227,8 @@ def _templates(spec: "ServiceSpec") -> Iterator[tuple[str, str]]:
     for pod in spec.pods:
         yield from ((c.template, c.content) for task in pod.tasks for c in task.configs)
     yield from ((each.template, each.content) for each in spec.endpoints if each.template)
+    switchovers = (each.switchover for each in spec.endpoints if each.switchover)
+    yield from ((each.input_file, each.input) for each in switchovers if each.input_file)
 
 
 def show_verdict(svc_yml: Path, problems: "Sequence[Problem]") -> None:

@@ -36,6 +36,7 @@ from holdfast_cli.service import describe, endpoints, health
 from holdfast_cli.settings import settings
 from holdfast_cli.status import status
 from holdfast_cli.storage import storage
+from holdfast_cli.switchover import switchover
 from holdfast_cli.terminal import accept_all_characters, accept_closed_input, full_disk_explained
 from holdfast_cli.top import top
 from holdfast_cli.uninstall import uninstall
@@ -138,7 +139,7 @@ for _command in (
     *(plan, pod, endpoints, explain, logs, exec_, top, health, events, decisions, describe, update),
     *(volumes, orphans, recover, maintenance, validate, uninstall, debug, former(config, "config")),
     *(former(state, "state"), completion, access, service, certificates, notify),
-    *(backup, restore, run, dns, import_, rebalance, storage),
+    *(backup, restore, run, dns, import_, rebalance, storage, switchover),
 ):
     main.add_command(_command)
 for _command in (move, pause, resume):

@@ -108,6 +108,16 @@ DECLARED: Mapping[str, Feature] = {
         ),
     ),
     "kept-settings": Feature(8),
+    "switchover": Feature(
+        8,
+        (
+            "EndpointSpec.switchover",
+            "SwitchoverSpec.cmd",
+            "SwitchoverSpec.timeout",
+            "SwitchoverSpec.input_file",
+            "SwitchoverSpec.input",
+        ),
+    ),
 }
 """Declare each new feature here."""
 

@@ -151,7 +151,19 @@ clients:
 endpoints:
   connect: {template: connect.txt}
   # For `holdfast status`. Clients need not know it: every member passes writes on.
-  leader: {pod: etcd, port: client, role: {url: 'http://${POD_IP}:${POD_PORT_WATCH}/leader'}}
+  leader:
+    pod: etcd
+    port: client
+    role: {url: 'http://${POD_IP}:${POD_PORT_WATCH}/leader'}
+    switchover:
+      # Only the leader takes this order, and etcdctl sends it to no other member.
+      cmd: |
+        export ETCDCTL_API=3 ETCDCTL_ENDPOINTS="http://$MESOS_CONTAINER_IP:$CLIENT_PORT"
+        [ -z "${ROOT_PASSWORD:-}" ] || export ETCDCTL_USER=root ETCDCTL_PASSWORD="$ROOT_PASSWORD"
+        members=$(etcdctl member list) || exit
+        id=$(echo "$members" | awk -F', ' -v name="$SWITCHOVER_TO" '$3 == name { print $1 }')
+        [ -n "$id" ] || { echo "etcd has no member $SWITCHOVER_TO"; exit 1; }
+        exec etcdctl move-leader "$id"
 plans:
   deploy:
     strategy: serial

@@ -309,7 +309,14 @@ clients:
 endpoints:
   connect: {template: connect.txt}
   # For load balancers: the address of the leader.
-  primary: {pod: postgres, port: postgres, role: {url: 'https://${POD_IP}:${POD_PORT_PATRONI}/primary'}}
+  primary:
+    pod: postgres
+    port: postgres
+    role: {url: 'https://${POD_IP}:${POD_PORT_PATRONI}/primary'}
+    {{^STORAGE}}
+    # The time includes a checkpoint, during which the leader serves.
+    switchover: {cmd: exec python3 -, input: switchover.py, timeout: 300}
+    {{/STORAGE}}
 plans:
   deploy:
     strategy: serial

@@ -193,7 +193,11 @@ clients:
 endpoints:
   connect: {template: connect.txt}
   # For `holdfast status`, and for load balancers of clients that do not know Sentinel.
-  leader: {pod: redis, port: redis, role: {url: 'http://${POD_IP}:${POD_PORT_WATCH}/leader'}}
+  leader:
+    pod: redis
+    port: redis
+    role: {url: 'http://${POD_IP}:${POD_PORT_WATCH}/leader'}
+    switchover: {cmd: exec python3 -, input: switchover.py}
 plans:
   deploy:
     phases:

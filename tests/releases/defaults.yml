@@ -66,6 +66,7 @@ plans:
 endpoints:
   all: {pod: sections, port: main}
   leader: {pod: sections, port: main, role: {url: "http://role.example/"}}
+  handed: {pod: sections, port: main, role: {url: "http://role.example/"}, switchover: {cmd: hand}}
 clients:
   shell: {pod: sections, cmd: 'exec sh "$@"'}
 validation:

@@ -13,7 +13,7 @@ import requests
 
 from holdfast_playground.cluster import ClusterSpec
 from tests.cluster.running_service import holdfast
-from tests.services import harness, looks
+from tests.services import harness, looks, switching
 from tests.services.harness import Service, Write, Writes
 
 pytestmark = harness.needs("etcd", "etcdctl", "restic")
@@ -96,6 +96,17 @@ def known_members(_name: str, host: str) -> dict[str, str]:
         for kind in ("peerURLs", "clientURLs")
         for url in each[kind]
     }
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_the_lead_moves_as_ordered_and_once_in_an_update(service: Service) -> None:
+    changed = {**service.settings, "TASKCFG_ALL_Y": "1"}
+    with Writes(lambda: writing(service), (requests.RequestException,)) as writes:
+        switching.switch_to_each(service, writes, lambda: leader(service))
+        switching.update(service, service.svc_yml, changed, lambda: leader(service))
+        writes.note("update")
+    writes.judge("etcd", numbers(service))
 
 
 @pytest.mark.slow

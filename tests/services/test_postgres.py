@@ -24,7 +24,7 @@ import requests
 from holdfast_playground.cluster import ClusterSpec, running
 from tests.cluster.running_service import Scheduler, holdfast, wait_until
 from tests.s3_server import KEY, own_address, serving
-from tests.services import harness
+from tests.services import harness, switching
 from tests.services.harness import Write, Writes
 
 SERVICE = Path(__file__).parents[2] / "services/postgres/svc.yml"
@@ -32,6 +32,7 @@ PASSWORD = "pass # 'word\""
 NAME = "Orders_database-production-eu-west-00001"  # the longest that is accepted
 DEPLOY_SECONDS = 180.0
 LOOP_SECONDS = 5  # of Patroni
+MOST_GAP_SECONDS = 3.0  # without an acknowledged write, in an update
 
 pytestmark = pytest.mark.skipif(
     not all(map(shutil.which, ("patroni", "pg_lsclusters", "barman-cloud-wal-archive", "restic"))),
@@ -345,6 +346,56 @@ def test_members_move_under_load(service: Scheduler) -> None:
     assert replicating(service) == set(service.instances())
 
 
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(900)
+@pytest.mark.usefixtures("_normal")
+def test_an_update_changes_the_leader_once(service: Scheduler) -> None:
+    """The limit of the gap needs a machine whose cores are not busy with other work."""
+
+    def timeline() -> int:
+        return max(each.get("timeline", 0) for each in cluster(service)["members"])
+
+    before = timeline()
+    changed = settings(f"http://{own_address()}:8333") | {"TASKCFG_ALL_X": "1"}
+    with inserts(service) as writes:
+        switching.update(service, SERVICE, changed, lambda: leader(service))
+        writes.note("update")
+    writes.judge("postgres", written(service))
+    assert timeline() == before + 1, "each promotion begins a timeline"
+    assert writes.gaps["update"] <= MOST_GAP_SECONDS
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.usefixtures("_normal")
+def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) -> None:
+    def standby(role: str) -> str | None:
+        return next((e["name"] for e in cluster(service)["members"] if e["role"] == role), None)
+
+    def shared_settings() -> str:
+        return holdfast(service.url, "connect", "patronictl", "--", "show-config")
+
+    before = shared_settings()
+    with inserts(service) as writes:
+        for role in ("sync_standby", "replica"):
+            wait_until("a standby is synchronous", partial(standby, "sync_standby"))
+            name = wait_until(f"there is a {role}", partial(standby, role))
+            switching.switch_to(service, name, writes, lambda: leader(service))
+        wait_until("one standby is not synchronous", partial(standby, "replica"))
+        name = standby("replica")
+        service.post(f"leaders/switchovers?to={name}")
+        wait_until("the command has begun", lambda: shared_settings() != before, every=0.01)
+        service.kill()
+        service.start().wait_well(DEPLOY_SECONDS)
+        wait_until("it has ended", lambda: switching.switchovers(service)[-1]["ended"])
+        assert switching.switchovers(service)[-1]["state"] == "done"
+        assert leader(service) == primary(service) == name
+        writes.note("switchover without a scheduler")
+    writes.judge("postgres", written(service))
+    assert shared_settings() == before
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("_normal")
 def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
@@ -357,14 +408,8 @@ def test_no_acknowledged_write_is_lost(service: Scheduler) -> None:
         writes.note("loss of an agent")
         wait_until("load balancers lead to the leader", lambda: primary(service) == leader(service))
 
-        before = processes(service)
         changed = settings(f"http://{own_address()}:8333") | {"MAX_CONNECTIONS": "60"}
-        holdfast(service.url, "update", "start", str(SERVICE), variables=changed)
-        wait_until(
-            "all members were restarted",
-            lambda: service.is_well() and before.isdisjoint(processes(service)),
-            DEPLOY_SECONDS,
-        )
+        switching.update(service, SERVICE, changed, lambda: leader(service))
         writes.note("rolling update")
         with psycopg.connect(connection(service)) as client:
             assert client.execute("SHOW max_connections").fetchone() == ("60",)

@@ -10,7 +10,7 @@ from redis import Redis, RedisError
 from redis.sentinel import Sentinel
 
 from tests.cluster.running_service import holdfast, wait_until
-from tests.services import harness, looks
+from tests.services import harness, looks, switching
 from tests.services.harness import Service, Write, Writes
 
 PASSWORD = "pass # 'word\" \\"
@@ -118,6 +118,18 @@ def known_members(service: Service, _name: str, host: str) -> dict[str, str]:
         servers = [sentinel.sentinel_master("redis"), *sentinel.sentinel_slaves("redis")]
     found = {own: host, **{each["runid"]: each["ip"] for each in others}}
     return found | harness.named(service, "redis", "server", (each["ip"] for each in servers))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_the_lead_moves_as_ordered_and_once_in_an_update(service: Service) -> None:
+    changed = {**service.settings, "TASKCFG_ALL_Y": "1"}
+    with Writes(lambda: writing(service), (RedisError, OSError)) as writes:
+        switching.switch_to_each(service, writes, lambda: leader(service))
+        switching.update(service, service.svc_yml, changed, lambda: leader(service))
+        writes.note("update")
+    with leading(service) as client:
+        writes.judge("redis-sentinel", set(map(int, client.smembers(NUMBERS))))
 
 
 @pytest.mark.slow

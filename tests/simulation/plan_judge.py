@@ -6,6 +6,7 @@ from dataclasses import replace
 from holdfast.core.plans.derive import deploy_spec
 from holdfast.core.records import encode as records
 from holdfast.core.records.causes import CauseCode, has_code
+from holdfast.core.records.leading import UPDATE_ORDER_PATH
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.records.step_status import planned_tasks, vital_tasks
@@ -82,11 +83,14 @@ class PlanJudge:
         self._launched: dict[tuple[str, str], tuple[float, str]] = {}
         self._reached: dict[tuple[str, str], set[str]] = {}
         self._taken: dict[str, str] = {}
+        self._lagged: set[str] = set()
         self._tried: dict[str, set[str]] = {}
         self._canaries: dict[tuple[str, str], set[str]] = {}
         self._first_of_run: dict[tuple[str, int], int] = {}
         self._ready: dict[str, float] = {}
         """Since when tasks are ready, by id: for ever, in an instance installed with them."""
+        self._last: dict[str, list[str]] = {}
+        """By configuration, the instances that its update takes last, because they have led."""
         self._last_run: dict[tuple[str, str], int] = {}
 
     # -- what is stored -----------------------------------------------------------------------
@@ -101,6 +105,8 @@ class PlanJudge:
                 self._target_id = data["id"]
                 self._target = self._configs[data["id"]]
                 self._plan[self._target_id] = deploy_spec(self._target, data["updating"])
+            elif path == UPDATE_ORDER_PATH and data is not None:
+                self._last[data["about"]] = data["last"]
             elif path.startswith("plans/") and data is not None and not data["interrupted"]:
                 number = int(data["parameters"].get("RUN", 0))
                 self._first_of_run.setdefault((data["plan"], data["run"]), number)
@@ -181,6 +187,7 @@ class PlanJudge:
         if spec is None or not self._serves(before) or self._serves(pod):
             return
         self._taken[pod.name] = self._decided_for
+        (self._lagged.add if self._lags(before) else self._lagged.discard)(pod.name)
         down = [
             other.name
             for other in self.pods.values()
@@ -299,7 +306,10 @@ class PlanJudge:
         for phase in _phases(service, self._plan[config], pod, name):
             if phase.strategy in CANARY:
                 self._canary(pod, config, phase)
-        for before, task in _predecessors(service, self._plan[config], pod, name):
+        last = self._last.get(config, [])
+        if pod in last and pod in self._lagged:
+            return  # a leader that is no longer ready must not wait for those that it holds up
+        for before, task in _predecessors(service, self._plan[config], pod, name, last):
             if not self._is_done(before, service.pod(_type(before)).task(task), config):
                 self._violate(
                     "I8", f"{name} of {pod} is launched before {task} of {before} reached its goal"
@@ -403,7 +413,7 @@ def _phases(service: ServiceSpec, plan: PlanSpec, pod: str, task: str) -> list[P
 
 
 def _predecessors(
-    service: ServiceSpec, plan: PlanSpec, pod: str, task: str
+    service: ServiceSpec, plan: PlanSpec, pod: str, task: str, last: list[str]
 ) -> Iterator[tuple[str, str]]:
     """The tasks whose steps must be done before the one that launches `task` in `pod`."""
     if not _phases(service, plan, pod, task):
@@ -411,9 +421,9 @@ def _predecessors(
     for phase in plan.phases:
         spec = service.pod(phase.pod)
         earlier: list[tuple[str, str]] = []
-        for index in phase.indexes(spec):
-            name = f"{phase.pod}-{index}"
-            for step in phase.steps_of(spec, index):
+        names = [f"{phase.pod}-{index}" for index in phase.indexes(spec)]
+        for name in sorted(names, key=lambda name: last.index(name) if name in last else -1):
+            for step in phase.steps_of(spec, type_and_index(name)[1]):
                 if name == pod and task in step:
                     serial = phase.strategy in SERIAL
                     yield from (each for each in earlier if serial or each[0] == pod)

@@ -5,6 +5,7 @@ python -m tests.simulation.run --seeds 1000 --service backups
 python -m tests.simulation.run --seeds 1000 --service moves
 python -m tests.simulation.run --seeds 1000 --service replicated
 python -m tests.simulation.run --seeds 1000 --service conversions
+python -m tests.simulation.run --seeds 1000 --service leaders
 python -m tests.simulation.run --start 17 --seeds 1 --trace
 python -m tests.simulation.run --start 17 --seeds 1 --faults 12.50:crash:3,40.00:removed:1
 """
@@ -41,6 +42,7 @@ BACKUPS = "backups"
 MOVES = "moves"
 REPLICATED = "replicated"
 CONVERSIONS = "conversions"
+LEADERS = "leaders"
 POLICY, CHECK = " with a policy", " with a check"
 
 
@@ -90,6 +92,10 @@ def run(
         from tests.simulation.conversions.run import run_conversions
 
         return run_conversions(seed, faults, patience, service)
+    if service.startswith(LEADERS):
+        from tests.simulation.leaders.run import run_leaders
+
+        return run_leaders(seed, faults, patience, service)
     chosen = tuple(plan(seed) if faults is None else faults)
     if faults is None and service == BACKED_UP:
         chosen = tuple(with_restores(seed, chosen))

@@ -130,6 +130,7 @@ def documented_variables(root):
     """Variables that the manual names and the code has, such as those of backups."""
     pages = [root / "docs" / f"{name}.md" for name in ("svc-yml", "backups", "endpoints", "cli")]
     pages += [*(root / "docs").glob("backup-*.md"), root / "docs" / "restoring.md"]
+    pages.append(root / "docs" / "switchover.md")
     pages += (root / "docs" / "svc-yml").glob("*.md")
     text = "\n".join(page.read_text() for page in pages if page.exists())
     names = set(re.findall(r"\b(?!GET_|SVC_YML)[A-Z][A-Z0-9]+(?:_[A-Z0-9]+)+\b", text))

@@ -21,6 +21,7 @@ _ADDED = re.compile(
 _OF_REPLICATED = re.compile(r"GET volumes/snapshots|POST (pod/[^/]+/failover|volumes/.+/snapshot)")
 _REPLICATED_FORMAT = 7
 _SETTINGS_FORMAT = 8
+_SWITCHOVER_FORMAT = 8
 
 
 class TooOld(Trouble):
@@ -51,7 +52,9 @@ def substitute(api: Connection, method: str, path: Sequence[str]) -> Reply | Non
     """
     below, rest = (path[:2], path[2:]) if path[0] == "service" else ((), path)
     if _OF_REPLICATED.fullmatch(f"{method} {'/'.join(rest)}"):
-        _require_replicated_volumes(api)
+        _require(api, _REPLICATED_FORMAT, "0.11.0", "replicated volumes")
+    if tuple(rest) == ("leaders", "switchovers"):
+        _require(api, _SWITCHOVER_FORMAT, "0.12.0", "switchovers")
     if not _ADDED.fullmatch(f"{method} {'/'.join(rest)}") or not is_first_release(api):
         return None
     match method, *rest:
@@ -68,12 +71,12 @@ def substitute(api: Connection, method: str, path: Sequence[str]) -> Reply | Non
     raise TooOld(api)
 
 
-def _require_replicated_volumes(api: Connection) -> None:
-    """Raises Trouble for a scheduler before 0.11.0."""
+def _require(api: Connection, format_: int, release: str, what: str) -> None:
+    """Raises Trouble for a scheduler before that release, the first one with that format."""
     told = api.of_scheduler().get("version", good=(200, 404)).data
-    if told.get("format", 0) < _REPLICATED_FORMAT:
+    if told.get("format", 0) < format_:
         raise Trouble(
-            f"The scheduler at {api.url} is older than 0.11.0, and has no replicated volumes."
+            f"The scheduler at {api.url} is older than {release}, and has no {what}."
             " Nothing was changed."
         )
 

@@ -2,6 +2,7 @@
 
 One at a time, within `max-unavailable` and what the disruption check lets happen, and only while
 the whole service is deployed and none of the instance's tasks is on its way to anything else.
+A leader comes last.
 """
 
 from datetime import UTC, datetime
@@ -15,6 +16,7 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.shortage import Signer, Stage
+from holdfast.service.instance_names import type_of
 
 LOOK_SECONDS = 5.0
 """How often it is looked for what is due."""
@@ -41,19 +43,40 @@ class CertificateRenewal:
         if self._before is None or signer is None or now < self._next:
             return
         self._next = now + LOOK_SECONDS
-        if ledger.deployed != ledger.target_id:
-            return
-        for name, pod in list(ledger.pods.items()):
-            why = due(pod, signer, self._before, now)
-            if not why or not _steady(pod) or ledger.paused.get(name):
-                continue
+        leaders = self._gate.leaders
+        is_deployed = ledger.deployed == ledger.target_id
+        reasons = self._reasons(signer, self._before, now) if is_deployed else {}
+        leaders.successors.renewing = reasons
+        names = [n for n in reasons if _steady(ledger.pods[n]) and not ledger.paused.get(n)]
+        for name in sorted(names, key=lambda name: leaders.known.weights.get(name, 0)):
+            pod, why = ledger.pods[name], reasons[name]
             tasks = [task.name for task in pod.tasks]
-            if self._gate.denial(StopRequest(Action.RENEW_CERTIFICATE, pod, tasks, RENEWED), now):
+            request = StopRequest(Action.RENEW_CERTIFICATE, pod, tasks, RENEWED)
+            # A follower that cannot be renewed must not let the leader's certificate expire.
+            if name in leaders.known.weights and not _ends_within(pod, self._before / 2, now):
+                request.ahead = [other for other in names if type_of(other) == pod.type]
+            if self._gate.denial(request, now):
                 continue
             restart_pod(ledger, name, RENEWED)
             self._gate.checks.done(name)
             self._out.log(f"{name} is being restarted on its volumes: {why}")
             return
+
+    def _reasons(self, signer: Signer, before: float, now: float) -> dict[str, str]:
+        """Return why instances are due. With a leader, so are its followers that soon would be:
+        the lead would otherwise go from one to the next, as their certificates were made."""
+        pods = self._ledger.pods
+        leaders = (pods[name] for name in self._gate.leaders.known.weights if name in pods)
+        led = {pod.type for pod in leaders if due(pod, signer, before, now)}
+        found = (
+            (name, due(pod, signer, before + (GAIN_SECONDS if pod.type in led else 0.0), now))
+            for name, pod in pods.items()
+        )
+        return {name: why for name, why in found if why}
+
+
+def _ends_within(pod: Pod, seconds: float, now: float) -> bool:
+    return any(t.live and t.certified and t.certified.ends - now < seconds for t in pod.tasks)
 
 
 def due(pod: Pod, signer: Signer, before: float, now: float) -> str:

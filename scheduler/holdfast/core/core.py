@@ -4,7 +4,7 @@ Holds the records and what was learnt since start-up; does no I/O and reads no c
 stores all records of a step before it sends any of its calls.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
 from holdfast.core import events as ev
@@ -27,6 +27,7 @@ from holdfast.core.offers.evaluator import launched_tasks
 from holdfast.core.parts import Parts, Session
 from holdfast.core.plans.derive import stopped_words
 from holdfast.core.records.ledger import Ledger
+from holdfast.core.roles.role import Role
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.reports import note_checks, note_status, note_volumes
 from holdfast.core.tasks.status import operation_acknowledged
@@ -60,6 +61,11 @@ class Core:
         """Take the place of a core with another definition. An update is no news of any task."""
         if former._session.subscribed_at is not None:
             self._parts.reconciler.take_over(former._parts.reconciler)
+        self._parts.gate.leaders.switchovers.take_over(former._parts.gate.leaders.switchovers)
+
+    def know_roles(self, roles: Mapping[str, Role]) -> None:
+        """Take in who leads the endpoints with a `role`, for the next step."""
+        self._parts.gate.leaders.known.take(roles)
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[Effect]:
         """Take in the events, decide once, and return what is to be done, writes first.
@@ -217,6 +223,8 @@ class Core:
                 parts.tasks.fetch_failed(event)
             case ev.DisruptionAnswered():
                 parts.gate.checks.answered(event, now)
+            case ev.SwitchoverEnded():
+                parts.gate.leaders.switchovers.ended(event, now)
             case ev.StorageAnswered():
                 parts.storage.answered(event, now)
             case ev.ShortageChanged(shortage):
@@ -311,6 +319,7 @@ class Core:
     def _decide(self, now: float) -> None:
         """Make every move that needs no offer."""
         parts, session = self._parts, self._session
+        parts.gate.leaders.step(parts.gate.reconciled, now)
         if session.connected:
             parts.renewal.step(now)
             parts.growth.step(now)

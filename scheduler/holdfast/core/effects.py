@@ -7,6 +7,7 @@ from typing import Any
 from holdfast.core.errors import Outcome
 from holdfast.core.storage.requests import Request
 from holdfast.service.disruption_model import DisruptionCheck
+from holdfast.service.extra_model import SwitchoverSpec
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,6 +128,21 @@ class AskDisruption:
 
 
 @dataclass(frozen=True, slots=True)
+class RunSwitchover:
+    """Run the command of `spec` in the container of that task, with these `variables` besides the
+    task's, for at most so many `seconds`. `SwitchoverEnded` is the answer to `id`, in any case."""
+
+    id: str
+    service: str
+    agent_id: str
+    executor_id: str
+    task_id: str
+    spec: SwitchoverSpec
+    variables: Mapping[str, str]
+    seconds: float
+
+
+@dataclass(frozen=True, slots=True)
 class AskStorage:
     """Have the request carried out in the class `storage`, for that service. `StorageAnswered` is
     the answer to `id`, and comes in any case."""
@@ -215,5 +231,5 @@ CALL_TYPES = (
     *(Kill, Reconcile, Teardown, UpdateFramework),
 )
 Ack = Acknowledge | AcknowledgeOperation
-Question = InspectAgent | AskDisruption | AskStorage | AskQuotas | ReadFetchError
+Question = InspectAgent | AskDisruption | AskStorage | AskQuotas | ReadFetchError | RunSwitchover
 Effect = Write | Wipe | Call | Ack | Question | RotateAuthority | Reply | Log | Journalled

@@ -144,6 +144,17 @@ class RoleAnswered:
 
 
 @dataclass(frozen=True, slots=True)
+class SwitchoverEnded:
+    """The command of a switchover has ended. `failure` says how, and is "" after a success. `said`
+    is the last line of its output."""
+
+    id: str
+    service: str
+    failure: str = ""
+    said: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class QuotasTold:
     """The quotas that the master told, by role; none when it did not."""
 
@@ -260,6 +271,7 @@ class Verb(StrEnum):
     PLAN_RESTART = "plan restart"
     PLAN_FORCE_COMPLETE = "plan force-complete"
     ENDPOINT_LEADER = "endpoint leader"
+    SWITCHOVER = "switchover"
     AUTHORITY_ROTATE = "authority rotate"
     STATE_STORE_FILE = "state store-file"
     STATE_REFRESH = "state refresh"
@@ -558,6 +570,17 @@ class SetLeader(Command):
 
 
 @dataclass(frozen=True)
+class SwitchOver(Command):
+    """Have the leader of the endpoint hand the lead `to` that instance, or to any that is fit."""
+
+    verb = Verb.SWITCHOVER
+    to: str = ""
+
+    def words(self) -> list[str]:
+        return [*self.subject(), f"to {self.to}"] if self.to else self.subject()
+
+
+@dataclass(frozen=True)
 class RotateCertificates(Command):
     verb = Verb.AUTHORITY_ROTATE
     force: bool = False
@@ -616,6 +639,7 @@ Event = (
     | DisruptionAnswered
     | StorageAnswered
     | RoleAnswered
+    | SwitchoverEnded
     | QuotasTold
     | AgentsDeactivated
     | ProgressReported

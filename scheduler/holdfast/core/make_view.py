@@ -74,6 +74,7 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         evacuations=dict(ledger.evacuations),
         home_region=session.home_region,
         replicas=ledger.replicas,
+        switchovers=ledger.switchovers,
     )
     if parts.uninstall.begun:
         plan, blocked = parts.uninstall.plan(now), parts.uninstall.blocked(now)

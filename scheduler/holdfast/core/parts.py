@@ -14,6 +14,8 @@ from holdfast.core.commands.restore import VolumeRestores
 from holdfast.core.disruption.disruption_check import DisruptionChecks
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.disruption.inverse_offers import InverseOffers
+from holdfast.core.disruption.leaders.known import KnownRoles
+from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.moves.offers import MoveOffers
 from holdfast.core.moves.runner import MoveRunner
@@ -90,7 +92,10 @@ class Parts:
         self.inspections = Inspections(self.out)
         self.headroom = Headroom(ledger, settings.executor, self.inspections)
         paused = partial(recovery_pause, ledger)
-        self.gate = Gate(ledger, checks, self.headroom.refusal, paused, self.backup_checks.refusal)
+        self.gate = Gate(
+            *(ledger, checks, self.headroom.refusal, paused, self.backup_checks.refusal),
+            Switchovers(ledger, self.out, KnownRoles(ledger), new_id),
+        )
         self.stopper = TaskStopper(ledger, self.out, new_id, self.gate)
         self.tasks = TaskTracker(
             *(ledger, self.out, self.reconciler, self.readiness, self.failed_calls),

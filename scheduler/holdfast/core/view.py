@@ -10,6 +10,7 @@ from holdfast.core.evidence.known import Evidence
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.plans.explain import Explanation
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind
+from holdfast.core.records.leading import Switchover
 from holdfast.core.records.maintenance import Answered, Cordon
 from holdfast.core.records.moves import Evacuation, Move, MoveWait
 from holdfast.core.records.overrides import PlanOverrides
@@ -170,6 +171,7 @@ class View:
     evacuations: Mapping[str, Evacuation] = field(default_factory=dict)
     home_region: str | None = None
     replicas: Replicas = field(default_factory=Replicas)
+    switchovers: Sequence[Switchover] = ()
 
     @property
     def backup_faults(self) -> dict[BackupOf, str]:

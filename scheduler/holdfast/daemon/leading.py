@@ -14,6 +14,7 @@ import structlog
 from holdfast.api.dcos.codahale import MetricsBody, metrics_body
 from holdfast.api.routes.version import version_body
 from holdfast.api.server.server import AddressError, ApiServer
+from holdfast.api.server.switchover_command import SwitchoverCommands
 from holdfast.backup.program import program_text
 from holdfast.backup.records import RecordsArchive, keep_copies, replacing
 from holdfast.backup.repositories import NONE
@@ -345,6 +346,9 @@ class Leader:
             self.prepared.agents.read_output, lambda event: engine.post(event)
         )
         storage = StorageAskers(lambda event: engine.post(event), self.storage)
+        switchovers = SwitchoverCommands(
+            self.prepared.executors, self.server.run_soon, lambda event: engine.post(event)
+        )
 
         def ask(question: ef.Question) -> None:
             match question:
@@ -358,6 +362,8 @@ class Leader:
                     quotas.ask(question)
                 case ef.ReadFetchError():
                     fetch_errors.ask(question)
+                case ef.RunSwitchover():
+                    switchovers.ask(question)
 
         engine = ending.engine = Engine(
             *(core, self.records, connection, new_id, ask), delivery=delivery, follower=notifier

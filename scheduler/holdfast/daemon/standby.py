@@ -99,6 +99,7 @@ class Prepared:
         self.backup_store = BackupStore(
             repositories or NONE, framework.name, many, lambda: source.view.services
         )
+        self.executors = Executors(self.awaited.call_master, *where)
         context = Context(
             source,
             framework,
@@ -108,7 +109,7 @@ class Prepared:
             artifacts=artifacts,
             ask_master=ask,
             agents=self.agents,
-            executors=Executors(self.awaited.call_master, *where),
+            executors=self.executors,
             vitals=vitals,
             find_backups=self.backup_store.find,
             backup_store=self.backup_store,

@@ -321,6 +321,7 @@ class Engine:
                     | ef.AskStorage()
                     | ef.AskQuotas()
                     | ef.ReadFetchError()
+                    | ef.RunSwitchover()
                 ):
                     self._ask(effect)
                 case _:

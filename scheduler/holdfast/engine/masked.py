@@ -26,6 +26,8 @@ def without_secrets(event: ev.Event, mask: Callable[[str], str]) -> ev.Event:
             return replace(event, reason=mask(event.reason))
         case ev.ChecksReported(tasks):
             return ev.ChecksReported({id_: _masked(of_it, mask) for id_, of_it in tasks.items()})
+        case ev.SwitchoverEnded():
+            return replace(event, said=mask(event.said))
         case ev.FetchErrorRead():
             return replace(event, text=mask(event.text))
     return event

@@ -15,6 +15,20 @@ class RoleCheck:
 
 
 @dataclass(frozen=True, slots=True)
+class SwitchoverSpec:
+    """The shell command `cmd` runs in the container of the leader, and hands the lead over.
+
+    It reads `input`, the text of the file `input_file`, and has `timeout` seconds. No launch has
+    any of this, so a change restarts nothing.
+    """
+
+    cmd: str
+    timeout: int
+    input_file: str = ""
+    input: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class EndpointSpec:
     """A name under which clients find pod instances.
 
@@ -32,6 +46,7 @@ class EndpointSpec:
     content: str = ""
     role: RoleCheck | None = None
     on_change: str = ""
+    switchover: SwitchoverSpec | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,6 +13,7 @@ from holdfast.service.disruption_section import (
 from holdfast.service.extra_model import EndpointSpec, RoleCheck, RuleSpec
 from holdfast.service.model import PodSpec, PortSpec
 from holdfast.service.patterns import PatternError, check_pattern
+from holdfast.service.switchover_section import read_switchover
 from holdfast.service.task_section import read_template_file
 
 POD = "POD"
@@ -61,7 +62,7 @@ def _endpoint(
     read_template: Callable[[str], str],
 ) -> EndpointSpec:
     if endpoint.has("template"):
-        for key in ("pod", "count", "port", "role", "on-change"):
+        for key in ("pod", "count", "port", "role", "on-change", "switchover"):
             if endpoint.has(key):
                 endpoint.error(key, "cannot be used together with `template`; remove one")
         file = endpoint.words("template")
@@ -79,7 +80,10 @@ def _endpoint(
     if on_change and port is None:
         endpoint.error("port", "is required with `on-change`: clients connect to this port")
     role = _role(endpoint, type_, variables)
-    return EndpointSpec(name, type_, count, port, role=role, on_change=on_change)
+    switchover = read_switchover(endpoint, read_template)
+    return EndpointSpec(
+        name, type_, count, port, role=role, on_change=on_change, switchover=switchover
+    )
 
 
 def _role(endpoint: Section, type_: str, variables: UrlVariables) -> RoleCheck | None:

@@ -52,6 +52,8 @@ def _texts(spec: ServiceSpec) -> Iterator[tuple[Path, Sequence[str]]]:
                 yield (*at, "configs", config.name, "template"), (config.content,)
     for endpoint in spec.endpoints:
         yield ("endpoints", endpoint.name, "template"), (endpoint.content or "",)
+        if endpoint.switchover is not None:
+            yield ("endpoints", endpoint.name, "switchover", "input"), (endpoint.switchover.input,)
 
 
 def _said(size: int) -> str:

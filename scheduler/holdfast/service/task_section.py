@@ -212,10 +212,11 @@ def read_template_file(
     read_template: Callable[[str], str],
     render: bool = True,
     otherwise: str = "",
+    key: str = "template",
 ) -> str:
     """Return the text of a file next to svc.yml; it must be a valid template if it is rendered.
 
-    `otherwise` extends the message about an invalid template.
+    `otherwise` extends the message about an invalid template. `key` names the file.
     """
     try:
         content = read_template(name)
@@ -223,25 +224,23 @@ def read_template_file(
             mustache.fill(content, {}, mustache.CONFIG)
     except OSError as error:
         reason = error.strerror or str(error)
-        config.error("template", f"{name!r} cannot be read: {reason}")
+        config.error(key, f"{name!r} cannot be read: {reason}")
         return ""
     except InputError as error:
         line = f", line {error.problem.line}," if error.problem.line else ""
         other = ", or fetch it with `uris`" if line else ""
-        config.error("template", f"{name!r}{line} {error.problem.message}{other}")
+        config.error(key, f"{name!r}{line} {error.problem.message}{other}")
         return ""
     except mustache.TemplateError as error:
-        config.error("template", f"{name!r} is not a valid Mustache template: {error}{otherwise}")
+        config.error(key, f"{name!r} is not a valid Mustache template: {error}{otherwise}")
         return content
     size = len(content.encode())
     if not size:
-        config.error("template", f"{name!r} is empty")
+        config.error(key, f"{name!r} is empty")
     elif size > MAX_TEMPLATE_BYTES:
-        config.error(
-            "template", f"{name!r} has {size} bytes; at most {MAX_TEMPLATE_BYTES} are allowed"
-        )
+        config.error(key, f"{name!r} has {size} bytes; at most {MAX_TEMPLATE_BYTES} are allowed")
     if doubt := _saved_on_windows(name, content):
-        config.remark("template", f"{name!r} {doubt}")
+        config.remark(key, f"{name!r} {doubt}")
     return content
 
 

@@ -40,9 +40,10 @@ BACKUP = Keys(
 VERIFY = Keys(("every", "command"))
 KEEP = Keys(("last", "hourly", "daily", "weekly", "monthly", "yearly"))
 SCHEDULER = Keys(("principal", "user", "zookeeper"))
-ENDPOINT = Keys(("pod", "count", "port", "template", "role", "on-change"))
+ENDPOINT = Keys(("pod", "count", "port", "template", "role", "on-change", "switchover"))
 CLIENT = Keys(("pod", "task", "leader", "cmd"))
 ROLE = Keys(("url", "command"))
+SWITCHOVER = Keys(("cmd", "input", "timeout"), synonyms={"command": "cmd", "stdin": "input"})
 RULE_KINDS = ("unchanged", "only-grows", "matches", "one-of", "at-least", "at-most")
 RULE = Keys(("path", "message", *RULE_KINDS))
 

@@ -91,6 +91,7 @@ CASES = (
     Case("pod pause db-0 -t sever", UNKNOWN, "has no task sever; it has server"),
     Case("pod pause db-0", AS_ASKED, "are paused already", ("pod pause db-0",)),
     Case("pod resume db-0", AS_ASKED, "are not paused"),
+    Case("switchover --to db-1", UNKNOWN, "No endpoint of db has a `switchover`"),
     Case("endpoints db --leader db-0", UNKNOWN, "There is no"),
     Case("exec db-2 -- true", UNKNOWN, "There is no pod instance 'db-2'"),
     Case("update start svc.yml", AS_ASKED, "db already has that definition"),

@@ -93,6 +93,8 @@ def document(text, variables):
     for pod in found["pods"].values():  # checksums and mirrors restart nothing
         if "uris" in pod:
             pod["uris"] = [each if isinstance(each, str) else each["uri"] for each in pod["uris"]]
+    for endpoint in found.get("endpoints", {}).values():
+        endpoint.pop("switchover", None)  # no launch has it
     return found
 
 
@@ -112,6 +114,7 @@ def test_the_definition_is_the_same_so_nothing_restarts(name):
         if name not in CHANGED:
             _, read = open_file(file)
             now = replace(now, pods=tuple(replace(pod, downloads=()) for pod in now.pods))
+            now = replace(now, endpoints=tuple(replace(e, switchover=None) for e in now.endpoints))
             assert now == loads(
                 released(name), source=FILE, read_template=read, environment=variables
             )

@@ -23,6 +23,7 @@ from holdfast.core.framework.external_volumes import still_written
 from holdfast.core.framework.guard import cannot_be_hosted
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.updates.existing import launched_as
+from holdfast.core.updates.leader_preview import with_leaders_last
 from holdfast.core.updates.update import as_ordered, order_refused
 from holdfast.core.view import View
 from holdfast.inputs.problems import Problem
@@ -112,7 +113,8 @@ async def check_definition(context: Current, request: Request) -> Response:
         body = _check_body(refused, pods=refused_update(view.service, paths))
     else:
         on_data = update_warnings(view.service, spec, view.deployed is not None)
-        body = _check_body((), on_data, preview_update(launched_as(view), spec))
+        pods = with_leaders_last(preview_update(launched_as(view), spec), view, spec)
+        body = _check_body((), on_data, pods)
     if resets:
         body["resets"] = list(resets)
     return as_json({**body, "former": view.target_id, "at": at})

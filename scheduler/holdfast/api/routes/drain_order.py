@@ -93,8 +93,9 @@ def serving_in(view: View) -> Serving:
 def order(views: Mapping[str, View], hosts: Iterable[str]) -> Order:
     """Return batches of hosts, each within one zone, that are safe for every service.
 
-    Hosts whose instances are already down come first, because taking them down costs least. Pod
-    instances have the name of their service in front.
+    Hosts whose instances are already down come first, because taking them down costs least. Those
+    of leaders come last, so that the lead changes once. Pod instances have the name of their
+    service in front.
     """
     there = {
         host: {service: _names_on(view, host) for service, view in views.items()}
@@ -114,15 +115,29 @@ def order(views: Mapping[str, View], hosts: Iterable[str]) -> Order:
                 told_of(service, why) for why in stopped_writes(view, batch, as_it_is=False)
             )
 
-    def rank(host: str) -> tuple[bool, str, str]:
+    def leaders_on(host: str) -> list[tuple[str, str]]:
+        """Return the service and the pod type of each leader there."""
+        return [
+            (service, type_of(role.leader))
+            for service, view in views.items()
+            for role in view.roles.values()
+            if role.leader is not None and role.leader in there[host][service]
+        ]
+
+    def has_follower(batch: Sequence[str], of_host: str) -> bool:
+        led = leaders_on(of_host)
+        return any(type_of(name) == type_ for s, type_ in led for name in names_on(batch, s))
+
+    def rank(host: str) -> tuple[bool, int, str, str]:
         names = [(service, name) for service, of_it in there[host].items() for name in of_it]
         down = any(views[service].upkeep.down.get(name) is False for service, name in names)
-        return not down, zone[host], host
+        return not down, len(leaders_on(host)), zone[host], host
 
     never = {host: found for host in there if (found := next(problems([host]), None))}
     batches: list[list[str]] = []
     for host in sorted((h for h in there if h not in never), key=rank):
-        for batch in batches:
+        after = [number for number, batch in enumerate(batches) if has_follower(batch, host)]
+        for batch in batches[max(after, default=0) :]:
             together = [*batch, host]
             zones = {zone[other] for other in together if any(there[other].values())}
             if len(zones) < 2 and next(problems(together), None) is None:

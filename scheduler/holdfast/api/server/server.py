@@ -1,15 +1,17 @@
 """Serves the API from its own thread."""
 
+import asyncio
 import errno
 import os
 import socket
 import ssl
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import structlog
 import uvicorn
@@ -108,6 +110,11 @@ class ApiServer:
                 f"The API did not start on {netloc(self.host, self.port)}; the log says why."
             )
 
+    def run_soon(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        """Run the coroutine in the thread of the API, between `start` and `stop`. Thread-safe."""
+        assert self._server is not None
+        asyncio.run_coroutine_threadsafe(coroutine, self._server.loop)
+
     def stop(self) -> None:
         """Let running requests end, for at most 5 seconds, and release the port."""
         if self._server is None or self._thread is None:
@@ -126,11 +133,14 @@ class ApiServer:
 
 
 class _Server(uvicorn.Server):
+    loop: asyncio.AbstractEventLoop
+
     def __init__(self, config: uvicorn.Config) -> None:
         super().__init__(config)
         self.ready = threading.Event()
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
+        self.loop = asyncio.get_running_loop()
         await super().startup(sockets)
         self.ready.set()
 

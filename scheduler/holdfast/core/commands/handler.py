@@ -35,7 +35,7 @@ from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, stop_e
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
-from holdfast.core.plans.derive import RECOVERY, all_plans
+from holdfast.core.plans.derive import RECOVERY, all_plans, deploy_orders
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.recovery.policy import RecoveryPolicy
@@ -68,6 +68,8 @@ DENIED = {
     " --force",
     Rule.READY: "{why}. Nothing was changed. `holdfast status` tells why. Repair or restart that"
     " instance first, or repeat the command with --force",
+    Rule.SWITCHOVER: "{name} was not stopped, because {why}. Repeat the command when that has"
+    " ended, or now with --force",
     Rule.CHECK: "the disruption check of {name} does not allow stopping it: {why}. Nothing was"
     " changed. Repeat the command later, or now with --force",
 }
@@ -171,6 +173,7 @@ class CommandHandler:
             _on(ev.InterruptPlan, self._plan),
             _on(ev.RestartPlan, self._plan),
             _on(ev.ForceCompletePlan, self._plan),
+            _on(ev.SwitchOver, self._switch_over),
             _on(ev.RotateCertificates, self._rotate),
             _on(ev.StoreFile, lambda c, now: store_file(ledger, c.target, c.content)),
             _on(ev.RefreshState, lambda c, now: confirm_records(ledger)),
@@ -197,7 +200,10 @@ class CommandHandler:
             signer = self._gate.shortage.signer
             if isinstance(command, ev.RotateCertificates) and signer is not None:
                 effects.append(RotateAuthority(signer.id))
-            if target in self._ledger.pods:
+            if isinstance(command, ev.SwitchOver):
+                begun = (s for s in self._ledger.switchovers if s.is_running)
+                body["switchover"] = next((s.id for s in begun if s.endpoint == target), "")
+            elif target in self._ledger.pods:
                 body["pod"] = target
         reply = Reply(command.id, outcome, body)
         # Stored with the changes of the command.
@@ -255,6 +261,13 @@ class CommandHandler:
             )
         self._kill(command.target, command.agent, now)
         return f"task {command.target} is being killed"
+
+    def _switch_over(self, command: ev.SwitchOver, now: float) -> Result:
+        self._coordinator.renew_orders(now)
+        orders = deploy_orders(self._coordinator.situation(now))
+        held = any(canary.held for canary in orders.canaries.values())
+        updates = not (orders.interrupted or orders.phases or held or self._gate.failing)
+        return self._gate.leaders.order(command, self._gate.reconciled, updates, now)
 
     def _rotate(self, command: ev.RotateCertificates, now: float) -> str:
         return rotate(self._ledger, self._gate.shortage.signer, command.force)

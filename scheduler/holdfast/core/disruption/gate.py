@@ -8,6 +8,9 @@ from holdfast.core.disruption.cordon import deactivated
 from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
 from holdfast.core.disruption.disruption_check import DisruptionAction as Kind
 from holdfast.core.disruption.disruption_check import DisruptionChecks
+from holdfast.core.disruption.leaders.rules import LeaderRules
+from holdfast.core.disruption.leaders.successors import Successors
+from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.disruption.overdue import OverdueReports
 from holdfast.core.instances.requirement import Reason, Requirement
 from holdfast.core.records.causes import Cause
@@ -39,7 +42,11 @@ class Rule(Enum):
     UPDATE = auto()  # the update makes no other instance fail
     ROOM = auto()  # its agent has what the next launch needs in addition
     REPOSITORY = auto()  # its agent has just reached the repository of the backup
-    CHECK = auto()  # its disruption check says yes; comes last, because it sends a request
+    LAST = auto()  # if it leads, no follower is still to stop for the same reason
+    SWITCHOVER = auto()  # no instance of its type is handing the lead over
+    ROLE = auto()  # it is known who leads, or that has been unknown for long
+    CHECK = auto()  # its disruption check says yes; comes late, because it sends a request
+    HAND_OVER = auto()  # if it leads, it has tried to hand over; comes last, because it begins that
 
 
 CAN_START = (Rule.RECOVERY, Rule.SECRETS)
@@ -47,7 +54,10 @@ AT_ONCE = (Rule.BUDGET, Rule.READY)
 IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
 CAN_RESTART = (*CAN_START, Rule.STORAGE, Rule.ACTIVE)
 PLANNED = (Rule.SECRETS, Rule.STORAGE, Rule.ACTIVE, *IN_TURN)
-FORCE_SKIPS = frozenset({Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE, *AT_ONCE, Rule.CHECK})
+ORDERED = (Rule.SWITCHOVER, Rule.CHECK)
+GENTLY = (Rule.SWITCHOVER, Rule.ROLE, Rule.CHECK, Rule.HAND_OVER)
+OF_LEADERS = (Rule.LAST, Rule.SWITCHOVER, Rule.ROLE, Rule.HAND_OVER)
+FORCE_SKIPS = frozenset({Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE, *AT_ONCE, *ORDERED})
 
 
 class Row:
@@ -64,29 +74,31 @@ class Action(Enum):
     """Why an instance is to stop, and the rules for that."""
 
     # Plans. PLAN is a plan of svc.yml, PENDING_RESTART a resize or `after-replace`.
-    UPDATE = Row(Kind.RESTART, *PLANNED, Rule.WRITERS, Rule.UPDATE, Rule.ROOM, Rule.CHECK)
-    PLAN = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.CHECK)
-    BACKUP = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.REPOSITORY, Rule.CHECK)
-    PENDING_RESTART = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.CHECK)
+    UPDATE = Row(Kind.RESTART, Rule.LAST, *PLANNED, Rule.WRITERS, Rule.UPDATE, Rule.ROOM, *GENTLY)
+    PLAN = Row(Kind.RESTART, *PLANNED, Rule.ROOM, *GENTLY)
+    BACKUP = Row(Kind.RESTART, *PLANNED, Rule.ROOM, Rule.REPOSITORY, *GENTLY)
+    PENDING_RESTART = Row(Kind.RESTART, Rule.LAST, *PLANNED, Rule.ROOM, *GENTLY)
     RECOVERY = Row(Kind.RESTART, Rule.SECRETS)
     UPDATE_OF_REPLACEMENT = Row(Kind.RESTART, Rule.SECRETS, Rule.ROOM)
     UNPLANNED_TASK = Row(Kind.RESTART, Rule.CHECK)
     DECOMMISSION_STEP = Row(Kind.DECOMMISSION, Rule.SECRETS, Rule.CHECK)
     DECOMMISSION = Row(Kind.DECOMMISSION, Rule.CHECK)
     # Maintenance of a host: by `maintenance start`, and by Mesos' schedule.
-    CORDON = Row(Kind.MAINTENANCE, Rule.STOPPABLE, *IN_TURN, Rule.CHECK)
-    INVERSE_OFFER = Row(Kind.MAINTENANCE, Rule.STOPPABLE, *AT_ONCE, Rule.CHECK, urgent=True)
+    CORDON = Row(Kind.MAINTENANCE, Rule.LAST, Rule.STOPPABLE, *IN_TURN, *GENTLY)
+    INVERSE_OFFER = Row(Kind.MAINTENANCE, Rule.STOPPABLE, *AT_ONCE, *GENTLY, urgent=True)
     # The stop for the last pass of a move.
-    MOVE = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.CHECK)
+    MOVE = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *GENTLY)
     # Timers. For POLICY, recovery/decision.py has counted max-unavailable when it set the deadline.
-    RENEW_CERTIFICATE = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, Rule.CHECK)
+    RENEW_CERTIFICATE = Row(
+        Kind.RESTART, Rule.LAST, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *GENTLY
+    )
     POLICY = Row(Kind.REPLACE, *CAN_START, Rule.CHECK)
     DELAYED_REPLACE = Row(Kind.REPLACE, Rule.REACHABLE, *CAN_START, Rule.CHECK)
     # Commands. RESTORE_ALL stops a whole type on purpose; RECOVER is for what has failed.
-    RESTART = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.CHECK, urgent=True)
-    PAUSE = Row(Kind.PAUSE, *CAN_START, Rule.STORAGE, Rule.CHECK, urgent=True)
-    REPLACE = Row(Kind.REPLACE, *CAN_START, Rule.STOPPABLE, *AT_ONCE, Rule.CHECK, urgent=True)
-    RESTORE = Row(Kind.REPLACE, *CAN_START, Rule.STOPPABLE, *AT_ONCE, Rule.CHECK, urgent=True)
+    RESTART = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, *ORDERED, urgent=True)
+    PAUSE = Row(Kind.PAUSE, *CAN_START, Rule.STORAGE, *ORDERED, urgent=True)
+    REPLACE = Row(Kind.REPLACE, *CAN_START, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
+    RESTORE = Row(Kind.REPLACE, *CAN_START, Rule.STOPPABLE, *AT_ONCE, *ORDERED, urgent=True)
     RESTORE_ALL = Row(Kind.REPLACE, *CAN_START)
     RECOVER = Row(Kind.REPLACE, *CAN_START)
     # By a timer or a command. The instance is down, and loses nothing.
@@ -105,6 +117,7 @@ class StopRequest:
     then: Requirement | None = None  # what a plan launches next; by default the whole instance
     together: Collection[str] = ()  # all instances that stop with it, itself included
     besides: Collection[str] | None = None  # also down then; by default those on serviced agents
+    ahead: Collection[str] = ()  # of its type, and still to stop for the same reason
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +138,7 @@ class Gate:
         room: Callable[[Pod, PodSpec, float], Reason | None],
         paused: Callable[[str], str | None],
         repository: Callable[[Pod, str, float], str | None],
+        switchovers: Switchovers,
     ) -> None:
         """`room` says why an instance cannot grow, `paused` what holds up its recovery, and
         `repository` why the task of a backup may not get its data there."""
@@ -133,6 +147,8 @@ class Gate:
         self.checks = checks
         self.down = DownInstances(ledger)
         self.overdue = OverdueReports(ledger)
+        successors = Successors(ledger, lambda: self.down, self.doubtful)
+        self.leaders = LeaderRules(ledger, switchovers, successors)
         self.failing: dict[str, str] = {}
         """The instances that fail with what the update under way has changed, and how."""
         self.reconciled = False
@@ -162,6 +178,9 @@ class Gate:
         ledger, pod, then, row = self._ledger, request.pod, request.then, request.action.value
         config_id = then.config_id if then else ledger.target_id
         match rule:
+            case Rule.LAST | Rule.SWITCHOVER | Rule.ROLE | Rule.HAND_OVER:
+                applies = self.leaders.known.roles and not self.down.fails(pod.name)
+                return self._of_leaders(rule, request, now) if applies else None
             case Rule.SECRETS if then:
                 return self.shortage.of(then.spec, then.tasks)
             case Rule.RECOVERY | Rule.SECRETS | Rule.ACTIVE if not self._starts_again(pod):
@@ -215,6 +234,19 @@ class Gate:
                 return self.checks.refusal(
                     pod, row.kind, request.tasks, request.reason, now, in_turn=not row.urgent
                 )
+
+    def _of_leaders(self, rule: Rule, request: StopRequest, now: float) -> Reason | str | None:
+        leaders, pod, tasks = self.leaders, request.pod, request.tasks
+        if rule is Rule.LAST:  # one that is not ready keeps the others from stopping
+            return None if pod.name in self.unready(now) else leaders.last(pod, request.ahead)
+        if rule is Rule.SWITCHOVER:
+            return leaders.switchover(pod, tasks)
+        if rule is Rule.ROLE:
+            return leaders.role(pod, tasks, now)
+        why = leaders.hand_over(pod, tasks, request.reason, request.together, now)
+        if leaders.switchovers.running(pod.type) is not None:
+            self.checks.done(pod.name)  # its yes was for the stop of a leader
+        return why
 
     def _too_many(self, request: StopRequest, *doubtful: Collection[str]) -> str:
         besides = self.down.going() if request.besides is None else request.besides

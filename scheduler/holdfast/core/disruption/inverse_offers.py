@@ -8,7 +8,7 @@ data would stay; an instance on an agent that goes down waits for its return.
 from collections.abc import Iterable
 from dataclasses import replace
 
-from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
+from holdfast.core.disruption.gate import OF_LEADERS, Action, Gate, Rule, StopRequest
 from holdfast.core.effects import AcceptInverse, Call, DeclineInverse
 from holdfast.core.outbox import Outbox
 from holdfast.core.records.causes import Cause, CauseCode
@@ -120,7 +120,7 @@ class InverseOffers:
             if other.agent_id != offer.agent_id
             and other.while_listed(now).overlaps(window.while_listed(now))
         ]
-        refusal = self._refusal(offer.agent_id, others, now)
+        refusal = self._refusal(window, others, now)
         if refusal is None:
             return False
         known = self._ledger.windows.get(offer.agent_id)
@@ -141,11 +141,14 @@ class InverseOffers:
             self._out.log(_words(answered, names, now))
         return True
 
-    def _refusal(self, agent_id: str, others: list[Window], now: float) -> str | None:
+    def _refusal(self, window: Window, others: list[Window], now: float) -> str | None:
         """Return why the agent must stay, given the `others` windows; "" if it may go.
 
         None before disruption checks answer. All are asked at once, so that no answer gets old.
+        Also None while a leader hands over, which it does when the window is about to begin.
         """
+        agent_id = window.agent_id
+        skip = () if window.while_listed(now).going(now) else OF_LEADERS
         text = f"its agent {self._hostname(agent_id)} has planned maintenance"
         why = Cause(CauseCode.MAINTENANCE, text)
         names = self._ledger.index.on_agent(agent_id)
@@ -154,8 +157,10 @@ class InverseOffers:
         for name in names:
             pod = self._ledger.pods[name]
             live = [task.name for task in pod.tasks if task.live]
-            ask = StopRequest(Action.INVERSE_OFFER, pod, live, why, together=names, besides=besides)
+            ask = StopRequest(Action.INVERSE_OFFER, pod, live, why, skip, None, names, besides)
             if denial := self._gate.denial(ask, now):
+                if denial.rule in OF_LEADERS:
+                    return None
                 if denial.rule is not Rule.CHECK:
                     return f"{denial.reason.text}{self._late(others, now)}"
                 refusals[name] = denial.reason

@@ -289,7 +289,12 @@ class FrameworkScheduler:
                 if (asked := self._services.get(event.service)) is not None:
                     self._carry_out(asked, asked.role_answered(event, now))
                 return
-            case ev.DisruptionAnswered() | ev.StorageAnswered() | ev.RepositoriesChecked():
+            case (
+                ev.DisruptionAnswered()
+                | ev.StorageAnswered()
+                | ev.RepositoriesChecked()
+                | ev.SwitchoverEnded()
+            ):
                 if event.service in inboxes:
                     inboxes[event.service].append(event)
                 return

@@ -161,6 +161,8 @@ class HostedService:
         yield from self._step(events, now)
 
     def _step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
+        if roles := self._leaders.roles(now):
+            self.core.know_roles(roles)
         effects = self.core.step(events, now)
         self.roles = subscribed_roles(self.ledger)
         self.stepped, self._view = now, None

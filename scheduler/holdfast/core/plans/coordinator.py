@@ -33,6 +33,7 @@ from holdfast.core.plans.derive import (
     update_fails,
 )
 from holdfast.core.plans.finished import Finished
+from holdfast.core.plans.leader_last import leaders_last
 from holdfast.core.plans.progress import Progress, Share
 from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.stopping import TaskStopper
@@ -49,6 +50,7 @@ from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.cause import how_failed
 from holdfast.core.tasks.readiness import Readiness
+from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec, Strategy
 
 CANARY_STRATEGIES = frozenset({Strategy.SERIAL_CANARY, Strategy.PARALLEL_CANARY})
@@ -104,6 +106,8 @@ class PlanCoordinator:
         """Those that wait until another task has left their external volumes."""
         self._for_ready: set[str] = set()
         """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
+        self._for_leaders: set[str] = set()
+        """Those that wait for a role or a switchover, or as leaders for their followers."""
         self._ready_by: object = None
         self._waiting: set[str] = set()
         """Those that must not be stopped before Mesos has told all, or while an update fails."""
@@ -154,11 +158,21 @@ class PlanCoordinator:
             finished=self._finished,
             runs=ledger.runs,
             results=ledger.results,
+            last=ledger.last,
+            leads=self._gate.leaders.known.leads,
         )
 
     def renew_orders(self, now: float) -> None:
-        """With a new target, or a new run, canaries wait for a word again and forced is void."""
+        """With a new target, or a new run, canaries wait for a word again and forced is void.
+
+        Before that, leaders are put last, so that they are no canaries.
+        """
         ledger, (deploy, *_) = self._ledger, self._specs
+        weights = self._gate.leaders.known.weights
+        if (weights and ledger.deployed is not None) or ledger.update_order.last:
+            last = leaders_last(ledger, self.situation(now), weights)
+            if last != ledger.last or (ledger.update_order.last and not last):
+                ledger.put_last(last)
         for spec in self._specs:
             name = DEPLOY if spec is deploy else spec.name
             known = ledger.orders.get(name, PlanOverrides(name))
@@ -197,6 +211,11 @@ class PlanCoordinator:
         self._look_again(self._alarms.due(now))
         self._look_again(self._headroom.due(now))
         self._look_again(gate.checks.due(now))
+        if self._for_leaders or self._ledger.last:  # no record tells when they can go on
+            is_deployed = self._progress.begun and self._progress.deployed
+            self._look_again(
+                (*sorted(self._for_leaders), *(() if is_deployed else self._ledger.last))
+            )
         if self._for_ready and (known := (gate.doubtful(now), down.names, going)) != self._ready_by:
             self._ready_by = known
             self._look_again(sorted(self._for_ready))
@@ -264,6 +283,7 @@ class PlanCoordinator:
             self._outcomes.pop(name, None)
             self._for_writers.discard(name)
             self._for_ready.discard(name)
+            self._for_leaders.discard(name)
             self._headroom.forget(name)
         if leaving is not None:  # few things tell when it goes on, and it is but one
             self._look_at(LAST, leaving.name, now)
@@ -275,6 +295,7 @@ class PlanCoordinator:
         self._waiting.discard(name)
         self._for_writers.discard(name)
         self._for_ready.discard(name)
+        self._for_leaders.discard(name)
         outcome = self._decide(rank, name, now)
         self._outcomes[name] = outcome
         if outcome.wanted is not None:
@@ -376,7 +397,12 @@ class PlanCoordinator:
 
     def _stop(self, rank: Rank, request: StopRequest, now: float) -> Reason | None:
         """Stop the tasks if the gate allows it. If not, note when to ask again, and return why."""
-        pod, denial = request.pod, self._gate.denial(request, now)
+        pod = request.pod
+        if pod.name in self._gate.leaders.known.weights:
+            request.ahead = self._ahead(request)
+        denial = self._gate.denial(request, now)
+        if denial is not None and next(self._gate.leaders.known.of_type(pod.type), None):
+            self._for_leaders.add(pod.name)  # the lead may change meanwhile
         if denial is None:
             self._stopper.stop(pod, Stop(tuple(request.tasks), request.reason))
             self.down.note(pod.name, now)
@@ -393,6 +419,24 @@ class PlanCoordinator:
         elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
             self._waiting.add(pod.name)
         return denial.reason
+
+    def _ahead(self, request: StopRequest) -> list[str]:
+        """Return the others of its type that serve, and are to stop for the same reason."""
+        ledger, pod_type = self._ledger, request.pod.type
+        names = (f"{pod_type}-{index}" for index in range(ledger.service.pod(pod_type).count))
+        pods = (ledger.pods[name] for name in names if name in ledger.pods)
+        serving = (
+            p for p in pods if p.has_live_tasks and not (p.stopping or self.down.fails(p.name))
+        )
+        return [p.name for p in serving if p is not request.pod and self._is_due(p, request.action)]
+
+    def _is_due(self, pod: Pod, action: Action) -> bool:
+        if pod.reservation is not None and pod.reservation.hostname in self._ledger.cordons:
+            return action is Action.CORDON
+        if action is Action.UPDATE:
+            (_, steps), *_ = self._progress.shares(pod.type, pod.index, broken=False)
+            return any(step.status is Status.PENDING for step in steps)
+        return action is Action.PENDING_RESTART and pod.restart is not None
 
     def _as_it_was(
         self, jobs: Iterable[Job], pod: Pod, former: PodSpec | None, now: float
@@ -462,13 +506,18 @@ class PlanCoordinator:
         One that ran well once keeps its definition while the new one makes others fail.
         """
         if not self.down.fails(pod.name):
-            return False
+            return pod.name in self._ledger.last and self._is_ailing(pod, now)
         if is_broken(self._ledger, pod):
             return True
         if not fails_as_it_is(self._ledger, pod, now):
             return False
         self._waiting.add(pod.name)
         return self._gate.other_failure(pod.name) is None
+
+    def _is_ailing(self, pod: Pod, now: float) -> bool:
+        """Return whether the instance is no longer ready while others are: it holds them up."""
+        unready = {name for name in self._gate.unready(now) if type_of(name) == pod.type}
+        return pod.name in unready and len(unready) < self._ledger.service.pod(pod.type).count
 
     def former_because(self, name: str) -> str | None:
         """Return why an instance would not start with what an update has changed of it.

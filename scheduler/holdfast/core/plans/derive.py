@@ -32,6 +32,7 @@ from holdfast.core.records.step_status import (
 )
 from holdfast.core.records.turns import is_check
 from holdfast.core.tasks.cause import often
+from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import Goal, PhaseSpec, PlanSpec, PodSpec, ServiceSpec, Strategy
 
 DEPLOY = "deploy"
@@ -54,7 +55,8 @@ class PlanInputs:
     why a changed svc.yml was refused; `updating` whether the service was deployed before, and
     `deployed` the configuration it was last deployed under. `sought` are the tasks by instance that
     start as soon as an offer fits, `finished` what recovery and decommission are done with.
-    `runs` and `results` are those of backups.
+    `runs` and `results` are those of backups. The deploy plan takes the instances `last` after the
+    others of their phase; `leads` has an endpoint for each instance that leads.
     """
 
     service: ServiceSpec
@@ -73,6 +75,8 @@ class PlanInputs:
     finished: Finished = field(default_factory=Finished)
     runs: Mapping[str, RunLog] = field(default_factory=dict)
     results: AllResults = field(default_factory=dict)
+    last: tuple[str, ...] = ()
+    leads: Mapping[str, str] = field(default_factory=dict)
 
 
 def all_plans(situation: PlanInputs) -> tuple[Plan, ...]:
@@ -450,12 +454,27 @@ def step_name(pod: str, tasks: tuple[str, ...]) -> str:
 def _phase(situation: PlanInputs, phase: PhaseSpec, orders: PlanOverrides, run: bool) -> Phase:
     spec = situation.service.pod(phase.pod)
     aim = aim_of(situation, phase, orders, run)
+    last = [] if run else last_indexes(situation, phase)
+    indexes = [*(index for index in phase.indexes(spec) if index not in last), *last]
     steps = tuple(
-        step
-        for index in phase.indexes(spec)
+        _as_leader(situation, step) if index in last else step
+        for index in indexes
         for step in instance_steps(situation, phase, spec, orders, aim, index)
     )
     return Phase(phase.name, phase.strategy, steps, phase.name in orders.phases, phase.passes)
+
+
+def last_indexes(situation: PlanInputs, phase: PhaseSpec) -> list[int]:
+    """Return the instances that a phase of the deploy plan takes after all others, in order."""
+    last = map(type_and_index, situation.last)
+    return [index for pod_type, index in last if pod_type == phase.pod]
+
+
+def _as_leader(situation: PlanInputs, step: Step) -> Step:
+    """Have a step that waits at the end of its phase say why."""
+    if step.message or step.status is not Status.PENDING or step.pod not in situation.leads:
+        return step
+    return replace(step, message=f"it leads {situation.leads[step.pod]}, so it is updated last")
 
 
 def aim_of(situation: PlanInputs, phase: PhaseSpec, orders: PlanOverrides, run: bool) -> Aim:

@@ -21,6 +21,7 @@ from holdfast.core.plans.derive import (
     deploy_spec,
     has_runs,
     instance_steps,
+    last_indexes,
     recovery_phase,
 )
 from holdfast.core.records.overrides import PlanOverrides
@@ -38,20 +39,24 @@ Done = tuple[str, str]
 
 
 class Position(NamedTuple):
-    """Where a step stands in its phase: with its pod instance, and there with its number.
+    """Where a step stands in its phase: at the place of its pod instance, and there by its number.
 
-    The instance counts as its index, or where the phase takes the last first, as that below zero.
+    The place is the index of the `instance`, or where the phase takes the last first, that below
+    zero. Instances are `later` from 1 on if they were put after the others.
     """
 
-    instance: int
+    later: int
+    place: int
     number: int
+    instance: int
 
 
 class PhaseProgress:
     """The steps of a phase by pod instance, and in order those that are not yet done."""
 
-    def __init__(self, spec: PhaseSpec, interrupted: bool) -> None:
+    def __init__(self, spec: PhaseSpec, interrupted: bool, last: Sequence[int]) -> None:
         self.spec = spec
+        self._later = {index: number for number, index in enumerate(last, 1)}
         self.interrupted = interrupted
         self._steps: dict[int, tuple[Step, ...]] = {}
         self._open: SortedDict[Position, Step] = SortedDict()
@@ -80,10 +85,11 @@ class PhaseProgress:
                     self._held.add(self._position(index, number))
 
     def _position(self, index: int, number: int) -> Position:
-        return Position(-index if self.spec.reverse else index, number)
+        place = -index if self.spec.reverse else index
+        return Position(self._later.get(index, 0), place, number, index)
 
     def open_instances(self) -> set[int]:
-        return {abs(position.instance) for position in self._open}
+        return {position.instance for position in self._open}
 
     def steps_of(self, index: int) -> tuple[Step, ...]:
         return self._steps.get(index, ())
@@ -103,7 +109,7 @@ class PhaseProgress:
     def candidates_of(self, index: int) -> list[Step]:
         """That step of the instance that may be worked on now, if any."""
         first, _ = self.gate
-        if self.spec.strategy in SERIAL and (first is None or abs(first.instance) != index):
+        if self.spec.strategy in SERIAL and (first is None or first.instance != index):
             return []
         return self.released_of(index)[:1]
 
@@ -111,13 +117,22 @@ class PhaseProgress:
 class PlanProgress:
     """The phases of one plan, under the orders of its operators."""
 
-    def __init__(self, name: str, spec: PlanSpec, orders: PlanOverrides) -> None:
+    def __init__(
+        self, name: str, spec: PlanSpec, orders: PlanOverrides, situation: PlanInputs
+    ) -> None:
         self.name = name
         self.orders = orders
         self.fresh: set[Done] = set()
         """What was seen to be complete and is not yet among `orders.done`."""
         self._spec = spec
-        self._phases = [PhaseProgress(phase, phase.name in orders.phases) for phase in spec.phases]
+        self.last = situation.last
+        self._phases = [
+            PhaseProgress(
+                *(phase, phase.name in orders.phases),
+                last_indexes(situation, phase) if name == DEPLOY else (),
+            )
+            for phase in spec.phases
+        ]
 
     @property
     def complete(self) -> bool:
@@ -143,7 +158,7 @@ class PlanProgress:
                 continue
             serial = phase.spec.strategy in SERIAL
             if serial and old is not None and new is not None and old[1] == new[1]:
-                indexes = {abs(at.instance) for at in (old[0], new[0]) if at is not None}
+                indexes = {at.instance for at in (old[0], new[0]) if at is not None}
             elif not serial and old is not None and new is not None and old[1] == new[1]:
                 indexes = set()
             else:
@@ -216,7 +231,7 @@ class Progress:
         }
         everyone: dict[str, tuple[str, int]] = {}
         orders = _all_orders(situation)
-        anew = [name for name in orders if self._is_new(name, orders[name][1])]
+        anew = [name for name in orders if self._is_new(name, orders[name][1], situation.last)]
         if anew:
             everyone = {
                 f"{spec.type}-{index}": (spec.type, index)
@@ -227,7 +242,7 @@ class Progress:
             if spec is None:
                 self._recovery_orders = known
             elif name in anew:
-                self._plans[name] = PlanProgress(name, spec, known)
+                self._plans[name] = PlanProgress(name, spec, known, situation)
                 self._plans[name].update(situation, everyone.values())
             else:
                 self._plans[name].orders = known
@@ -240,7 +255,7 @@ class Progress:
                 self._recovery[name] = phase
         return affected
 
-    def _is_new(self, name: str, orders: PlanOverrides) -> bool:
+    def _is_new(self, name: str, orders: PlanOverrides, last: tuple[str, ...]) -> bool:
         """Return whether all steps must be looked at for these orders.
 
         Steps noted as done need not be: they were complete already.
@@ -248,7 +263,7 @@ class Progress:
         if name == RECOVERY:
             return self._recovery_orders != orders
         plan = self._plans.get(name)
-        if plan is None:
+        if plan is None or (name == DEPLOY and plan.last != last):
             return True
         known = plan.orders
         if known is orders:

@@ -15,6 +15,15 @@ from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.index import Index, PeerAddresses
 from holdfast.core.records.journal import ENTRY, Journal, journal_path
+from holdfast.core.records.leading import (
+    SWITCHOVERS_PATH,
+    UPDATE_ORDER,
+    UPDATE_ORDER_PATH,
+    Switchover,
+    SwitchoverLog,
+    UpdateOrder,
+    switchovers_to_json,
+)
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task, surplus
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
@@ -113,6 +122,8 @@ class Ledger:
         self.retired: dict[str, Retired] = {}
         self.intents: dict[str, DestroyIntent] = {}
         self.orders: dict[str, PlanOverrides] = {}
+        self.update_order = UpdateOrder()
+        self.switchovers: tuple[Switchover, ...] = ()
         self.journal = Journal()
         self.files: dict[str, str] = {}
         self.windows: dict[str, maintenance.Window] = {}
@@ -283,6 +294,18 @@ class Ledger:
         self.orders[orders.plan] = orders
         self._write(orders_path(orders.plan), OVERRIDES.to_json(orders))
 
+    def put_last(self, names: tuple[str, ...]) -> None:
+        """The update to the target takes these instances last, in that order."""
+        for name in (*self.last, *names):
+            self.look_again(name)
+        order = self.update_order = UpdateOrder(self.target_id, names)
+        self._write(UPDATE_ORDER_PATH, UPDATE_ORDER.to_json(order) if names else None)
+
+    def put_switchovers(self, switchovers: tuple[Switchover, ...]) -> None:
+        self.switchovers = switchovers
+        log = SwitchoverLog(switchovers)
+        self._write(SWITCHOVERS_PATH, switchovers_to_json(log) if switchovers else None)
+
     def put_backup(self, record: BackupRecord) -> None:
         self.backups[record.plan] = record
         self._write(backup_path(record.plan), backup_to_json(record))
@@ -451,6 +474,11 @@ class Ledger:
     def task_prefix(self) -> str:
         """What the ids of the service's tasks begin with."""
         return task_prefix(self.service.name)
+
+    @property
+    def last(self) -> tuple[str, ...]:
+        """The instances that the update to the target takes last, in that order."""
+        return self.update_order.last if self.update_order.about == self.target_id else ()
 
     @property
     def replicas(self) -> Replicas:

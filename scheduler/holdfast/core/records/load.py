@@ -9,6 +9,12 @@ from holdfast.core.records.backups import BACKUPS, backup_from_json
 from holdfast.core.records.encode import INTENT, pod_from_json, retired_from_json
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
 from holdfast.core.records.journal import ENTRY, Journal
+from holdfast.core.records.leading import (
+    SWITCHOVER_LOG,
+    SWITCHOVERS_PATH,
+    UPDATE_ORDER,
+    UPDATE_ORDER_PATH,
+)
 from holdfast.core.records.ledger import (
     DEPLOYED_PATH,
     GIVEN_UP_PATH,
@@ -97,6 +103,10 @@ def _fill(ledger: Ledger, stored: Stored) -> None:
     ledger.runs = Map({log.plan: log for log in each(RUNS, RUN_LOG.from_json)})
     results = each(RESULTS, INSTANCE_RESULTS.from_json)
     ledger.results = Map({(known.plan, known.instance): known for known in results})
+    if (order := read_record(stored, UPDATE_ORDER_PATH, UPDATE_ORDER.from_json)) is not None:
+        ledger.update_order = order
+    if (log := read_record(stored, SWITCHOVERS_PATH, SWITCHOVER_LOG.from_json)) is not None:
+        ledger.switchovers = log.switchovers
     ledger.sizes = read_record(stored, SIZES_PATH, sizes_from_json) or {}
 
 

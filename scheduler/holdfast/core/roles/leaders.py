@@ -10,6 +10,7 @@ from holdfast.core.records.load import Stored
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.roles.election import Answer, Election, with_answer, with_leader, with_running
 from holdfast.core.roles.records import ROLES_PATH, elections_to_json, stored_elections
+from holdfast.core.roles.role import Role, role_of
 from holdfast.core.roles.status import RoleStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.extra_model import EndpointSpec
@@ -23,14 +24,20 @@ def listening_tasks(
     assert spec.pod is not None, "an endpoint with a role has a pod"
     found = {}
     for index in range(service.pod(spec.pod).count):
-        pod = pods.get(f"{spec.pod}-{index}")
-        if pod is None or pod.reservation is None:
-            continue
-        name = next((port.task for port in pod.reservation.ports if port.name == spec.port), None)
-        task = pod.task(name) if name is not None else None
-        if task is not None and (task.uncertain or task.state is TaskState.RUNNING):
-            found[pod.name] = task
+        name = f"{spec.pod}-{index}"
+        if (task := listening_task(pods.get(name), spec)) is not None:
+            found[name] = task
     return found
+
+
+def listening_task(pod: Pod | None, spec: EndpointSpec) -> Task | None:
+    """Return the task of the instance that listens on the endpoint's port, if it may run."""
+    if pod is None or pod.reservation is None:
+        return None
+    name = next((port.task for port in pod.reservation.ports if port.name == spec.port), None)
+    task = pod.task(name) if name is not None else None
+    runs = task is not None and (task.uncertain or task.state is TaskState.RUNNING)
+    return task if runs else None
 
 
 class EndpointLeaders:
@@ -43,7 +50,21 @@ class EndpointLeaders:
         self._elections = stored_elections(stored)
         self._record = elections_to_json(self._elections)
         self._deployed = ledger.deployed is not None
+        self._roles: Mapping[str, Role] = {}
         self.status: Mapping[str, RoleStatus] = {}
+
+    def roles(self, now: float) -> Mapping[str, Role]:
+        """Return what is sure of each endpoint with a `role`, for the next step of the core."""
+        before, elections = self._roles, self._elections
+        self._roles = {
+            spec.name: role_of(
+                _of_pod(elections.get(spec.name, Election()), spec),
+                *(spec.pod, before.get(spec.name), now),
+            )
+            for spec in self._ledger.service.endpoints
+            if spec.role is not None and spec.pod is not None
+        }
+        return self._roles
 
     def heard(self, endpoint: str, answer: Answer, now: float) -> None:
         """Take in what an instance said."""

@@ -17,25 +17,33 @@ from tests.unit.core.test_plan_engine import build, task
 from tests.unit.core.world import World
 
 TABLE = """
-UPDATE restart queued SECRETS STORAGE ACTIVE QUEUE READY RECONCILED WRITERS UPDATE ROOM CHECK
-PLAN              restart queued SECRETS STORAGE ACTIVE QUEUE READY RECONCILED ROOM CHECK
-BACKUP            restart queued SECRETS STORAGE ACTIVE QUEUE READY RECONCILED ROOM REPOSITORY CHECK
-PENDING_RESTART   restart queued SECRETS STORAGE ACTIVE QUEUE READY RECONCILED ROOM CHECK
+UPDATE restart queued LAST SECRETS STORAGE ACTIVE QUEUE READY RECONCILED WRITERS UPDATE ROOM
+    SWITCHOVER ROLE CHECK HAND_OVER
+PLAN              restart queued SECRETS STORAGE ACTIVE QUEUE READY RECONCILED ROOM
+    SWITCHOVER ROLE CHECK HAND_OVER
+BACKUP            restart queued SECRETS STORAGE ACTIVE QUEUE READY RECONCILED ROOM REPOSITORY
+    SWITCHOVER ROLE CHECK HAND_OVER
+PENDING_RESTART   restart queued LAST SECRETS STORAGE ACTIVE QUEUE READY RECONCILED ROOM
+    SWITCHOVER ROLE CHECK HAND_OVER
 RECOVERY          restart queued SECRETS
 UPDATE_OF_REPLACEMENT restart queued SECRETS ROOM
 UNPLANNED_TASK    restart queued CHECK
 DECOMMISSION_STEP decommission queued SECRETS CHECK
 DECOMMISSION      decommission queued CHECK
-CORDON            maintenance queued STOPPABLE QUEUE READY RECONCILED CHECK
-INVERSE_OFFER     maintenance urgent STOPPABLE BUDGET READY CHECK
-MOVE              restart queued RECOVERY SECRETS STORAGE ACTIVE BUDGET READY RECONCILED CHECK
-RENEW_CERTIFICATE restart queued RECOVERY SECRETS STORAGE ACTIVE BUDGET READY RECONCILED CHECK
+CORDON            maintenance queued LAST STOPPABLE QUEUE READY RECONCILED
+    SWITCHOVER ROLE CHECK HAND_OVER
+INVERSE_OFFER     maintenance urgent STOPPABLE BUDGET READY
+    SWITCHOVER ROLE CHECK HAND_OVER
+MOVE              restart queued RECOVERY SECRETS STORAGE ACTIVE BUDGET READY RECONCILED
+    SWITCHOVER ROLE CHECK HAND_OVER
+RENEW_CERTIFICATE restart queued LAST RECOVERY SECRETS STORAGE ACTIVE BUDGET READY RECONCILED
+    SWITCHOVER ROLE CHECK HAND_OVER
 POLICY            replace queued RECOVERY SECRETS CHECK
 DELAYED_REPLACE   replace queued REACHABLE RECOVERY SECRETS CHECK
-RESTART           restart urgent RECOVERY SECRETS STORAGE ACTIVE BUDGET READY CHECK
-PAUSE             pause   urgent RECOVERY SECRETS STORAGE CHECK
-REPLACE           replace urgent RECOVERY SECRETS STOPPABLE BUDGET READY CHECK
-RESTORE           replace urgent RECOVERY SECRETS STOPPABLE BUDGET READY CHECK
+RESTART           restart urgent RECOVERY SECRETS STORAGE ACTIVE BUDGET READY SWITCHOVER CHECK
+PAUSE             pause   urgent RECOVERY SECRETS STORAGE SWITCHOVER CHECK
+REPLACE           replace urgent RECOVERY SECRETS STOPPABLE BUDGET READY SWITCHOVER CHECK
+RESTORE           replace urgent RECOVERY SECRETS STOPPABLE BUDGET READY SWITCHOVER CHECK
 RESTORE_ALL       replace queued RECOVERY SECRETS
 RECOVER           replace queued RECOVERY SECRETS
 FAILOVER          restart queued RECOVERY SECRETS STORAGE
@@ -66,11 +74,15 @@ def test_the_table() -> None:
         [name, row.kind, "urgent" if row.urgent else "queued", *(rule.name for rule in row.rules)]
         for name, row in ((action.name, action.value) for action in Action)
     ]
-    assert rows == [line.split() for line in TABLE.strip().splitlines()]
+    assert rows == [line.split() for line in TABLE.strip().replace("\n ", "").splitlines()]
 
 
 def test_the_check_is_asked_only_when_all_other_rules_agree() -> None:
-    assert [action for action in Action if Rule.CHECK in action.value.rules[:-1]] == []
+    """Only a hand-over comes later: it interrupts clients, which a refused stop must not."""
+    for action in Action:
+        rules = action.value.rules
+        after = rules[rules.index(Rule.CHECK) + 1 :] if Rule.CHECK in rules else ()
+        assert after == ((Rule.HAND_OVER,) if Rule.HAND_OVER in rules else ()), action
 
 
 @pytest.mark.parametrize("pattern", RULE_PARTS)

@@ -1,0 +1,1 @@
+"""Stops leaders last, and has them hand the lead to another instance first."""

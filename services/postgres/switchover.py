@@ -1,0 +1,237 @@
+"""Hands the lead to a standby: the `switchover` of the endpoint `primary`.
+
+The scheduler sends this file to the leader, which may still run an earlier definition. So it
+imports no file of the service. It needs Python 3.8 or later and nothing else.
+"""
+
+import base64
+import fcntl
+import json
+import os
+import ssl
+import subprocess
+import sys
+import time
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, Callable, Collection, Dict, List, Mapping, Optional
+from urllib.error import HTTPError
+
+NAME, HOST = os.environ["POD_INSTANCE"], os.environ["MESOS_CONTAINER_IP"]
+CANDIDATES = [each.partition("=")[0] for each in os.environ["SWITCHOVER_CANDIDATES"].split(",")]
+SECONDS = float(os.environ["SWITCHOVER_SECONDS"])
+BEGAN = time.monotonic()
+PROMOTION_SECONDS = 30.0
+
+DONE = "the lead was handed over"
+SYNCHRONOUS = ("sync_standby", "quorum_standby")
+COUNT = "synchronous_node_count"
+FORMER_COUNT = "holdfast_former_synchronous_node_count"
+"""In Patroni's settings while COUNT is raised: the value to go back to, or 0 for none."""
+
+# Commits of the new leader wait until a standby streams from it. Patroni can take seconds for that,
+# so these statements do it first. They only save time: Patroni then sets the same in its own way.
+AWAIT_PROMOTION = """
+SET statement_timeout = '{seconds:.0f}s';
+DO $$ BEGIN WHILE pg_is_in_recovery() LOOP PERFORM pg_sleep(0.02); END LOOP; END $$;
+SELECT pg_create_physical_replication_slot(name, true) FROM unnest('{{{slots}}}'::name[]) AS name
+WHERE name NOT IN (SELECT slot_name FROM pg_replication_slots);
+"""
+PREPARE_TO_FOLLOW = """
+SELECT current_setting('primary_conninfo') || ' host={host}' AS target,
+       current_setting('primary_slot_name') AS slot \\gset
+"""
+FOLLOW = """
+ALTER SYSTEM SET primary_conninfo = :'target';
+ALTER SYSTEM SET primary_slot_name = :'slot';
+DO $$ BEGIN FOR attempt IN 1..25 LOOP
+    PERFORM pg_reload_conf(), pg_sleep(0.2); -- after a failure it would wait for 5 s
+    EXIT WHEN EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming');
+END LOOP; END $$;
+ALTER SYSTEM RESET primary_conninfo;
+ALTER SYSTEM RESET primary_slot_name;
+"""
+
+Members = Mapping[str, Mapping[str, Any]]
+
+
+@lru_cache(maxsize=None)
+def opener() -> urllib.request.OpenerDirector:
+    trust = ssl.create_default_context(cafile="member.ca")
+    return urllib.request.build_opener(
+        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=trust)
+    )
+
+
+def patroni(
+    page: str, method: str = "GET", body: Optional[Mapping[str, Any]] = None, host: str = HOST
+) -> str:
+    """Return the answer of a member's Patroni. Raises OSError."""
+    login = base64.b64encode(f"patroni:{os.environ['PATRONI_RESTAPI_PASSWORD']}".encode())
+    request = urllib.request.Request(
+        f"https://{host}:{os.environ['PATRONI_PORT']}/{page}",
+        None if body is None else json.dumps(body).encode(),
+        {"Authorization": f"Basic {login.decode()}"},
+        method=method,
+    )
+    try:
+        with opener().open(request, timeout=SECONDS if method == "POST" else 10) as answer:
+            return str(answer.read().decode())
+    except HTTPError as error:
+        raise ConnectionError(f"Patroni says: {error.read().decode().strip()}") from None
+
+
+def psql(host: str, sql: str) -> "subprocess.Popen[bytes]":
+    """Begin a session with that member, and send these statements. Their errors are in its log."""
+    connection = (
+        f"host={host} port={os.environ['POSTGRES_PORT']} dbname=postgres user=patroni"
+        " sslmode=verify-ca sslrootcert=member.ca sslcert=member.crt sslkey=member.key"
+        " connect_timeout=5"
+    )
+    command = (f"{os.environ['POSTGRES_BIN']}/psql", "-Xq", "--set", "ON_ERROR_STOP=1", connection)
+    nowhere = subprocess.DEVNULL
+    session = subprocess.Popen(command, 0, stdin=subprocess.PIPE, stdout=nowhere, stderr=nowhere)
+    send(session, sql)
+    return session
+
+
+def send(session: "subprocess.Popen[bytes]", sql: str) -> None:
+    assert session.stdin is not None
+    with suppress(BrokenPipeError):  # it could not connect, and Patroni does its work
+        session.stdin.write(sql.encode())
+
+
+def members() -> Members:
+    """Return the members by name. Raises OSError unless this one leads."""
+    told = json.loads(patroni("cluster"))
+    if told.get("pause"):
+        raise ConnectionError("Patroni is paused: type `holdfast connect patronictl -- resume`")
+    found: Dict[str, Mapping[str, Any]] = {each["name"]: each for each in told["members"]}
+    if found.get(NAME, {}).get("role") != "leader":
+        raise ConnectionError(f"for Patroni, {NAME} is not the leader")
+    return found
+
+
+def running_standbys(known: Members) -> List[str]:
+    return [n for n in known if n != NAME and known[n]["state"] in ("running", "streaming")]
+
+
+def successor() -> str:
+    """Return a candidate that has all acknowledged writes. Raises OSError.
+
+    Patroni promotes only a synchronous standby. If that is another one, all become synchronous.
+    """
+    settings, is_raised = json.loads(patroni("config")), False
+    while time.monotonic() < BEGAN + SECONDS / 2:
+        known = members()
+        standbys = running_standbys(known)
+        synchronous = [name for name in standbys if known[name]["role"] in SYNCHRONOUS]
+        fit = synchronous if settings.get("synchronous_mode") else standbys
+        for name in (name for name in CANDIDATES if name in fit):
+            return name
+        if synchronous and not is_raised:
+            raise_count(settings, standbys)
+            is_raised = True
+        time.sleep(0.25)
+    raise ConnectionError(
+        f"{' or '.join(CANDIDATES)} has not become a synchronous standby, so it may lack writes."
+        " Type `holdfast connect patronictl -- list`"
+    )
+
+
+def raise_count(settings: Mapping[str, Any], standbys: Collection[str]) -> None:
+    former = settings.get(FORMER_COUNT, settings.get(COUNT, 0))
+    patroni("config", "PATCH", {COUNT: len(standbys), FORMER_COUNT: former})
+
+
+def restore_count() -> None:
+    """Undo `raise_count`, also that of an earlier run. Raises OSError."""
+    former = json.loads(patroni("config")).get(FORMER_COUNT)
+    if former is not None:
+        patroni("config", "PATCH", {COUNT: former or None, FORMER_COUNT: None})
+
+
+def hand_over(name: str) -> None:
+    """Have Patroni shut this leader down cleanly, and promote that standby. Raises OSError."""
+    known = members()
+    host = known[name]["host"]
+    others = [other for other in running_standbys(known) if other != name]
+    slots = ",".join(other.replace("-", "_") for other in others)
+    promotion = psql(host, AWAIT_PROMOTION.format(seconds=SECONDS, slots=slots) + "\\q\n")
+    standbys = [psql(known[each]["host"], PREPARE_TO_FOLLOW.format(host=host)) for each in others]
+    with ThreadPoolExecutor(2) as pool:
+        order = pool.submit(patroni, "switchover", "POST", {"leader": NAME, "candidate": name})
+        pool.submit(keep_awake, host, lambda: order.done() or promotion.poll() is not None)
+        while promotion.poll() is None and not order.done():
+            time.sleep(0.02)
+        if order.done() and order.exception() is None:  # the standby has the lock, and is promoted
+            with suppress(subprocess.TimeoutExpired):
+                promotion.wait(PROMOTION_SECONDS)
+        for session in standbys:
+            send(session, (FOLLOW if promotion.poll() == 0 else "") + "\\q\n")
+    promotion.kill()
+    for session in standbys:
+        with suppress(subprocess.TimeoutExpired):  # a standby that hangs is not needed
+            session.wait(10)
+        session.kill()
+    order.result()
+
+
+def keep_awake(host: str, is_over: Callable[[], bool]) -> None:
+    """Have that member's Patroni look for a leader often, once this server has shut down.
+
+    It can miss that ZooKeeper has none, and would then sleep for its `loop_wait`. It wakes up at
+    each order to change the settings, also if that changes nothing.
+    """
+    while not is_over():
+        time.sleep(0.25)
+        with suppress(OSError):  # it then wakes up by itself
+            if not is_serving():
+                patroni("config", "PATCH", {"holdfast_nothing": None}, host)
+
+
+def is_serving() -> bool:
+    """Return whether this member's server takes connections. Raises OSError."""
+    with suppress(FileNotFoundError):
+        return "ready" in Path("data/postgres/postmaster.pid").read_text().split()[-1:]
+    return False
+
+
+def detach() -> None:
+    """Go on in a process that is no descendant of this one, which ends with what that one says.
+
+    The executor kills the command if the scheduler dies. Its changes must be undone even so.
+    """
+    read, write = os.pipe()
+    if os.fork():
+        os.close(write)
+        with open(read) as pipe:
+            said = pipe.read().strip()
+        sys.exit(None if said.endswith(DONE) else said or "it was killed")
+    os.setsid()
+    if os.fork():
+        os._exit(0)
+    for stream in (sys.stdout, sys.stderr):
+        os.dup2(write, stream.fileno())
+
+
+def main() -> None:
+    detach()
+    os.environ["HOME"] = os.getcwd()  # libpq looks for files there
+    with open("switchover.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        try:
+            try:
+                hand_over(successor())
+            finally:
+                restore_count()
+        except OSError as error:
+            sys.exit(str(error))
+    print(DONE)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,1 @@
+"""Services with a leader in the simulation: the order of stops, and switchovers."""
