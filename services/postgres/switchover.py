@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, Callable, Collection, Dict, List, Mapping, Optional
+from typing import Any, Callable, Dict, List, Mapping, Optional
 from urllib.error import HTTPError
 
 NAME, HOST = os.environ["POD_INSTANCE"], os.environ["MESOS_CONTAINER_IP"]
@@ -132,8 +132,8 @@ def successor() -> str:
         fit = synchronous if settings.get("synchronous_mode") else standbys
         for name in (name for name in CANDIDATES if name in fit):
             return name
-        if synchronous and not is_raised:
-            raise_count(settings, standbys)
+        if synchronous and not is_raised and any(name in standbys for name in CANDIDATES):
+            raise_count(settings, len(known) - 1)
             is_raised = True
         time.sleep(0.25)
     raise ConnectionError(
@@ -142,9 +142,9 @@ def successor() -> str:
     )
 
 
-def raise_count(settings: Mapping[str, Any], standbys: Collection[str]) -> None:
+def raise_count(settings: Mapping[str, Any], standbys: int) -> None:
     former = settings.get(FORMER_COUNT, settings.get(COUNT, 0))
-    patroni("config", "PATCH", {COUNT: len(standbys), FORMER_COUNT: former})
+    patroni("config", "PATCH", {COUNT: standbys, FORMER_COUNT: former})
 
 
 def restore_count() -> None:
