@@ -26,7 +26,9 @@ settings: {COUNT: {type: integer}}
 scheduler: {user: root}
 replacement-failure-policy: {min-replace-delay-secs: 1}
 disaster: {lost-agents: 3}
-endpoints: {seeds: {pod: node}, leader: {pod: node, port: web, role: {url: "http://a/"}}}
+endpoints:
+  seeds: {pod: node}
+  leader: {pod: node, port: web, role: {url: "http://a/"}, switchover: {cmd: hand}}
 clients: {shell: {pod: node, cmd: sh $@}}
 backups:
   nightly: {pod: node, to: a, schedule: 17 2 * * *, command: dump, restore: load, keep: {daily: 7},
@@ -83,6 +85,7 @@ PLACES: Mapping[str, Steps] = {
     "backups.*.verify": ("backups", "nightly", "verify"),
     "endpoints.*": ("endpoints", "seeds"),
     "endpoints.*.role": ("endpoints", "leader", "role"),
+    "endpoints.*.switchover": ("endpoints", "leader", "switchover"),
     "clients.*": ("clients", "shell"),
     "validation[]": ("validation", 0),
     "pods.*": POD,

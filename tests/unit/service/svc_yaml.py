@@ -88,6 +88,12 @@ def to_yaml(spec: ServiceSpec) -> str:
                 "template": each.template,
                 "on-change": each.on_change or None,
                 "role": each.role and _url_or_command(each.role),
+                "switchover": each.switchover
+                and {
+                    "cmd": each.switchover.cmd,
+                    "timeout": each.switchover.timeout,
+                    "input": each.switchover.input_file or None,
+                },
             }
             for each in spec.endpoints
         },

@@ -9,7 +9,13 @@ from hypothesis import strategies as st
 
 from holdfast.service.backup_section import AFTER_SECONDS
 from holdfast.service.disruption_model import DisruptionCheck
-from holdfast.service.extra_model import ClientSpec, EndpointSpec, RoleCheck, RuleSpec
+from holdfast.service.extra_model import (
+    ClientSpec,
+    EndpointSpec,
+    RoleCheck,
+    RuleSpec,
+    SwitchoverSpec,
+)
 from holdfast.service.failure_model import DisasterSpec, ReplacementPolicy
 from holdfast.service.model import (
     UNLIMITED,
@@ -385,7 +391,8 @@ def endpoints(draw: st.DrawFn, name: str, all_pods: Sequence[PodSpec]) -> Endpoi
                 [RoleCheck("http://$POD_IP:1/leader"), RoleCheck(command="test $POD_IP = 1")]
             )
         )
-        return EndpointSpec(name, pod.type, None, port, role=role)
+        switchover = draw(st.sampled_from([None, SwitchoverSpec("hand $SWITCHOVER_TO", 20)]))
+        return EndpointSpec(name, pod.type, None, port, role=role, switchover=switchover)
     on_change = draw(st.sampled_from(["", "tell $ADDRESSES"])) if port is not None else ""
     return EndpointSpec(name, pod.type, draw(st.none() | COUNT), port, on_change=on_change)
 
