@@ -117,7 +117,9 @@ class EndpointLeaders:
             if told is not None and each == replace(told, starting=each.starting):
                 continue
             if each.withheld:
-                yield ef.Log(each.alarm(name), warning=True)
+                # In a switchover claims overlap for a moment. If that lasts, its failure tells.
+                if not any(s.is_running and s.endpoint == name for s in ledger.switchovers):
+                    yield ef.Log(each.alarm(name), warning=True)
             elif each.elected is not None:
                 yield ef.Log(f"endpoint {name}: {each.leader or 'no instance'} leads")
         self.status = status
