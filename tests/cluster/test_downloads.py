@@ -1,12 +1,16 @@
 """After one start, an instance comes back while the server of its files is away."""
 
+import getpass
 import json
 import os
+import tempfile
 import threading
+from pathlib import Path
 
 import pytest
 
-from holdfast_playground.cluster import ClusterSpec
+from holdfast_playground.cluster import ClusterSpec, running
+from tests.cluster.image_archive import BUSYBOX, write_image
 from tests.cluster.running_service import holdfast, wait_until
 from tests.cluster.test_service_tasks import start, volume
 from tests.file_server import FileServer, begin, sha512
@@ -20,7 +24,7 @@ pods:
     min-ready-secs: 0
     volume: {path: data, type: ROOT, size: 16}
     uris: [ITEM]
-    hooks: {create: {cmd: cp db/version data/created}}
+    hooks: {create: {cmd: cat db/version > data/created}}
     tasks:
       server:
         goal: RUNNING
@@ -28,7 +32,16 @@ pods:
         cpus: 0.1
         memory: 64
 """
-USER = {"RUN_AS": "nobody" if os.geteuid() == 0 else os.environ.get("USER", "")}
+USER = {"RUN_AS": "nobody" if os.geteuid() == 0 else getpass.getuser()}
+
+
+@pytest.fixture
+def cluster():
+    """In a folder that other users can enter; those of pytest are closed."""
+    with tempfile.TemporaryDirectory(prefix="holdfast-test-") as folder:
+        Path(folder).chmod(0o755)
+        with running(Path(folder) / "cluster", ClusterSpec(agents=1, zones=("a",))) as started:
+            yield started
 
 
 @pytest.fixture
@@ -48,8 +61,7 @@ def wait_for_starts(service, number):
 
 
 @pytest.mark.slow
-def test_a_restart_and_a_power_cut_need_no_server(cluster_factory, tmp_path, release):
-    cluster = cluster_factory(ClusterSpec(agents=1, zones=("a",)))
+def test_a_restart_and_a_power_cut_need_no_server(cluster, tmp_path, release):
     go = threading.Event()
 
     def held_back(handler):
@@ -80,13 +92,13 @@ def test_a_restart_and_a_power_cut_need_no_server(cluster_factory, tmp_path, rel
             cluster.agent_kill(1)
             cluster.agent_start(1)
             wait_for_starts(service, 3)
-            assert "MARK" not in service.log() + json.dumps(service.get("pod/db-0/info"))
+            assert "MARK" not in service.log + json.dumps(service.get("pod/db-0/info"))
             assert "taken from" in holdfast(service.url, "logs", "db-0", "--stderr")
 
 
 @pytest.mark.slow
-def test_the_agent_fetches_what_the_executor_is_refused(cluster_factory, tmp_path, release):
-    cluster = cluster_factory(ClusterSpec(agents=1, zones=("a",)))
+def test_the_agent_fetches_what_the_executor_is_refused(cluster, tmp_path, release):
+    """With an image, where this machine can run one."""
 
     def for_agents(handler):
         begin(handler, 403 if handler.headers["User-Agent"] == "holdfast" else 200)
@@ -94,9 +106,13 @@ def test_the_agent_fetches_what_the_executor_is_refused(cluster_factory, tmp_pat
 
     with FileServer({"/db.tgz": for_agents}) as server:
         item = {"uri": f"{server.url}/db.tgz", "sha512": sha512(release)}
-        with start(cluster, tmp_path, defined(item), **USER) as service:
+        text = defined(item)
+        if cluster.state.launcher == "linux" and BUSYBOX.exists():
+            write_image(cluster.layout.images / "busybox.tar")
+            text = text.replace("    count: 1\n", "    count: 1\n    image: busybox\n")
+        with start(cluster, tmp_path, text, **USER) as service:
             service.wait_well()
-            assert f"cannot fetch db.tgz: {server.host}: HTTP 403 Forbidden" in service.log()
+            assert f"cannot fetch db.tgz: {server.host}: HTTP 403 Forbidden" in service.log
             server.stop()
             service.post("pod/db-0/restart")
             wait_for_starts(service, 2)

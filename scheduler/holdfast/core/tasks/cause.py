@@ -236,7 +236,8 @@ def _fetched(spec: PodSpec) -> str:
             "the executor from the scheduler: the agent does not reach its address (--host), or"
             " does not trust the certificate of its API, or its disk is full"
         )
-    return " or ".join(map(without_logins, spec.uris))
+    own = ["the executor"] if spec.downloads else []  # the agent may have had none of the others
+    return " or ".join([*own, *map(without_logins, spec.uris)])
 
 
 def often(failures: int) -> str:
