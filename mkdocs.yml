@@ -66,6 +66,7 @@ nav:
       - Monitoring: monitoring.md
       - Updates and scaling: updates.md
       - Running plans: running-plans.md
+      - Plans that start by themselves: automatic-plans.md
       - Planned maintenance: maintenance.md
       - Moving instances: moving.md
       - Retiring a machine: retiring.md

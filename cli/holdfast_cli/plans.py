@@ -56,7 +56,7 @@ def show(api: Connection, name: str, as_json: bool, watch: bool, timeout: float 
     """Show a plan once, or until it is complete."""
     watched.check(watch, timeout)
     if watch:
-        watched.follow(watched.plan(api, name), timeout, as_json)
+        watched.follow(watched.plan(api, name, with_due=True), timeout, as_json)
         return
     reply = api.get("plans", name, good=PLAN_STATUSES)
     if as_json:

@@ -150,7 +150,7 @@ def playground_module(name: str) -> ModuleType:
 
 def _make_secrets(folder: Path, spec: "ServiceSpec") -> None:
     """Create the secrets of the service that do not exist, with random values."""
-    for secret in {secret.secret for pod in spec.pods for secret in pod.secrets}:
+    for secret in {secret.secret for pod in spec.pods for secret in pod.all_secrets}:
         file = folder / secret
         if not file.exists():
             file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -126,6 +126,8 @@ def screen(body: Body) -> Iterator[str]:
     if without := body.get("without_backups"):  # before 0.7.0 a scheduler does not tell
         entries.append(f"none of {', '.join(without)}: svc.yml has no `backups` for its volumes")
     yield from _section("Backups", entries)
+    plans = [f"{each['plan']}: {each['text']}" for each in body.get("triggers", ())]
+    yield from _section("Plans", _some(plans, "holdfast plan list"))
     work = [each["text"] for each in body["work"]]
     yield from _section("In progress", _some(work, "holdfast status --json"))
     yield from _section("Connect", _ways_to_connect(body))

@@ -22,13 +22,17 @@ PLAN_STATUSES = (200, 202, 417)
 def show_statuses(api: Connection, statuses: Mapping[str, str]) -> None:
     """Print the status of each plan in a table."""
 
-    def shown(name: str, status: str) -> str:
-        if status != "WAITING" or name in BUILT_IN:
-            return status
-        return _status(name, api.get("plans", name, good=PLAN_STATUSES).data)
+    own = [name for name in statuses if name not in BUILT_IN]
+    bodies = {name: api.get("plans", name, good=PLAN_STATUSES).data for name in own}
+    runs = {name: body["triggers"]["text"] for name, body in bodies.items() if "triggers" in body}
 
-    rows = ((name, output.status(shown(name, status))) for name, status in statuses.items())
-    output.show_table(("plan", "status"), rows)
+    def row(name: str, status: str) -> tuple["Text | str", ...]:
+        waits = status == "WAITING" and name in bodies
+        shown = output.status(_status(name, bodies[name]) if waits else status)
+        return (name, shown, runs.get(name, "")) if runs else (name, shown)
+
+    headings = ("plan", "status", "runs") if runs else ("plan", "status")
+    output.show_table(headings, (row(*each) for each in statuses.items()))
 
 
 def tree(name: str, body: Mapping[str, Any]) -> "Tree":
@@ -61,7 +65,13 @@ def _status(name: str, body: Mapping[str, Any]) -> str:
     steps = [step for phase in body["phases"] for step in phase["steps"]]
     waits = body["interrupted"] and name not in BUILT_IN
     is_new = waits and all(step["status"] == "PENDING" for step in steps)
+    is_new |= body["status"] == "WAITING" and _is_between_runs(body)  # new instances have steps
     return "NOT STARTED" if is_new else str(body["status"])
+
+
+def _is_between_runs(body: Mapping[str, Any]) -> bool:
+    """Return whether the plan starts by itself, and has no run under way."""
+    return "triggers" in body and (body["triggers"]["latest_run"] or {}).get("state") != "open"
 
 
 def line(name: str, status: str, message: str = "") -> "Text":
@@ -84,7 +94,7 @@ def hints(name: str, body: Mapping[str, Any]) -> Iterator[str]:
     steps = [step for phase in body["phases"] for step in phase["steps"]]
     if body["interrupted"] and name not in BUILT_IN:
         yield f"{name} is not running. To start it: {_command('start', name)}"
-        if any(step["status"] != "PENDING" for step in steps):
+        if any(step["status"] != "PENDING" for step in steps) and not _is_between_runs(body):
             yield f"To continue where it stopped: {_command('resume', name)}"
     if body.get("stopped"):
         yield f"{body['stopped']}."

@@ -74,12 +74,12 @@ def _conditions_of(api: Connection, *below: str) -> Sequence[Mapping[str, Any]]:
         return ()
 
 
-def plan(api: Connection, name: str, *below: str) -> Watched:
+def plan(api: Connection, name: str, *below: str, with_due: bool = False) -> Watched:
     """Watch a plan of the service at the path `below`, or else of the one at the URL.
 
     Unless it makes or verifies backups, it is not over while one of its instances, though deployed,
     does not serve, has only just become ready, or is UNPROVEN. Other conditions that need attention
-    are named at its end.
+    are named at its end. `with_due` also waits for a run that a growth or a change has made due.
     """
     others: list[str] = []
     holdfast = f"holdfast --url {api.of_service(below[-1]).url}" if below else "holdfast"
@@ -87,6 +87,8 @@ def plan(api: Connection, name: str, *below: str) -> Watched:
     def read() -> Plan:
         others.clear()
         found: Plan = api.get(*below, "plans", name, good=PLAN_STATUSES).data
+        if with_due and found["status"] == COMPLETE and _is_due(found):
+            return {**found, "status": "PENDING"}
         if found["status"] != COMPLETE or name.startswith(BACKUPS):
             return found
         names = {_pod_of(step) for phase in found["phases"] for step in phase["steps"]}
@@ -115,6 +117,11 @@ def plan(api: Connection, name: str, *below: str) -> Watched:
 
     look = f"`{holdfast} explain` and `{holdfast} logs`"
     return Watched(name, read, look, lambda body: [*hints(name, body), *others], work)
+
+
+def _is_due(plan: Plan) -> bool:
+    triggers = plan.get("triggers", {})
+    return not triggers.get("suspended") and bool(set(triggers.get("due", ())) - {"schedule"})
 
 
 def instance(api: Connection, pod: str) -> Watched:

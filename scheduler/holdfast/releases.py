@@ -83,6 +83,19 @@ DECLARED: Mapping[str, Feature] = {
             "SnapshotMode.STORAGE",
         ),
     ),
+    "plan-triggers": Feature(
+        8,
+        (
+            "PlanSpec.triggers",
+            "Triggers.schedule",
+            "Triggers.after_growth",
+            "Triggers.after_change",
+            "Triggers.late_after",
+            "Triggers.timeout",
+            "TaskSpec.reruns",
+            "TaskSpec.secrets",
+        ),
+    ),
     "csi-volumes": Feature(
         7,
         (

@@ -6,6 +6,7 @@ python -m tests.simulation.run --seeds 1000 --service moves
 python -m tests.simulation.run --seeds 1000 --service replicated
 python -m tests.simulation.run --seeds 1000 --service conversions
 python -m tests.simulation.run --seeds 1000 --service leaders
+python -m tests.simulation.run --seeds 1000 --service triggers
 python -m tests.simulation.run --start 17 --seeds 1 --trace
 python -m tests.simulation.run --start 17 --seeds 1 --faults 12.50:crash:3,40.00:removed:1
 """
@@ -43,6 +44,7 @@ MOVES = "moves"
 REPLICATED = "replicated"
 CONVERSIONS = "conversions"
 LEADERS = "leaders"
+TRIGGERS = "triggers"
 POLICY, CHECK = " with a policy", " with a check"
 
 
@@ -96,6 +98,10 @@ def run(
         from tests.simulation.leaders.run import run_leaders
 
         return run_leaders(seed, faults, patience, service)
+    if service == TRIGGERS:
+        from tests.simulation.triggers.run import run_triggers
+
+        return run_triggers(seed, faults, wait)
     chosen = tuple(plan(seed) if faults is None else faults)
     if faults is None and service == BACKED_UP:
         chosen = tuple(with_restores(seed, chosen))

@@ -1,7 +1,7 @@
 """One simulated cluster with its schedulers and operator, from the first offer to quiescence."""
 
 import logging
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import Any
@@ -101,7 +101,7 @@ class World:
         """With this service, of which nothing has been ordered yet."""
         self.spec = self.target = spec
         self._updates = self._orders = self._runs = 0
-        self._promises = Promises()
+        self._promises = Promises(spec.triggered)
         self.uninstalling = False
         self.uninstalled_at = 0.0
         self.judge.agents = self.agents
@@ -132,7 +132,7 @@ class World:
         if self._is_refused():
             return
         if not self.records.raw:  # it begins anew, and was told nothing yet
-            self._promises = Promises()
+            self._promises = Promises(self.spec.triggered)
         name = f"scheduler {len(self.schedulers) + 1}"
         if stranger is None:
             self._own = SchedulerStart(OWN, self.file, since=self.clock.now)
@@ -799,7 +799,9 @@ def _replaced_by(orders: tuple[str, ...]) -> list[str]:
 class Promises:
     """What operators were told about plans: an answer is given only once it is stored."""
 
-    def __init__(self) -> None:
+    def __init__(self, triggered: Container[str] = ()) -> None:
+        """The `triggered` plans start and end by themselves; triggers/judge.py has their rules."""
+        self._triggered = triggered
         self._open: list[tuple[ev.Command, Future[ef.Reply]]] = []
         self._interrupted: dict[str, bool | None] = {}
 
@@ -823,6 +825,8 @@ class Promises:
                 yield f"{plan} was interrupted: {interrupted}, and that is forgotten"
 
     def _keep(self, command: ev.Command, outcome: Outcome | None) -> None:
+        if command.target in self._triggered:
+            return
         if command.verb is ev.Verb.RECOVER:
             self._interrupted[RECOVERY] = None  # to have it go on may be among what is agreed to
         if command.verb is ev.Verb.BACKUP_VERIFY:  # it starts its plan

@@ -156,6 +156,7 @@ class Core:
         if not parts.uninstall.begun:
             parts.schedule.observe(now)
             parts.backup_checks.step(now)
+            parts.triggers.observe(now)
         for event in taken:
             if isinstance(event, ev.Command):
                 self._take(event, now)
@@ -338,6 +339,8 @@ class Core:
         if parts.coordinator.note_progress(parts.errors):
             parts.out.log("the service is deployed")
             parts.schedule.sum_up(now)  # from now on backups are due, also for the next scheduler
+        if parts.triggers.step(session.connected, now):
+            parts.coordinator.update(going, now)
         for name, outcome in parts.coordinator.moves(now).items():
             parts.waits.note(name, outcome, now)
         parts.schedule.observe(now)  # the deadline of a server that stops is stored with its stop

@@ -90,6 +90,8 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         starting=parts.waits.starting(),
         growth=parts.growth.proposed,
         findings=findings,
+        triggers=ledger.triggers,
+        plan_waits=parts.triggers.waits,
         repositories_checked=parts.repositories.checked if parts.has_repositories else None,
         notes=(*view.notes, *(each.text for each in findings)),
     )

@@ -43,6 +43,7 @@ from holdfast.core.tasks.progress import Reports
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.tracker import TaskTracker
+from holdfast.core.triggers.runner import TriggerRunner
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.mesos.messages import Offer
@@ -155,4 +156,5 @@ class Parts:
         self.schedule = BackupSchedule(
             ledger, self.backup_checks, self.commands.carry_out, conduct.repositories
         )
+        self.triggers = TriggerRunner(ledger, self.out, self.gate, self.coordinator.is_complete)
         self.repositories = RepositoryTroubles()

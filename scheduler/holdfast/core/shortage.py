@@ -1,25 +1,30 @@
 """Which secrets and certificates cannot be delivered, which secrets changed, and who signs."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple, Self
 
-from holdfast.service.model import PodSpec, SecretSpec
+from holdfast.service.model import PodSpec, SecretSpec, TaskSpec
 from holdfast_executor.contract.confidential import Secret
 
 
 @dataclass(frozen=True, slots=True)
 class PodSecrets:
     """What each task of a pod is given of secrets, and whether by the agent's API, as with an
-    `image`: that takes variables as text alone."""
+    `image`: that takes variables as text alone. With `own`, these are the secrets of one task."""
 
     secrets: tuple[SecretSpec, ...]
     image: bool
+    own: bool = False
 
     @classmethod
     def of(cls, pod: PodSpec) -> Self:
         return cls(pod.secrets, pod.image is not None)
+
+    @classmethod
+    def of_task(cls, pod: PodSpec, task: TaskSpec) -> Self:
+        return cls(task.secrets, pod.image is not None, own=True)
 
     def handed(self) -> tuple[Secret, ...]:
         """Return the secrets as tasks are given them, without their values."""
@@ -74,13 +79,22 @@ class Shortage:
 
     `secrets` has the reason for each pod that cannot have its own, `certificates` why none can be
     made, "" if they can; `signer` makes them. `versions` has the secrets that this scheduler has
-    seen change, by path.
+    seen change, by path. `marks` stand for the present values of the secrets whose change starts a
+    plan, the latest last; they say nothing about the values.
     """
 
     secrets: Mapping[PodSecrets, str] = field(default_factory=dict)
     certificates: str = ""
     signer: Signer | None = None
     versions: Mapping[str, tuple[Version, ...]] = field(default_factory=dict)
+    marks: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+
+    def of_own(self, spec: PodSpec, tasks: Collection[str]) -> str | None:
+        """Return which of their own secrets those tasks lack. No other task waits for these."""
+        own = (PodSecrets.of_task(spec, task) for task in spec.rerun_tasks if task.name in tasks)
+        return next(
+            (f"it waits {self.secrets[each]}" for each in own if each in self.secrets), None
+        )
 
     def of(self, spec: PodSpec, tasks: Iterable[str]) -> str | None:
         """Return why those tasks of the pod cannot be launched now; None when nothing is short."""

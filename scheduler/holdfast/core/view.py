@@ -19,6 +19,7 @@ from holdfast.core.records.pods import DestroyIntent, Pod, Retired, Task
 from holdfast.core.records.replicated import Replicas
 from holdfast.core.records.runs import AllResults, RunLog
 from holdfast.core.records.sizes import OrderedSize
+from holdfast.core.records.triggers import TriggerRecord
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import RecoveryDecision
 from holdfast.core.roles.status import RoleStatus
@@ -172,6 +173,9 @@ class View:
     home_region: str | None = None
     replicas: Replicas = field(default_factory=Replicas)
     switchovers: Sequence[Switchover] = ()
+    triggers: Mapping[str, TriggerRecord] = field(default_factory=dict)
+    plan_waits: Mapping[str, str] = field(default_factory=dict)
+    """What the plans with `triggers` wait for that are due or under way."""
 
     @property
     def backup_faults(self) -> dict[BackupOf, str]:

@@ -14,6 +14,7 @@ from holdfast.mesos.parse import parse_labels
 from holdfast.secrets import forms
 from holdfast.secrets.authority import Authority, to_pem
 from holdfast.secrets.history import History
+from holdfast.secrets.marks import Marks
 from holdfast.secrets.own import OwnAuthority
 from holdfast.secrets.store import SecretStore, Unavailable
 from holdfast.secrets.transfer_keys import TransferKeys
@@ -26,6 +27,11 @@ from holdfast_executor.contract.transfer import ENV_KEYS
 NO_AUTHORITY = (
     "the scheduler has no certificate authority; start it with --state-key-file, or with"
     " --tls-ca-certificate and --tls-ca-key"
+)
+
+NO_OWN_SECRETS = (
+    "for the secrets of a task: with --secret-references, agents resolve only those of pods. Move"
+    " them to the pod in svc.yml"
 )
 
 REPOSITORY = ENV_REPOSITORY
@@ -91,6 +97,7 @@ class Delivery:
         self._repositories = repositories
         self._looked_at: dict[PodSecrets, _Looked] = {}
         self._history = History(store) if store else None
+        self._marks = Marks(store) if store else None
         self._transfer_keys = TransferKeys()
         self._mask = Mask()
         for access in repositories.values():
@@ -128,15 +135,16 @@ class Delivery:
         if self._history and self._looked_at != known:
             self._history.look({each.secret for pod in needs.secrets for each in pod.secrets}, now)
         versions = self._history.changed if self._history else {}
+        marks = self._marks.look(needs.watched, now) if self._marks else {}
         if not needs.certificates:
-            return Shortage(lacking, versions=versions)
+            return Shortage(lacking, versions=versions, marks=marks)
         signer = self._authority.signer if self._authority else None
-        return Shortage(lacking, self._no_certificates(), signer, versions)
+        return Shortage(lacking, self._no_certificates(), signer, versions, marks)
 
     def _look(self, wanted: PodSecrets, known: "_Looked | None") -> "_Looked":
         """Build the secrets of a pod as for a launch, unless nothing changed since `known`."""
         if self._store is None:
-            return _Looked((), "")
+            return _Looked((), NO_OWN_SECRETS if wanted.own else "")
         stamps: list[object] = []
         for secret in wanted.secrets:
             try:
@@ -229,6 +237,8 @@ class Delivery:
         except Unavailable as error:
             raise Unavailable(f"for secret {secret.path}: {error}") from error
         self._mask.add(content)
+        if self._marks:
+            self._marks.handed_out(secret.path, content)
         if secret.file:
             yield secret._replace(variable="", content=content)
         if not secret.variable:

@@ -21,7 +21,7 @@ from holdfast.service.model import (
     trial_plan,
 )
 from holdfast.service.pod_section import check_name
-from holdfast.service.schedule import BadSchedule, checked_cron, surprise_in
+from holdfast.service.schedule_section import read_schedule
 
 ROOT = "root"
 CPUS = 0.1
@@ -141,23 +141,6 @@ def backup_plans(type_: str, name: str) -> tuple[PlanSpec, PlanSpec]:
     return PlanSpec(backup_task(name), phases), PlanSpec(trial_plan(name), phases)
 
 
-def _schedule(backup: Section) -> str:
-    schedule = backup.text("schedule", "").strip()
-    try:
-        schedule = schedule and checked_cron(schedule)
-    except BadSchedule as error:
-        backup.error("schedule", str(error))
-        return ""
-    if not schedule and "schedule" in backup.node.entries:
-        backup.warn(
-            "schedule",
-            "is empty, so only `holdfast backup now` makes backups. Give it a time, or remove it",
-        )
-    elif doubt := surprise_in(schedule):
-        backup.warn("schedule", doubt)
-    return schedule
-
-
 def _check_every(backup: Section) -> int:
     """Return the seconds; 0 without the key, and -1 for `never`."""
     return -1 if backup.text("check-every", "") == "never" else _interval(backup, "check-every")
@@ -193,7 +176,7 @@ def _task(backup: Section, name: str) -> TaskSpec:
             restore=backup.words("restore", restore),
             new_identity=backup.words("new-identity", ""),
             snapshot=mode,
-            schedule=_schedule(backup),
+            schedule=read_schedule(backup, "only `holdfast backup now` makes backups"),
             keep={
                 unit: keep.whole(unit, least=1)
                 for unit in (vocabulary.KEEP.allowed if keep is not None else ())

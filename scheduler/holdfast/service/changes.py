@@ -155,8 +155,8 @@ def _container_part(pod: PodSpec) -> tuple[object, ...]:
 
 
 def running_part(pod: PodSpec) -> PodSpec:
-    """Return the pod without what its running instances do not notice: of a backup they have the
-    resources alone."""
+    """Return the pod without what its running instances do not notice: of a backup, and of a task
+    that runs again after a change, they have the resources alone."""
     used = {task.resource_set for task in pod.tasks}
     if any(volume.marked(FREE) for volume in pod.volumes):
         pod = pod.with_volumes(_without_free_fields)
@@ -180,12 +180,15 @@ def running_part(pod: PodSpec) -> PodSpec:
             ReplicatedVolumeSpec(each.path, 0, "") for each in pod.replicated_volumes
         ),
         external_volumes=tuple(replace(each, fenced=False) for each in pod.external_volumes),
-        tasks=tuple(
-            replace(task, cmd="", kill_grace_period=0, backup=None) if task.backup else task
-            for task in pod.tasks
-        ),
+        tasks=tuple(map(_without_work, pod.tasks)),
         resource_sets=tuple(each for each in pod.resource_sets if each.id in used),
     )
+
+
+def _without_work(task: TaskSpec) -> TaskSpec:
+    if task.reruns:
+        return replace(task, cmd="", env={}, configs=(), secrets=())
+    return replace(task, cmd="", kill_grace_period=0, backup=None) if task.backup else task
 
 
 def _without_free_fields(volume: VolumeSpec) -> VolumeSpec:

@@ -61,8 +61,8 @@ def read_networks(section: Section) -> tuple[NetworkSpec, ...]:
 
 
 def read_secrets(section: Section) -> tuple[SecretSpec, ...]:
-    """Return the secrets of a pod. One without `env-key` and `file` becomes a file at its
-    own path.
+    """Return the secrets of a pod or a task. One without `env-key` and `file` becomes a file at
+    its own path.
     """
     secrets: list[SecretSpec] = []
     for entry in section.named("secrets", what="secret"):

@@ -73,7 +73,7 @@ def _parts(spec: ServiceSpec) -> Iterator[Part]:
 def _of_pod(pod: PodSpec) -> Iterator[Part]:
     at: Path = ("pods", pod.type)
     hooks = sum(hook is not None for hook in pod.hooks.by_name.values())
-    yield FILES, at, pod.count * (len(pod.secrets) + len(pod.uris) + hooks)
+    yield FILES, at, pod.count * (len(pod.all_secrets) + len(pod.uris) + hooks)
     volumes = len(pod.shared_volumes) + len(pod.host_volumes) + len(pod.external_volumes)
     yield RESERVED, at, pod.count * (volumes + len(pod.replicated_volumes))
     for each in pod.resource_sets:

@@ -7,7 +7,7 @@ from holdfast.codec import Codec
 from holdfast.inputs.problems import Warn
 from holdfast.service.instance_names import service_key
 from holdfast.service.load import loads
-from holdfast.service.model import PodSpec, ServiceSpec
+from holdfast.service.model import PodSpec, SecretSpec, ServiceSpec
 
 HOSTED_PATH = "definition"
 """Where the records of a service that was added to a framework have it."""
@@ -55,8 +55,11 @@ HOSTED = Codec(Hosted)
 
 
 def _with_own_secrets(pod: PodSpec, folder: str) -> PodSpec:
-    own = (replace(each, secret=f"{folder}/{each.secret.lstrip('/')}") for each in pod.secrets)
-    return replace(pod, secrets=tuple(own))
+    def own(secrets: tuple[SecretSpec, ...]) -> tuple[SecretSpec, ...]:
+        return tuple(replace(s, secret=f"{folder}/{s.secret.lstrip('/')}") for s in secrets)
+
+    tasks = (replace(task, secrets=own(task.secrets)) for task in pod.tasks)
+    return replace(pod, secrets=own(pod.secrets), tasks=tuple(tasks))
 
 
 def backup_folder(service: str, instance: str, backup: str) -> str:

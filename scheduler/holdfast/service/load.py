@@ -46,6 +46,7 @@ from holdfast.service.template_variables import (
     misread_switches,
     template_remarks,
 )
+from holdfast.service.trigger_section import trigger_faults
 from holdfast_executor.contract import mustache
 
 __all__ = [
@@ -230,7 +231,7 @@ def _definition(
     if not report.errors:
         if large := too_large(spec):
             report.stop(*locate(large[0]), large[1])
-        for place, text in chain(too_long(spec), shared_single_node(spec)):
+        for place, text in chain(too_long(spec), shared_single_node(spec), trigger_faults(spec)):
             report.error(*locate(place), text)
         for place, text in unresolvable(spec):
             report.warn(*locate(place), text)

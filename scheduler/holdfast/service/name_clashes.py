@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 
 from holdfast.inputs.problems import Kind, Problem
-from holdfast.service.model import PodSpec, ServiceSpec, TaskSpec
+from holdfast.service.model import PodSpec, SecretSpec, ServiceSpec, TaskSpec
 from holdfast.service.places import Locate, Path, nowhere
 from holdfast.service.task_env import SETTING, discovered_name, env_name
 from holdfast_executor import contract
@@ -122,10 +122,12 @@ def _pod_variables(spec: ServiceSpec) -> Iterator[Use]:
 
 def _secret_variables(spec: ServiceSpec) -> Iterator[Use]:
     for pod in spec.pods:
-        for secret in pod.secrets:
+        owners: dict[Path, tuple[SecretSpec, ...]] = {(): pod.secrets}
+        owners |= {("tasks", task.name): task.secrets for task in pod.rerun_tasks}
+        for owner, secret in ((at, each) for at, secrets in owners.items() for each in secrets):
             path = secret.secret.strip("/")
             name = f"the scheduler's variable HOLDFAST_SECRET_{env_name(path)}"
-            yield name, f"secret {path!r}", ("pods", pod.type, "secrets", secret.name)
+            yield name, f"secret {path!r}", ("pods", pod.type, *owner, "secrets", secret.name)
 
 
 def _port_variables(pod: PodSpec) -> Iterator[Use]:

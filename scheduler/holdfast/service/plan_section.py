@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from holdfast.inputs.document import ListNode, MapNode, Scalar
 from holdfast.inputs.section import Entry, Section, open_section
@@ -9,6 +10,7 @@ from holdfast.service import vocabulary
 from holdfast.service.model import InstanceSteps, PhaseSpec, PlanSpec, PodSpec, Strategy
 from holdfast.service.plan_parameters import is_possible
 from holdfast.service.size import MOST_LAUNCHES, launches_in
+from holdfast.service.trigger_section import read_triggers
 
 DEPLOY = "deploy"
 UPDATE = "update"
@@ -90,7 +92,8 @@ def _plan(plan: Section, name: str, types: Mapping[str, PodSpec]) -> PlanSpec:
             plan.warn(
                 "phases", f"pod {type_!r} is in no phase and {missed[name]}; add a phase for it"
             )
-    return PlanSpec(name, tuple(phases), strategy, tuple(_parameters(plan)))
+    spec = PlanSpec(name, tuple(phases), strategy, tuple(_parameters(plan)))
+    return replace(spec, triggers=read_triggers(plan, spec, types))
 
 
 def _parameters(plan: Section) -> Iterator[str]:

@@ -89,6 +89,14 @@ def next_time(schedule: str, after: float) -> float:
         raise BadSchedule("that time never comes") from None
 
 
+def late_time(schedule: str, late_after: float, last: float) -> float | None:
+    """Return when work is late that was last done then: by default, when two times in a row were
+    missed. None without either key."""
+    if late_after:
+        return last + late_after
+    return next_time(schedule, next_time(schedule, last)) if schedule else None
+
+
 def surprise_in(schedule: str) -> str:
     """Return what a valid schedule means that its writer may not expect; "" if nothing."""
     fields = schedule.split()

@@ -17,6 +17,7 @@ from holdfast.service.pod_section import read_pod
 from holdfast.service.pods_together import PodsTogether
 from holdfast.service.redact import has_login
 from holdfast.service.service_name import why_no_service_name
+from holdfast.service.trigger_section import with_reruns
 
 DEFAULT_ZOOKEEPER = "master.mesos:2181"
 DEFAULT_USER = "root"
@@ -64,7 +65,7 @@ def read_service(
     _check_restarts(section, pods)
     check_variables(section, pods)
     deploy, plans = read_plans(section, pods)
-    with_backups, plans = read_backups(section, pods, plans, user)
+    with_backups, plans = read_backups(section, with_reruns(pods, plans), plans, user)
     endpoints = read_endpoints(section, pods, read_template)
     return ServiceSpec(
         name=name,

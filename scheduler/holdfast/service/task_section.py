@@ -11,6 +11,7 @@ from holdfast.inputs.section import Entry, Section, open_section
 from holdfast.inputs.text import BYTE_ORDER_MARK
 from holdfast.inputs.units import MEGABYTES, SECONDS
 from holdfast.service import vocabulary
+from holdfast.service.container_section import read_secrets
 from holdfast.service.model import (
     ConfigSpec,
     DiscoverySpec,
@@ -88,6 +89,7 @@ def read_task(section: Section, name: str, sources: TaskSources) -> TaskSpec:
         transport_encryption=_transport_encryption(section),
         ipc_mode=ipc_mode,
         shm_size_mb=shm_size,
+        secrets=read_secrets(section),
     )
 
 

@@ -101,7 +101,7 @@ TASK = Keys(
     (
         *("goal", "cmd", "env", "essential", "resource-set", *_RESOURCES),
         *("configs", "health-check", "readiness-check", "kill-grace-period", "kill-signal"),
-        *("labels", "discovery", "transport-encryption", "ipc-mode", "shm-size"),
+        *("labels", "discovery", "transport-encryption", "ipc-mode", "shm-size", "secrets"),
     ),
     synonyms={
         **dict.fromkeys(("command", "args", "entrypoint"), "cmd"),
@@ -138,7 +138,13 @@ READINESS_CHECK = Keys(("cmd", "interval", "delay", "timeout"))
 DISCOVERY = Keys(("prefix", "visibility"))
 TRANSPORT_ENCRYPTION = Keys(("name", "type"))
 
-PLAN = Keys(("strategy", "phases", "parameters"))
+PLAN = Keys(
+    (
+        *("strategy", "phases", "parameters"),
+        *("schedule", "after-growth", "after-change", "late-after", "timeout"),
+    ),
+    synonyms={"cron": "schedule"},
+)
 PHASE = Keys(("strategy", "pod", "steps", "order"))
 PLAN_STRATEGIES = ("serial", "parallel")
 ORDERS = ("forward", "reverse")

@@ -227,6 +227,34 @@ def with_job(plan, command, **pod):
     return {"pod": pod, "tasks": {"job": job}, "plans": plans}
 
 
+def with_triggers(triggers, command="finish", **pod):
+    """Return the keys of a service whose plan `job` starts by itself."""
+    keys = with_job("job", command, **pod)
+    keys["plans"]["job"] |= triggers
+    return keys
+
+
+@STATES.row(Code.PLAN_LATE)
+def a_repair_takes_longer_than_its_schedule_allows(stage):
+    stage.install(**with_triggers({"schedule": "* * * * *", "late-after": "2m"}, "run", count=1))
+    stage.wait(120.0)
+    return lambda: stage.update(**with_triggers({"schedule": "@yearly"}, count=1))
+
+
+@STATES.row(Code.PLAN_SUSPENDED)
+def a_schedule_is_left_paused(stage):
+    stage.install(**with_triggers({"schedule": "@yearly"}, count=1))
+    stage.type("holdfast plan pause job")
+    return OWN_COMMAND
+
+
+@STATES.row(Code.PLAN_TIMED_OUT)
+def the_task_for_users_hangs(stage):
+    triggers = {"after-change": ["job"], "timeout": "1m"}
+    stage.install(**with_triggers(triggers, "run", count=1))
+    return lambda: stage.update(**with_triggers(triggers, count=1))
+
+
 @STATES.row(Code.PLAN_STUCK, slow=True)
 def a_repair_never_ends(stage):
     stage.install(**with_job("repair", "run", count=1))

@@ -278,6 +278,7 @@ def _task(pod: PodSpec, task: TaskSpec) -> Yaml:
         ],
         "ipc-mode": _name(task.ipc_mode),
         "shm-size": task.shm_size_mb,
+        "secrets": {secret.name: _secret(secret) for secret in task.secrets},
     }
 
 
@@ -337,6 +338,17 @@ def _plan(plan: PlanSpec) -> Yaml:
         "strategy": str(plan.strategy),
         "parameters": list(plan.parameters),
         "phases": {phase.name: _phase(phase) for phase in plan.phases},
+        **(_triggers(plan.triggers) if plan.triggers else {}),
+    }
+
+
+def _triggers(triggers):
+    return {
+        "schedule": triggers.schedule or None,
+        "after-growth": list(triggers.after_growth),
+        "after-change": list(triggers.after_change),
+        "late-after": f"{triggers.late_after}s" if triggers.late_after else None,
+        "timeout": f"{triggers.timeout}s" if triggers.timeout else None,
     }
 
 

@@ -16,6 +16,7 @@ from holdfast.api.context import Current
 from holdfast.api.dcos.codahale import MetricsBody, metrics_body, plan_status
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state
 from holdfast.api.routes.storage_bodies import StorageHealth, storage_bodies
+from holdfast.api.routes.trigger_bodies import trigger_bodies
 from holdfast.api.routes.volume_bodies import VolumeState
 from holdfast.api.routes.volumes import volumes_body
 from holdfast.core.conditions.condition import Condition
@@ -187,6 +188,7 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     gauge("pods_stalled", text, len(view.stalled()))
     volumes = Counter(volume["state"] for volume in volumes_body(view, now))
     by_state("volumes", "Volumes by state", list(VolumeState), volumes)
+    _add_triggers(gauge, view)
     _add_volumes(gauge, view)
     _add_storages(gauge, view)
     _add_moves(families, view)
@@ -235,6 +237,24 @@ def _add_moves(families: _Families, view: View) -> None:
         ):
             if value is not None:
                 families.gauge(metric, text, value, pod_instance=name)
+
+
+def _add_triggers(gauge: Callable[..., None], view: View) -> None:
+    """Add the plans that start by themselves."""
+    for plan, each in trigger_bodies(view).items():
+        gauge(
+            "plan_suspended",
+            "1 while a plan does not start by itself",
+            each["suspended"],
+            plan=plan,
+        )
+        for metric, text, value in (
+            ("plan_complete", "When the last complete run of a plan began", each["last_complete"]),
+            ("plan_next_run", "The next time of the schedule of a plan", each["next_run"]),
+        ):
+            if value is not None:
+                text = f"{text}, in seconds since the epoch"
+                gauge(f"{metric}_timestamp_seconds", text, value, plan=plan)
 
 
 def _add_volumes(gauge: Callable[..., None], view: View) -> None:

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 from functools import partial
-from typing import Annotated, Any
+from typing import Annotated, Any, NotRequired
 
 import orjson
 from fastapi import Depends, Query, Request, Response
@@ -12,6 +12,7 @@ from holdfast.api.answers import as_json, commanded, documented, new_router, ok,
 from holdfast.api.context import Context, Current
 from holdfast.api.dcos import plans
 from holdfast.api.routes.backups import need_backup_to_verify
+from holdfast.api.routes.trigger_bodies import TriggersBody, trigger_bodies, trigger_notes
 from holdfast.api.server.bodies import bad_body, json_body, json_of
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
@@ -26,9 +27,19 @@ PlanName = Annotated[str, in_path("A plan from `/v1/plans`.", "deploy")]
 PARAMETERS_BYTES = 64 * 1024
 """Maximum bytes of all parameters, which are stored in one record and become variables of tasks."""
 
-SHOWN = documented(ok(plans.PlanBody, "The plan is complete"), 404) | {
-    202: ok(plans.PlanBody, "The plan is in progress or waits"),
-    417: ok(plans.PlanBody, "The plan has errors"),
+
+class ShownPlanBody(plans.PlanBody):
+    """`interrupted`: paused by an operator, or not running. `notes` are hints that do not change
+    the status. `stopped` says why an update stopped by itself, and how to go back. A plan that
+    starts by itself has `triggers`.
+    """
+
+    triggers: NotRequired[TriggersBody]
+
+
+SHOWN = documented(ok(ShownPlanBody, "The plan is complete"), 404) | {
+    202: ok(ShownPlanBody, "The plan is in progress or waits"),
+    417: ok(ShownPlanBody, "The plan has errors"),
 }
 _COMMAND = commanded("Stored; it will be done", "deploy was resumed", 400, 404)
 _COMMAND[208] = said(
@@ -186,6 +197,9 @@ def _shown(context: Context, name: str) -> Response:
     own = (each.text for each in view.findings if each.of.plan == name)
     notes = view.notes if name == DEPLOY else tuple(own)
     body = plans.plan_body(view.service.name, plan, plans.paused_in(view), notes)
+    if (triggers := trigger_bodies(view).get(name)) is not None:
+        body["notes"] += trigger_notes(triggers)
+        return as_json({**body, "triggers": triggers}, plans.plan_code(plan))
     return as_json(body, plans.plan_code(plan))
 
 

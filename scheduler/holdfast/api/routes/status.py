@@ -19,6 +19,7 @@ from holdfast.api.routes.connect import client_names
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
 from holdfast.api.routes.storage_bodies import StorageBody, storage_bodies
+from holdfast.api.routes.trigger_bodies import TriggersBody, trigger_bodies
 from holdfast.api.routes.volume_bodies import used_as_of
 from holdfast.api.routes.work import WorkBody, work_in_progress
 from holdfast.api.server.parameters import between
@@ -126,9 +127,14 @@ class StoragesBody(TypedDict):
     storages: NotRequired[list[StorageBody]]
 
 
-class StatusBody(ServiceSummaryBody, StoragesBody):
+class TriggeredBody(TypedDict):
+    triggers: NotRequired[list[TriggersBody]]
+
+
+class StatusBody(ServiceSummaryBody, StoragesBody, TriggeredBody):
     """`left_out` is the number of instances beyond the `limit`. `clients` are the names for
-    `holdfast connect`. `storages` is present if the service has replicated volumes."""
+    `holdfast connect`. `storages` is present if the service has replicated volumes, `triggers`
+    if it has plans that start by themselves."""
 
     instances: list[InstanceStatusBody]
     left_out: Annotated[int, Example(0)]
@@ -163,6 +169,8 @@ def status_body(context: Context, limit: int | None = None) -> StatusBody:
         shown = set([name for name in dict.fromkeys(first) if name in states][:limit])
     storages = storage_bodies(view) if stays else []
     more: StoragesBody = {"storages": storages} if storages else {}
+    triggers = list(trigger_bodies(view).values())
+    plans: TriggeredBody = {"triggers": triggers} if triggers else {}
     return {
         **_summary(view, found, states),
         "instances": [_instance(view, name, states[name]) for name in states if name in shown],
@@ -171,6 +179,7 @@ def status_body(context: Context, limit: int | None = None) -> StatusBody:
         "endpoints": list(_endpoints(view, context.leaders)) if stays else [],
         "clients": client_names(view) if stays else [],
         **more,
+        **plans,
     }
 
 

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind, Trial
 from holdfast.service.model import BackupSpec, ServiceSpec, trial_plan
-from holdfast.service.schedule import next_time
+from holdfast.service.schedule import late_time, next_time
 
 GRACE_SECONDS = 3600.0
 """Test restores wait for their turn, so none is late sooner."""
@@ -130,11 +130,7 @@ def last_made(backup: BackupSpec, record: BackupRecord, instance: str) -> float:
 
 def _due(backup: BackupSpec, last: float) -> float | None:
     """Return when the next one is late: by default, when two in a row were missed."""
-    if backup.late_after:
-        return last + backup.late_after
-    if not backup.schedule:
-        return None
-    return next_time(backup.schedule, next_time(backup.schedule, last))
+    return late_time(backup.schedule, backup.late_after, last)
 
 
 def _words(plan: str, whose: str, last: float, since: float, now: float) -> str:

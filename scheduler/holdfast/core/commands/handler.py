@@ -17,6 +17,7 @@ from holdfast.core.commands.plans import command_plan
 from holdfast.core.commands.replicated import ReplicatedCommands
 from holdfast.core.commands.restore import VolumeRestores
 from holdfast.core.commands.state import confirm_records, store_file
+from holdfast.core.commands.triggers import command_triggered
 from holdfast.core.commands.writers import confirm_stopped, refuse_unconfirmed
 from holdfast.core.disruption.cordon import end_maintenance, start_maintenance
 from holdfast.core.disruption.gate import (
@@ -225,6 +226,8 @@ class CommandHandler:
             return self._uninstall.force(command, now)
         self._coordinator.renew_orders(now)
         plans = all_plans(self._coordinator.situation(now, errors=self._errors))
+        if command.target in self._ledger.triggers:
+            return command_triggered(self._ledger, plans, command, now)
         return command_plan(self._ledger, plans, command, now)
 
     def _end_maintenance(self, command: ev.EndMaintenance, now: float) -> str:

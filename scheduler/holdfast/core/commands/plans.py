@@ -67,17 +67,10 @@ def command_plan(
         case ev.StartPlan() | ev.StopPlan() if not custom:
             return _steer(ledger, known, plan, command)
         case ev.StartPlan():
-            _check_parameters(ledger.service, plan, command)
-            empty = _need_parameters(ledger.service, plan, command)
+            remark = check_start(ledger.service, plan, command)
             new = of_plans.start(known, plan, command.parameters, now)
             _change_one_off(ledger, plan.name, _forgiven)
-            text = _started(plan, known, new)
-            if empty:
-                text += (
-                    f", but nothing sets {', '.join(empty)}, which its commands use. If"
-                    f" they need it, type `holdfast plan stop {plan.name}`."
-                    f" {_given(plan.name, empty)}"
-                )
+            text = _started(plan, known, new) + remark
         case ev.StopPlan():
             new = of_plans.stop(known)
             ended = _change_one_off(ledger, plan.name, lambda task: stopped(task, STOPPED))
@@ -101,6 +94,18 @@ def command_plan(
         return Outcome.UNCHANGED, unchanged(plan, command)
     ledger.put_orders(new)
     return Outcome.DONE, text
+
+
+def check_start(service: ServiceSpec, plan: Plan, command: ev.StartPlan) -> str:
+    """Return what to add to the answer that a custom plan was started. Raises CommandRefused."""
+    must_have_steps(plan)
+    _check_parameters(service, plan, command)
+    if not (empty := _need_parameters(service, plan, command)):
+        return ""
+    return (
+        f", but nothing sets {', '.join(empty)}, which its commands use. If they need it, type"
+        f" `holdfast plan stop {plan.name}`. {_given(plan.name, empty)}"
+    )
 
 
 def _started(plan: Plan, known: PlanOverrides, new: PlanOverrides) -> str:

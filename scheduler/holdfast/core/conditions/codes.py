@@ -27,6 +27,7 @@ INFO, WARNING, ERROR, CRITICAL = Severity
 
 _KEPT = "The data is kept."
 _UNTOUCHED = "The data is not affected."
+_UNDONE = "The data is kept, but the work of the plan is not done."
 _UNREPAIRED = "The data is kept, but no failed task restarts."
 _OLDER = "If the data is lost now, only an older backup brings it back, if there is one."
 _UNKNOWN = "Nobody knows whether the backups can be restored."
@@ -128,6 +129,9 @@ class Code(StrEnum):
     PLAN_WAITING = "plan-waiting", WARNING, "waits to be resumed", _UNTOUCHED
     PLAN_DELAYED = "plan-delayed", ERROR, "fails", _KEPT
     PLAN_STUCK = "plan-stuck", WARNING, "makes no progress", _KEPT
+    PLAN_LATE = "plan-late", WARNING, "is late", _UNDONE
+    PLAN_SUSPENDED = "plan-suspended", WARNING, "is suspended", _UNDONE
+    PLAN_TIMED_OUT = "plan-timed-out", WARNING, "has a task that does not end", _UNDONE
     STEP_SKIPPED = "step-skipped", WARNING, "does not run as svc.yml says", _KEPT
     RECOVERY_PAUSED = "recovery-paused", WARNING, "is paused", _UNREPAIRED
 

@@ -105,6 +105,8 @@ def _of_plan(
     elif status is Status.DELAYED and at_work and not plan.stopped:
         text = f"retries after failures: {plan.name}{_told(at_work)}"
         yield condition(Code.PLAN_DELAYED, subject, changed, text, show)
+    elif _has_time(view, plan, at_work):
+        return
     elif view.at - changed >= STUCK_SECONDS and any(step.pod not in named for step in at_work):
         text = f"{subject} has not advanced for {duration(view.at - changed)}{_told(at_work)}"
         yield condition(Code.PLAN_STUCK, subject, changed, text, show)
@@ -113,6 +115,13 @@ def _of_plan(
         done = sum(step.status is Status.COMPLETE for step in steps)
         text = f"the {plan.name} plan is in progress: {done} of {len(steps)} steps are complete"
         yield condition(code, subject, view.begun, text, f"{show} --watch")
+
+
+def _has_time(view: View, plan: Plan, at_work: Collection[Step]) -> bool:
+    """Return whether its tasks run, and svc.yml says how long they may."""
+    spec = view.service.triggered.get(plan.name)
+    has_timeout = spec is not None and spec.triggers is not None and spec.triggers.timeout > 0
+    return has_timeout and all(step.status is Status.STARTED for step in at_work)
 
 
 def _last_change(view: View, plan: Plan, steps: Collection[Step]) -> float:

@@ -23,6 +23,7 @@ from holdfast.core.conditions.replicated_volumes import of_replicated_volumes
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.secret_values import with_changed_secrets
 from holdfast.core.conditions.storage import of_storages
+from holdfast.core.conditions.triggers import of_triggers
 from holdfast.core.conditions.vitals import UNKNOWN, Vitals
 from holdfast.core.conditions.volumes import beside_vanished, of_volumes
 from holdfast.core.view import View
@@ -80,7 +81,7 @@ def of_service(view: View, vitals: Vitals = UNKNOWN) -> list[Condition]:
     planned = {each.subject.name for each in found if each.code in _ON_REQUEST}
     blocked = _applied(of_blocked_stops, view)
     found += _applied(partial(of_plans, others=[*found, *blocked]), view)
-    found += _applied(of_checks, view)
+    found += _applied(of_checks, view) + _applied(of_triggers, view)
     found += _applied(partial(too_many_down, found=found), view)
     found += blocked
     found += _applied(partial(of_moves, others=found), view)

@@ -42,6 +42,7 @@ RECORD_FOLDERS = (
     *("uninstall", "windows", "cordons", "backups", "moves", "evacuations", "replicated"),
     "backup-runs",
     "backup-results",
+    "triggers",
 )
 """Where a service may have had records; they stay, empty, in a store that has folders."""
 

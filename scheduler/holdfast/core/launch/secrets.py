@@ -28,18 +28,22 @@ COMMON_NAME_MAX = 64
 @dataclass(frozen=True, slots=True)
 class Needs:
     """The secrets of each pod that has any, and whether certificates are needed, all over a
-    service."""
+    service. A change of a `watched` secret starts a plan."""
 
     secrets: frozenset[PodSecrets] = frozenset()
     certificates: bool = False
+    watched: frozenset[str] = frozenset()
 
 
 def needs(services: Iterable[ServiceSpec]) -> Needs:
     """Return what any pod of the services needs."""
     pods = [pod for service in services for pod in service.pods]
+    reruns = [(pod, task) for pod in pods for task in pod.rerun_tasks]
+    own = [PodSecrets.of_task(pod, task) for pod, task in reruns if task.secrets]
     return Needs(
-        frozenset(PodSecrets.of(pod) for pod in pods if pod.secrets),
+        frozenset([*(PodSecrets.of(pod) for pod in pods if pod.secrets), *own]),
         any(task.transport_encryption for pod in pods for task in pod.tasks),
+        frozenset(each.secret for pod, task in reruns for each in (*pod.secrets, *task.secrets)),
     )
 
 
@@ -100,9 +104,11 @@ def has_references(executor: Json) -> bool:
     return any(label["key"] == "DCOS_SPACE" for label in labels)
 
 
-def secrets(spec: PodSpec, executor: Json) -> tuple[Secret, ...]:
-    """Return what the scheduler has to hand to each task of the pod, unless the agent does."""
-    return () if has_references(executor) else PodSecrets.of(spec).handed()
+def secrets(spec: PodSpec, task: TaskSpec, executor: Json) -> tuple[Secret, ...]:
+    """Return what the scheduler hands to a task: its own secrets, and those of the pod unless the
+    agent does."""
+    of_pod = () if has_references(executor) else PodSecrets.of(spec).handed()
+    return (*of_pod, *PodSecrets.of_task(spec, task).handed())
 
 
 def certificates(

@@ -337,8 +337,8 @@ def _data(
         rlimits=tuple(RLimit(r.name, r.soft, r.hard) for r in rlimits),
         # A pod of one task writes where operators look first: the sandbox's stdout and stderr.
         output="" if spec.backup is None and alone else spec.name,
-        secrets=confidential.secrets(launch.spec, launch.pod.executor or {})
-        if launch.spec.secrets
+        secrets=confidential.secrets(launch.spec, spec, launch.pod.executor or {})
+        if launch.spec.secrets or spec.secrets
         else (),
         certificates=confidential.certificates(
             launch.service,

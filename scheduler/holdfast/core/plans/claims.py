@@ -24,7 +24,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import AT_WORK, Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod
-from holdfast.core.records.step_status import Aim, turn_status
+from holdfast.core.records.step_status import Aim, planned_tasks, turn_status
 from holdfast.core.records.turns import is_check
 from holdfast.service.model import PodSpec, Strategy
 
@@ -212,7 +212,9 @@ def _job(
     step: Step,
 ) -> Job:
     recovers = plan in (RECOVERY, DECOMMISSION)
-    config_id = ledger.config_for(pod, may_move=plan == DEPLOY or anew)
+    # No update comes to an instance that only this plan uses.
+    alone = plan in ledger.triggers and not planned_tasks(ledger.service, pod_type, index)
+    config_id = ledger.config_for(pod, may_move=plan == DEPLOY or anew or alone)
     orders = ledger.orders.get(plan, PlanOverrides(plan))
     is_run = plan not in BUILT_IN
     run = LEAVE if plan == DECOMMISSION else orders.run_id if is_run else ""

@@ -374,6 +374,10 @@ class PlanCoordinator:
         """Return the tasks to launch when an offer fits, or only why they must not start yet."""
         if short := self._gate.shortage.of(job.work.spec, move.tasks):
             return WorkResult(Reason(short))
+        if short := self._gate.shortage.of_own(job.work.spec, move.tasks):
+            return WorkResult(Reason(short))
+        if self._ledger.holds and (held := self._held_up(job, name)):
+            return WorkResult(Reason(held))
         if job.backs_up and self.down.fails(name) and not is_stopped_for_backup(pod):
             return WorkResult(Reason(f"its backup is made when {name} serves again"))
         if not move.join and (reason := self._start_order.awaits_data(name, job.work.spec)):
@@ -394,6 +398,14 @@ class PlanCoordinator:
         failed = [task for task in pod.tasks if task.dead and task.failures] if pod else []
         why = f"{how_failed(failed[0])}; " if failed else ""
         return WorkResult(Reason(f"{why}it waits until {waits_for}"), job.wanted(name, move))
+
+    def _held_up(self, job: Job, name: str) -> str:
+        """Return why a run that nobody ordered must not launch in the instance; "" if it may."""
+        plan = job.work.aim.run.rpartition("/")[0]
+        why = self._ledger.holds.get(plan)
+        if why == "" and name in self.down.names:
+            why = f"{name} is not ready"
+        return f"plan {plan} waits: {why}" if why else ""
 
     def _stop(self, rank: Rank, request: StopRequest, now: float) -> Reason | None:
         """Stop the tasks if the gate allows it. If not, note when to ask again, and return why."""
@@ -469,6 +481,10 @@ class PlanCoordinator:
     def _wanted(self, name: str) -> Pod | None:
         """Return the record of the instance, if svc.yml asks for it."""
         return self._ledger.pods.get(name) if self._ledger.rank(name) is not None else None
+
+    def is_complete(self, plan: str) -> bool:
+        """Return whether all steps of that plan were complete at the last `update`."""
+        return self._progress.is_complete(plan)
 
     def note_progress(self, errors: tuple[str, ...]) -> bool:
         """Remember what plans have completed; true when the whole service is deployed now.

@@ -201,7 +201,7 @@ def custom_plan(situation: PlanInputs, spec: PlanSpec) -> Plan:
     """A plan that does nothing until an operator starts it, with parameters perhaps."""
     if has_runs(spec):
         return _run_plan(situation, spec)
-    orders = custom_orders(situation, spec.name)
+    orders = custom_orders(situation.orders, spec.name)
     phases = tuple(_phase(situation, phase, orders, run=True) for phase in spec.phases)
     return Plan(spec.name, spec.strategy, phases, (), orders.interrupted)
 
@@ -215,7 +215,7 @@ def _run_plan(situation: PlanInputs, spec: PlanSpec) -> Plan:
     """Return the plan that shows the latest run."""
     (phase,) = spec.phases
     pod, log = situation.service.pod(phase.pod), situation.runs.get(spec.name)
-    orders, run = custom_orders(situation, spec.name), log.latest if log else None
+    orders, run = custom_orders(situation.orders, spec.name), log.latest if log else None
     (tasks,) = phase.steps_of(pod, 0)
     names = [f"{pod.type}-{index}" for index in range(pod.count)]
     covered = [name for name in names if run is not None and run.covers(name)]
@@ -258,10 +258,10 @@ def _open_step(
     return Status.PENDING, ""
 
 
-def custom_orders(situation: PlanInputs, name: str) -> PlanOverrides:
+def custom_orders(orders: Mapping[str, PlanOverrides], name: str) -> PlanOverrides:
     """Return the orders on a plan of one's own, which nobody has started as long as there are
     none."""
-    return situation.orders.get(name, PlanOverrides(name, interrupted=True))
+    return orders.get(name, PlanOverrides(name, interrupted=True))
 
 
 def recovery_plan(situation: PlanInputs) -> Plan:

@@ -301,6 +301,10 @@ class Progress:
         """Whether all steps of the deploy plan are complete."""
         return self._plans[DEPLOY].complete
 
+    def is_complete(self, plan: str) -> bool:
+        """Return whether all steps of `deploy` or a custom plan are complete."""
+        return self._plans[plan].complete
+
     def fresh(self) -> Iterator[tuple[PlanOverrides, set[Done]]]:
         """Yield the orders of each plan under way, and what of it was completed since they were
         stored.
@@ -323,5 +327,5 @@ def _all_orders(situation: PlanInputs) -> dict[str, tuple[PlanSpec | None, PlanO
     }
     for spec in custom_specs(situation.service):
         if not has_runs(spec):  # those give turns instead
-            plans[spec.name] = (spec, custom_orders(situation, spec.name))
+            plans[spec.name] = (spec, custom_orders(situation.orders, spec.name))
     return plans

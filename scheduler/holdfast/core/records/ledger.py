@@ -46,6 +46,7 @@ from holdfast.core.records.sizes import (
 )
 from holdfast.core.records.starts import MOST_STARTS, SchedulerStart, start_path, start_to_json
 from holdfast.core.records.step_status import Aim, SameConfig, is_done, is_spared, planned_tasks
+from holdfast.core.records.triggers import TRIGGERS, TriggerRecord, triggers_to_json
 from holdfast.core.records.turns import Turn
 from holdfast.core.records.uninstall import (
     HOLDING,
@@ -149,6 +150,9 @@ class Ledger:
         self.results: Map[tuple[str, str], InstanceResults] = Map()
         self.turns: dict[str, dict[str, Turn]] = {}
         """What the tasks of backups are to do, by instance and plan. It is not stored."""
+        self.triggers: Map[str, TriggerRecord] = Map()
+        self.holds: dict[str, str] = {}
+        """The runs that nobody ordered, by plan, and what each waits for. It is not stored."""
         self.restores = Restores()
         self.sizes: dict[str, OrderedSize] = {}
         """The least sizes that were ordered for volumes, by `size_key`."""
@@ -329,6 +333,24 @@ class Ledger:
     def drop_results(self, plan: str, instance: str) -> None:
         self.results = self.results.delete((plan, instance))
         self._write(results_path(plan, instance), None)
+
+    def put_triggers(self, record: TriggerRecord) -> None:
+        if record != self.triggers.get(record.plan):
+            self.triggers = self.triggers.set(record.plan, record)
+            self._write(f"{TRIGGERS}{record.plan}", triggers_to_json(record))
+
+    def drop_triggers(self, plan: str) -> None:
+        self.triggers = self.triggers.delete(plan)
+        self._write(f"{TRIGGERS}{plan}", None)
+
+    def hold(self, plan: str, why: str | None) -> None:
+        """The plan launches nothing for that reason. With "" it launches only in instances that are
+        ready, with None in all."""
+        if self.holds.pop(plan, None) != why:
+            for name in self.instance_names():
+                self.look_again(name)
+        if why is not None:
+            self.holds[plan] = why
 
     def set_turn(self, name: str, plan: str, turn: Turn | None) -> None:
         """Give the instance a turn of that plan, or take it away."""
@@ -594,6 +616,7 @@ class Ledger:
         """Another core goes on with this ledger: nobody follows it any more."""
         self._followers = []
         self.turns = {}
+        self.holds = {}
 
     def follow(self) -> dict[str, None]:
         """Return the pod instances with a change of their record, or of what they left, from now

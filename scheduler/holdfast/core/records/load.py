@@ -31,6 +31,7 @@ from holdfast.core.records.replicated import REPLICATED, VOLUME
 from holdfast.core.records.runs import INSTANCE_RESULTS, RESULTS, RUN_LOG, RUNS
 from holdfast.core.records.sizes import SIZES_PATH, sizes_from_json
 from holdfast.core.records.starts import STARTS, start_from_json
+from holdfast.core.records.triggers import TRIGGER_RECORD, TRIGGERS
 from holdfast.core.records.uninstall import HOLDING, HOLDINGS, UNINSTALLING, UNINSTALLING_PATH
 from holdfast.core.records.unrecorded import newest
 from holdfast.service.encode import config_id, from_json
@@ -107,6 +108,7 @@ def _fill(ledger: Ledger, stored: Stored) -> None:
         ledger.update_order = order
     if (log := read_record(stored, SWITCHOVERS_PATH, SWITCHOVER_LOG.from_json)) is not None:
         ledger.switchovers = log.switchovers
+    ledger.triggers = Map({its.plan: its for its in each(TRIGGERS, TRIGGER_RECORD.from_json)})
     ledger.sizes = read_record(stored, SIZES_PATH, sizes_from_json) or {}
 
 

@@ -123,9 +123,10 @@ def _commands(
 
 def _foreign_secrets(definition: ServiceSpec, target: ServiceSpec | None) -> Iterator[Problem]:
     """A path that the service has already is accepted. It stays unreadable."""
-    known = {secret.secret for pod in (target.pods if target else ()) for secret in pod.secrets}
+    known = {each.secret for pod in (target.pods if target else ()) for each in pod.all_secrets}
     for pod in definition.pods:
-        for secret in pod.secrets:
+        owners = {"": pod.secrets} | {f".tasks.{task.name}": task.secrets for task in pod.tasks}
+        for owner, secret in ((at, each) for at, secrets in owners.items() for each in secrets):
             folder, _, path = secret.secret.partition("/")
             parts = set(path.split("/")) - {"", "."}
             if secret.secret in known or (parts and ".." not in parts):
@@ -134,4 +135,4 @@ def _foreign_secrets(definition: ServiceSpec, target: ServiceSpec | None) -> Ite
                 f"{path or '/'!r} could reach secrets of other services or of the scheduler; name"
                 f" a file in the folder {folder}, without `..`"
             )
-            yield Problem(0, f"pods.{pod.type}.secrets.{secret.name}.secret", text)
+            yield Problem(0, f"pods.{pod.type}{owner}.secrets.{secret.name}.secret", text)

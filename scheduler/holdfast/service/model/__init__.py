@@ -11,3 +11,4 @@ from holdfast.service.model.replicated import *  # noqa: F403
 from holdfast.service.model.resources import *  # noqa: F403
 from holdfast.service.model.services import *  # noqa: F403
 from holdfast.service.model.tasks import *  # noqa: F403
+from holdfast.service.model.triggers import *  # noqa: F403

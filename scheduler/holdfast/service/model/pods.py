@@ -16,7 +16,7 @@ from holdfast.service.model.resources import (
     VolumeSpec,
     implicit_set_id,
 )
-from holdfast.service.model.tasks import Goal, IpcMode, TaskSpec
+from holdfast.service.model.tasks import Goal, IpcMode, SecretSpec, TaskSpec
 
 
 class Operator(StrEnum):
@@ -107,18 +107,6 @@ class NetworkSpec:
         own IP addresses.
         """
         return self.name == "mesos-bridge"
-
-
-@dataclass(frozen=True, slots=True)
-class SecretSpec:
-    """A secret at path `secret` of the secret store, given to the tasks in a variable, a file, or
-    both.
-    """
-
-    name: str
-    secret: str
-    env_key: str | None = None
-    file: str | None = None
 
 
 class AccessMode(StrEnum):
@@ -300,6 +288,16 @@ class PodSpec:
     def volumes_with_settings(self) -> tuple[VolumeSpec, ...]:
         """Return the volumes that have a setting for the executor."""
         return tuple(volume for volume in self.volumes if volume.settings)
+
+    @cached_property
+    def rerun_tasks(self) -> tuple[TaskSpec, ...]:
+        """Return the tasks that run again after a change."""
+        return tuple(task for task in self.tasks if task.reruns)
+
+    @property
+    def all_secrets(self) -> tuple[SecretSpec, ...]:
+        """Return the secrets of the pod, and those of single tasks."""
+        return (*self.secrets, *(each for task in self.tasks for each in task.secrets))
 
     @property
     def keeps_data(self) -> bool:

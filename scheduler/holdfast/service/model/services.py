@@ -10,6 +10,7 @@ from holdfast.service.extra_model import ClientSpec, EndpointSpec, RuleSpec
 from holdfast.service.failure_model import USUAL_DISASTER, DisasterSpec
 from holdfast.service.model.backups import BackupSpec
 from holdfast.service.model.pods import PodSpec
+from holdfast.service.model.triggers import Triggers
 
 
 class Strategy(StrEnum):
@@ -63,13 +64,15 @@ class PhaseSpec:
 class PlanSpec:
     """A plan of svc.yml; `strategy` is the order of its phases.
 
-    `parameters` are allowed in addition to those that its tasks mention.
+    `parameters` are allowed in addition to those that its tasks mention. With `triggers` it starts
+    by itself.
     """
 
     name: str
     phases: tuple[PhaseSpec, ...]
     strategy: Strategy = Strategy.SERIAL
     parameters: tuple[str, ...] = ()
+    triggers: Triggers | None = None
 
 
 @dataclass(frozen=True)
@@ -133,6 +136,11 @@ class ServiceSpec:
             for task in pod.tasks
             if task.backup is not None
         }
+
+    @cached_property
+    def triggered(self) -> Mapping[str, PlanSpec]:
+        """Return the plans that start by themselves, by name."""
+        return {plan.name: plan for plan in self.plans if plan.triggers is not None}
 
     def steps_in(self, plan: str, type_: str, index: int) -> tuple[tuple[str, ...], ...]:
         """What a plan launches in a pod instance, step by step; nothing without such a plan."""

@@ -116,11 +116,24 @@ class KillSignal(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
+class SecretSpec:
+    """A secret at path `secret` of the secret store, given to the tasks in a variable, a file, or
+    both.
+    """
+
+    name: str
+    secret: str
+    env_key: str | None = None
+    file: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class TaskSpec:
     """One task of a pod.
 
     If `resource_set` names its resources, cpus, memory and so on are empty here; use
-    `PodSpec.resources` to read them. If an `essential` task fails, the whole pod restarts.
+    `PodSpec.resources` to read them. If an `essential` task fails, the whole pod restarts. One that
+    `reruns` is named in the `after-change` of a plan; only such a task has `secrets` of its own.
     """
 
     name: str
@@ -146,6 +159,8 @@ class TaskSpec:
     shm_size_mb: int | None = None
     kill_signal: KillSignal = KillSignal.SIGTERM
     backup: BackupSpec | None = None
+    reruns: bool = False
+    secrets: tuple[SecretSpec, ...] = ()
 
     @property
     def has_own_ipc(self) -> bool:

@@ -200,8 +200,8 @@ def test_references() -> None:
     }
     assert executor == {"command": {"value": "run"}, "container": {"hostname": "h"}}
     assert has_references(found)
-    assert secrets(spec, found) == ()
-    (handed,) = secrets(spec, executor)
+    assert secrets(spec, spec.tasks[0], found) == ()
+    (handed,) = secrets(spec, spec.tasks[0], executor)
     assert (handed.path, handed.variable, handed.file) == (
         "db/password",
         "PASSWORD",

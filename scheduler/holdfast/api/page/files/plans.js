@@ -3,7 +3,7 @@ import { ask, part } from "./api.js";
 import { severityOf } from "./conditions.js";
 import { el } from "./dom.js";
 import { card, fold } from "./layout.js";
-import { buttons, forcePlan, pausePlan, restartPlan, resumePlan, startPlan, stopPlan } from "./orders.js";
+import { buttons, forcePlan, pausePlan, restartPlan, resumePlan, resumeTriggers, startPlan, stopPlan, suspendTriggers } from "./orders.js";
 import { count, prose, quiet, state } from "./words.js";
 
 const BUILT_IN = ["deploy", "recovery", "decommission"];
@@ -24,7 +24,9 @@ function planTree(plan, page) {
   const { name, phases } = plan;
   const steps = phases.flatMap((phase) => phase.steps);
   const isOwn = !BUILT_IN.includes(name);
-  const isNew = isOwn && plan.interrupted && steps.every((step) => step.status === "PENDING");
+  const { triggers } = plan;
+  const isBetweenRuns = triggers && triggers.latest_run?.state !== "open" && !isComplete(plan);
+  const isNew = isOwn && plan.interrupted && (isBetweenRuns || steps.every((step) => step.status === "PENDING"));
   const order = isOwn ? (plan.interrupted || isComplete(plan) ? startPlan : stopPlan) : plan.interrupted ? resumePlan : pausePlan;
   const tree = () => el("ul.tree", phases.map((phase) => phaseTree(name, phase, page)));
   return card(
@@ -32,7 +34,7 @@ function planTree(plan, page) {
       name,
       isNew ? state("not started") : status(plan, severityOf(`plan ${name}`, page.status.conditions)),
       steps.length > 0 && quiet(`${steps.filter(isComplete).length} of ${count(steps.length, "step")}`),
-      buttons([order(name)], page),
+      buttons([order(name), ...(triggers ? [(triggers.suspended ? resumeTriggers : suspendTriggers)(name)] : [])], page),
     ],
     [...plan.errors, plan.stopped].filter(Boolean).map((text) => el("p.problem", prose(text))),
     plan.notes.map((text) => el("p.quiet", prose(text))),

@@ -1,0 +1,62 @@
+"""Tells why a run that nobody ordered must wait. What an operator starts does not wait for this."""
+
+from collections.abc import Collection, Iterator
+
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.step_status import planned_tasks
+from holdfast.core.records.triggers import Trigger
+from holdfast.core.shortage import Shortage
+from holdfast.service.model import Goal, PlanSpec, ServiceSpec
+from holdfast.service.plan_parameters import tasks_of
+
+
+def stops_servers(service: ServiceSpec, plan: PlanSpec) -> bool:
+    """Return whether the plan itself takes instances down. Then it must not wait in mid-run."""
+    return any(
+        other.goal is Goal.RUNNING and pod.resources(other).id == pod.resources(task).id
+        for pod, task in tasks_of(service, plan)
+        for other in pod.tasks
+    )
+
+
+def has_steps(service: ServiceSpec, plan: PlanSpec) -> bool:
+    """Return whether a run would launch anything."""
+    pods = ((phase, service.pod(phase.pod)) for phase in plan.phases)
+    return any(phase.steps_of(pod, index) for phase, pod in pods for index in range(pod.count))
+
+
+def obstacle(ledger: Ledger, plan: PlanSpec, trigger: Trigger, down: Collection[str]) -> str:
+    """Return what a run in a deployed service waits for before each step; "" if nothing.
+
+    A changed password is applied also while another instance is down.
+    """
+    if (leaving := ledger.leaving()) is not None:
+        return f"{leaving.name} is being decommissioned"
+    if restored := min(ledger.restores.under_way, default=""):
+        return f"{restored} is being restored"
+    absent = next(_absent(ledger, plan, down), "") if trigger is not Trigger.CHANGE else ""
+    return absent and f"{absent} is not ready"
+
+
+def _absent(ledger: Ledger, plan: PlanSpec, down: Collection[str]) -> Iterator[str]:
+    """Yield the instances of the plan's pods that should serve, and do not."""
+    service = ledger.service
+    grows = plan.triggers.after_growth if plan.triggers is not None else ()
+    for spec in map(service.pod, dict.fromkeys((*(each.pod for each in plan.phases), *grows))):
+        for index in range(spec.count):
+            name = f"{spec.type}-{index}"
+            if name in down:
+                yield name
+            elif name not in ledger.pods:  # its step of the deployment was marked as complete
+                planned = planned_tasks(service, spec.type, index)
+                if any(spec.task(task).goal is Goal.RUNNING for task in planned):
+                    yield name
+
+
+def lacking(service: ServiceSpec, plan: PlanSpec, shortage: Shortage) -> str:
+    """Return which secret or certificate the tasks of the plan wait for; "" if none."""
+    reasons = (
+        shortage.of(pod, [task.name]) or shortage.of_own(pod, [task.name])
+        for pod, task in tasks_of(service, plan)
+    )
+    return next(filter(None, reasons), "")
