@@ -79,6 +79,24 @@ settings:
     type: port
     default: 9043
     description: The port for the disruption check
+  REPAIR_SCHEDULE:
+    type: schedule
+    default: '47 3 * * 0'
+    description: When all nodes are repaired, in UTC
+  REPAIR_LATE_AFTER:
+    type: duration
+    default: 9d
+    description: There is a warning if the last complete repair began so long ago. Keep it below gc_grace_seconds
+  REPAIR_TIMEOUT:
+    type: duration
+    default: 24h
+    description: After so long the repair of one node is tried again
+  NO_SCHEDULED_REPAIR:
+    type: boolean
+    description: Repairs start only by hand, for example because Reaper does them
+  CLEANUP_AFTER_GROWTH:
+    type: boolean
+    description: After NODE_COUNT grew, each node removes the data that it has given away. Changing this restarts the nodes
   BACKUP_REPOSITORY:
     description: 'Where backups go: a name in the file of --backup-repositories. Without it, none are made'
   BACKUP_SCHEDULE:
@@ -215,6 +233,15 @@ pods:
         resource-set: nodetool
         env: *env
         configs: *programs
+      {{#CLEANUP_AFTER_GROWTH}}
+      cleanup:
+        goal: FINISH
+        essential: false
+        cmd: exec python3 -c 'import server; server.nodetool("cleanup")'
+        resource-set: nodetool
+        env: *env
+        configs: *programs
+      {{/CLEANUP_AFTER_GROWTH}}
 clients:
   cqlsh:
     pod: cassandra
@@ -248,8 +275,20 @@ plans:
     phases:
       cassandra: {pod: cassandra, steps: [default: [[server], [leave]]]}
   repair:
+    {{^NO_SCHEDULED_REPAIR}}
+    schedule: '{{{REPAIR_SCHEDULE}}}'
+    late-after: {{REPAIR_LATE_AFTER}}
+    timeout: {{REPAIR_TIMEOUT}}
+    {{/NO_SCHEDULED_REPAIR}}
     phases:
       cassandra: {pod: cassandra, strategy: serial, steps: [default: [[repair]]]}
+  {{#CLEANUP_AFTER_GROWTH}}
+  cleanup:
+    after-growth: [cassandra]
+    timeout: 24h
+    phases:
+      cassandra: {pod: cassandra, strategy: serial, steps: [default: [[cleanup]]]}
+  {{/CLEANUP_AFTER_GROWTH}}
 {{#BACKUP_REPOSITORY}}
 backups:
   nightly:

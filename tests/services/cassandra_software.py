@@ -108,7 +108,7 @@ os.execvp("java", ["java", *options, "org.apache.cassandra.service.CassandraDaem
 home=$(cd "$(dirname "$0")/.." && pwd)
 port=$2
 shift 2
-[ "$*" != "repair -full" ] || set -- repair  # that of 1.2.0 is always full
+[ "$1 $2" != "repair -full" ] || set -- repair $3  # that of 1.2.0 is always full
 exec java -Xmx64m -XX:TieredStopAtLevel=1 -cp "$home/conf:$home/lib/cassandra.jar" \\
     org.apache.cassandra.tools.NodeCmd -h 127.0.0.1 -p "$port" "$@"
 """,

@@ -24,7 +24,8 @@ QUICK = "-Dcassandra.ring_delay_ms=8000 -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
 def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Service]:
     settings = {"NODE_CPUS": "0.4", "NODE_MEM": "512", "NODE_DISK": "1000", "JVM_OPTIONS": QUICK}
     settings |= {"CASSANDRA_URI": str(cassandra_software.archive()), "INSECURE_CLIENTS": "true"}
-    settings["BACKUP_REPOSITORY"] = "archive"
+    settings |= {"BACKUP_REPOSITORY": "archive", "CLEANUP_AFTER_GROWTH": "true"}
+    settings["REPAIR_SCHEDULE"] = "0 0 29 2 *"
     for name, value in cassandra_software.SETTINGS.items():
         settings[f"TASKCFG_ALL_CASSANDRA_YAML_{name}"] = value
     folder = tmp_path_factory.mktemp("cassandra")
@@ -225,3 +226,22 @@ def test_no_acknowledged_write_is_lost(service: Service) -> None:
         harness.survive(service, writes, lambda: "cassandra-0")
     writes.judge("cassandra", written(service, "shop"))
     await_no_fault(service)  # the ring has forgotten the replaced node
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1200)
+def test_growth_is_followed_by_a_cleanup_and_repairs_start_by_themselves(service: Service) -> None:
+    """It is the last test, because it leaves a fourth node."""
+
+    def is_proven(plan: str) -> bool:
+        return bool(service.get(f"plans/{plan}")["triggers"]["last_complete"])
+
+    before = harness.running_tasks(service)
+    assert not is_proven("cleanup")
+    settings = ("-o", "NODE_COUNT=4", "-o", "REPAIR_SCHEDULE=* * * * *")
+    holdfast(service.url, "update", "start", "cassandra", *settings, warns=True)
+    wait_until("the cleanup is complete", partial(is_proven, "cleanup"), 600, 1)
+    wait_until("a repair is complete", partial(is_proven, "repair"), 300, 1)
+    holdfast(service.url, "plan", "stop", "repair")
+    assert before < harness.running_tasks(service)

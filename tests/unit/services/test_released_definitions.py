@@ -21,7 +21,7 @@ NAMES = (
     *("cassandra", "ceph", "etcd", "hdfs", "hello-world", "kafka", "mariadb-galera", "nats"),
     *("postgres", "rabbitmq", "redis", "redis-sentinel", "seaweedfs", "zookeeper"),
 )
-CHANGED = ()
+CHANGED = ("cassandra",)
 """The services whose svc.yml says something else on purpose. They still take the same variables."""
 
 OF_NAME = {
@@ -118,3 +118,11 @@ def test_the_definition_is_the_same_so_nothing_restarts(name):
             assert now == loads(
                 released(name), source=FILE, read_template=read, environment=variables
             )
+
+
+def test_the_schedule_of_repairs_is_all_that_cassandra_gets():
+    file = SERVICES / "cassandra" / FILE
+    _, read = open_file(file)
+    before = loads(released("cassandra"), source=FILE, read_template=read, environment={})
+    assert load(file, {}).pods == before.pods
+    assert load(file, {"NO_SCHEDULED_REPAIR": "true"}) == before
