@@ -67,7 +67,7 @@ class TriggerWorld(World):
             self.judge.paused.add(plan)
 
     def settle(self):
-        """All work that is owed gets done. Then the schedule becomes rare, so that all is silent."""
+        """All work that is owed gets done. Then the schedule becomes rare, and all is silent."""
         if not self.uninstalling:
             for agent in self.agents:
                 agent.hangs = 0
