@@ -181,16 +181,22 @@ def hand_over(name: str) -> None:
 
 
 def keep_awake(host: str, is_over: Callable[[], bool]) -> None:
-    """Have that member's Patroni look for a leader often, once this server has shut down.
+    """Have that member's Patroni look at ZooKeeper often, once this one has given up its lock.
 
-    It can miss that ZooKeeper has none, and would then sleep for its `loop_wait`. It wakes up at
-    each order to change the settings, also if that changes nothing.
+    It can miss that moment, and would then sleep for its `loop_wait`. It wakes up at each order to
+    change the settings, also if that changes nothing.
     """
     while not is_over():
-        time.sleep(0.25)
+        time.sleep(0.15)
         with suppress(OSError):  # it then wakes up by itself
-            if not is_serving():
+            if not is_serving() and not has_lock():
                 patroni("config", "PATCH", {"holdfast_nothing": None}, host)
+
+
+def has_lock() -> bool:
+    """Return whether ZooKeeper names this member as the leader. Raises OSError."""
+    known = json.loads(patroni("cluster"))["members"]
+    return any((each["name"], each["role"]) == (NAME, "leader") for each in known)
 
 
 def is_serving() -> bool:
