@@ -69,7 +69,7 @@ class LeaderRules:
     def switchover(self, pod: Pod, tasks: Collection[str]) -> str | None:
         """No instance stops while the lead is being handed over."""
         running = self.switchovers.running(pod.type) if tasks else None
-        return running and f"a switchover is under way: {running.words}"
+        return f"a switchover is under way: {running.words}" if running else None
 
     def role(self, pod: Pod, tasks: Container[str], now: float) -> Reason | None:
         """An instance that may lead waits until that is known."""
