@@ -79,7 +79,7 @@ def with_inputs(
         return new, []
     more = " and more" if changed[MOST_NAMED:] else ""
     words = f"{', '.join(changed[:MOST_NAMED])}{more} may have changed"
-    if not record.inputs or (record.change == FIRST and record.run is None):
+    if record.run is None or not record.inputs:
         words = FIRST
     run = replace(record.open, current=False) if record.open else record.run
     return replace(new, change=words, changed_at=record.changed_at or now, run=run), changed
