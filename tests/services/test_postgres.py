@@ -367,11 +367,13 @@ def test_an_update_changes_the_leader_once(service: Scheduler) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(600)
-@pytest.mark.usefixtures("_normal")
+@pytest.mark.timeout(900)
 def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) -> None:
     def standby(role: str) -> str | None:
-        return next((e["name"] for e in cluster(service)["members"] if e["role"] == role), None)
+        """A former leader follows only after it has archived its WAL."""
+        members = cluster(service)["members"]
+        settled = all(each["state"] in ("running", "streaming") for each in members)
+        return next((each["name"] for each in members if settled and each["role"] == role), None)
 
     def shared_settings() -> str:
         return holdfast(service.url, "connect", "patronictl", "--", "show-config")
@@ -379,11 +381,11 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
     before = shared_settings()
     with inserts(service) as writes:
         for role in ("sync_standby", "replica"):
-            wait_until("a standby is synchronous", partial(standby, "sync_standby"))
+            wait_until("a standby is synchronous", partial(standby, "sync_standby"), DEPLOY_SECONDS)
             name = wait_until(f"there is a {role}", partial(standby, role))
             switching.switch_to(service, name, writes, lambda: leader(service))
-        wait_until("one standby is not synchronous", partial(standby, "replica"))
-        name = standby("replica")
+        wait_until("a standby is synchronous", partial(standby, "sync_standby"), DEPLOY_SECONDS)
+        name = wait_until("one standby is not synchronous", partial(standby, "replica"))
         service.post(f"leaders/switchovers?to={name}")
         wait_until("the command has begun", lambda: shared_settings() != before, every=0.01)
         service.kill()
