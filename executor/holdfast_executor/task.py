@@ -191,7 +191,8 @@ class Task:
 
     def check_states(self) -> dict[str, CheckState]:
         """Return the state of the checks that run, by kind."""
-        now, states = self._reactor.now(), {}
+        now = self._reactor.now()
+        states: dict[str, CheckState] = {}
         for kind, runner in self._checks.items():
             state = CheckState(
                 round(now - runner.last, 1), round(runner.due - now, 1), refusal=runner.refusal
