@@ -63,13 +63,13 @@ def test_other_strategies_change_the_leader_once(service):
     assert stopped(world)[-1] == first
 
 
-def test_canaries_are_followers_and_stay_the_first_steps():
+def test_canaries_are_followers_and_hold_up_all_others():
     update = "1:let_go:0,2:let_go:0,120:new_version:0"
     world = sound(f"{update},130:let_go:0,170:let_go:0", "canary")
     assert (stopped(world), len(leaders(world))) == ([1, 2, 3, 0], 2)
     world = sound(f"{update},122:lead_changes:1,130:let_go:0,200:let_go:0", "canary")
-    assert stopped(world)[:2] == [1, 2]
-    assert when(world, "stopping node of slow-2") >= 200
+    assert stopped(world) == [1, 3, 0, 2]
+    assert when(world, "stopping node of slow-3") >= 200, "nothing passes a canary that leads"
 
 
 def test_the_plan_and_explain_say_why(monkeypatch):
