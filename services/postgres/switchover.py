@@ -33,7 +33,7 @@ FORMER_COUNT = "holdfast_former_synchronous_node_count"
 """In Patroni's settings while COUNT is raised: the value to go back to, or 0 for none."""
 
 # Commits of the new leader wait until a standby streams from it. Patroni can take seconds for that,
-# so these statements do it first. They only save time: Patroni then sets the same in its own way.
+# so these statements do it first. They only save time: Patroni then sets the same values.
 AWAIT_PROMOTION = """
 SET statement_timeout = '{seconds:.0f}s';
 DO $$ BEGIN WHILE pg_is_in_recovery() LOOP PERFORM pg_sleep(0.02); END LOOP; END $$;
@@ -41,7 +41,7 @@ SELECT pg_create_physical_replication_slot(name, true) FROM unnest('{{{slots}}}'
 WHERE name NOT IN (SELECT slot_name FROM pg_replication_slots);
 """
 PREPARE_TO_FOLLOW = """
-SELECT current_setting('primary_conninfo') || ' host={host}' AS target,
+SELECT regexp_replace(current_setting('primary_conninfo'), ' host=[^ ]+', ' host={host}') AS target,
        current_setting('primary_slot_name') AS slot \\gset
 """
 FOLLOW = """
