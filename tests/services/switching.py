@@ -54,6 +54,9 @@ def update(
 def switch_to(service: Scheduler, name: str, writes: Writes, leader: Callable[[], str]) -> None:
     """Give the lead to that instance, without a restart."""
     tasks, former = harness.running_tasks(service), await_agreement(service, leader)
+    harness.wait_for(
+        service, f"{name} is ready", lambda: not harness.condition(service, "readiness-lost", name)
+    )
     told = json.loads(holdfast(service.url, "switchover", "--to", name, "--json"))["switchover"]
     assert (told["state"], told["former"], told["leader"]) == ("done", former, name)
     assert shown_leader(service) == name

@@ -386,11 +386,14 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
             switching.switch_to(service, name, writes, lambda: leader(service))
         wait_until("a standby is synchronous", partial(standby, "sync_standby"), DEPLOY_SECONDS)
         name = wait_until("one standby is not synchronous", partial(standby, "replica"))
-        service.post(f"leaders/switchovers?to={name}")
+        order = partial(service.session.post, f"{service.url}/v1/leaders/switchovers?to={name}")
+        wait_until("it is ready again, and may lead", lambda: order(timeout=20).ok, every=1)
         wait_until("the command has begun", lambda: shared_settings() != before, every=0.01)
         service.kill()
         service.start().wait_well(DEPLOY_SECONDS)
-        wait_until("it has ended", lambda: switching.switchovers(service)[-1]["ended"])
+        harness.wait_for(
+            service, "it has ended", lambda: switching.switchovers(service)[-1]["ended"]
+        )
         assert switching.switchovers(service)[-1]["state"] == "done"
         assert leader(service) == primary(service) == name
         writes.note("switchover without a scheduler")
