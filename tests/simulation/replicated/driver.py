@@ -73,6 +73,9 @@ class Driver:
     def is_mounted(self, attachment: Attachment) -> bool:
         return attachment.name in self.mounts and self.mounts[attachment.name].mounted
 
+    def prepare(self, attachment: Attachment) -> None:
+        """A client that has no device yet neither reads nor writes."""
+
     def map(self, attachment: Attachment) -> str:
         self._reached(Moment.FENCED)
         self._travel()

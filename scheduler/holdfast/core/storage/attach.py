@@ -52,6 +52,7 @@ def _take_over(wanted: Attachment, pool: Pool, host: Host) -> Iterator[float]:
     former = change_claim(pool, image, lambda claim: with_epoch(claim, wanted, host.name)).clients
     yield 0
     staying = yield from _await_release(wanted, pool, former)
+    host.prepare(wanted)
     fence(pool, image, staying)
     yield 0
     address = host.map(wanted)

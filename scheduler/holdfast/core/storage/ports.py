@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Protocol, Sequence
+from typing import TYPE_CHECKING, Protocol, Sequence
 
-from holdfast.core.storage.attachment import Attachment
-from holdfast.core.storage.claim import Claim
-from holdfast.core.storage.state import ImageState, PoolState
+if TYPE_CHECKING:
+    from holdfast.core.storage.attachment import Attachment
+    from holdfast.core.storage.claim import Claim
+    from holdfast.core.storage.state import ImageState, PoolState
 
 
 class Pool(Protocol):
@@ -87,6 +88,9 @@ class Host(Protocol):
 
     def is_mounted(self, attachment: Attachment) -> bool: ...
 
+    def prepare(self, attachment: Attachment) -> None:
+        """Begin with the part of `map` that reads no data, for speed. The fence comes later."""
+
     def map(self, attachment: Attachment) -> str:
         """Start a new client, which writes nothing yet. Return its address in the cluster."""
 
@@ -98,5 +102,5 @@ class Host(Protocol):
         If its former client `was_cut_off`, it has a log to replay. That is a hint, for speed."""
 
     def release(self, attachment: Attachment) -> str | None:
-        """Undo `mount` and `map`, as far as they were done. Return the client's address if it is
+        """Undo the steps above, as far as they were done. Return the client's address if it is
         known to have ended, with no write left under way."""

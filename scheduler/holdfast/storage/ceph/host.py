@@ -33,6 +33,8 @@ from holdfast.storage.ceph.settings import (
 from holdfast.storage.ceph.user_client import UserClient
 
 if TYPE_CHECKING:
+    from concurrent.futures import Future
+
     from holdfast.storage.ceph.pool import CephPool
 
 # `nouuid`: a clone has the id of its origin, and a fenced mount may still exist on this machine.
@@ -183,14 +185,29 @@ class AgentHost:
         self._folder, self._pool = folder, pool
         self._since = time.monotonic()
         self._took: list[str] = []
+        self._opening: Future[None] | None = None
 
     def is_mounted(self, attachment: Attachment) -> bool:
         return mounts.is_mounted(self._folder.mount_point)
 
-    def map(self, attachment: Attachment) -> str:
-        self._done("claim and fence")
+    def prepare(self, attachment: Attachment) -> None:
+        from concurrent.futures import ThreadPoolExecutor
+
+        self._opening = ThreadPoolExecutor(1).submit(self._open, attachment)
+
+    def _open(self, attachment: Attachment) -> None:
+        """The kernel's driver waits for `map`: udev reads a new device, and Linux caches that."""
         kind, _ = client_kind([keyring_of(attachment.storage)], attachment.monitors)
         self._folder.write("kind", kind)
+        if kind == UserClient.KIND:
+            UserClient(self._folder.path).open(attachment)
+
+    def map(self, attachment: Attachment) -> str:
+        self._done("claim and fence")
+        if self._opening is None:
+            self._open(attachment)
+        else:
+            self._opening.result()
         client = self._folder.client()
         address = client.start(attachment, lambda: self._pool.watchers(attachment.image))
         self._folder.write("address", address)
@@ -231,6 +248,8 @@ class AgentHost:
         places.log(f"{self._folder.name}: {', '.join(self._took)}")
 
     def release(self, attachment: Attachment) -> str | None:
+        if self._opening is not None:
+            self._opening.exception()  # else its daemon would start after the release
         return self._folder.release()
 
     def _replay(self, device: str) -> None:

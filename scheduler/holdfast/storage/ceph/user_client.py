@@ -30,12 +30,12 @@ class UserClient:
 
     def __init__(self, folder: Path) -> None:
         self._folder, self._file = folder, folder / "disk"
-        self._daemon = Daemon(folder / "client.pid")
+        self._daemon, self._log = Daemon(folder / "client.pid"), folder / "client.log"
 
-    def start(self, wanted: Attachment, watchers: Callable[[], Mapping[int, str]]) -> str:
-        """Return the client's address. Its log tells which of the image's `watchers` it is."""
-        conf, own_log = self._folder / "client.conf", self._folder / "client.log"
-        settings = f"log_file = {own_log}\nlog_to_file = true\ndebug_monc = 5/5\n"
+    def open(self, wanted: Attachment) -> None:
+        """Start the daemon. It has no cache, and reads no data before `start` gives it a device."""
+        conf = self._folder / "client.conf"
+        settings = f"log_file = {self._log}\nlog_to_file = true\ndebug_monc = 5/5\n"
         conf.write_text((self._folder / "ceph.conf").read_text() + settings)
         self._file.touch()
         image = f"pool={wanted.pool},image={wanted.image},user={wanted.user},conf={conf}"
@@ -47,8 +47,11 @@ class UserClient:
         )
         run(*command)
 
+    def start(self, wanted: Attachment, watchers: Callable[[], Mapping[int, str]]) -> str:
+        """Return the daemon's address. Its log tells which of the image's `watchers` it is."""
+
         def addresses() -> list[str]:
-            ids = _ID.findall(own_log.read_text(errors="replace") if own_log.exists() else "")
+            ids = _ID.findall(self._log.read_text(errors="replace") if self._log.exists() else "")
             return [address for id_, address in watchers().items() if str(id_) in ids]
 
         if not (found := addresses()) and wait(addresses, END_SECONDS):
