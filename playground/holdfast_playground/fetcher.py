@@ -7,12 +7,20 @@ only processes one item after the other.
 It runs at every launch, so slow modules are imported only when an item needs them.
 """
 
+from __future__ import annotations
+
 import json
 import os
-import shutil
+import pwd
 import sys
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Final
+
+from holdfast_playground import libcurl
+
+TYPE_CHECKING = False  # without the import of `typing`
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+    from io import BufferedIOBase
+    from typing import Any, Final
 
 NET_SCHEMES: Final = ("http", "https", "ftp")
 TAR_ENDINGS: Final = (".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz")
@@ -80,33 +88,31 @@ def download(uri: str, target: str, frameworks_home: str | None, stall_seconds: 
     try:
         source = local_path(uri, frameworks_home)
         if source is not None:
-            shutil.copyfile(source, partial)
+            _copy(source, partial)
         elif scheme_of(uri) in NET_SCHEMES:
-            _download_from_net(uri, partial, stall_seconds)
+            libcurl.download(uri, partial, stall_seconds)
         else:
             raise FetchError(
                 f"{uri}: unsupported scheme {scheme_of(uri)}; this fetcher supports paths, "
                 "file, http, https and ftp"
             )
         os.replace(partial, target)
+    except libcurl.DownloadError as error:
+        raise FetchError(str(error)) from error
     finally:
         if os.path.lexists(partial):
             os.unlink(partial)
 
 
-def _download_from_net(uri: str, target: str, stall_seconds: float) -> None:
-    from http.client import HTTPException
-    from urllib.request import Request, urlopen
+def _copy(source: str, target: str) -> None:
+    with open(source, "rb") as stream:
+        _write(stream, target)
 
-    request = Request(uri, headers={"User-Agent": "mesos-fetcher"})
-    try:
-        with urlopen(request, timeout=stall_seconds) as response, open(target, "wb") as file:
-            expected = response.headers.get("Content-Length")
-            shutil.copyfileobj(response, file, CHUNK)
-            if expected is not None and file.tell() != int(expected):
-                raise FetchError(f"the connection ended at {file.tell()} of {expected} bytes")
-    except HTTPException as error:
-        raise FetchError(f"the server sent an invalid HTTP answer: {error!r}") from error
+
+def _write(stream: BufferedIOBase, target: str) -> None:
+    with open(target, "wb") as file:
+        while chunk := stream.read(CHUNK):
+            file.write(chunk)
 
 
 def extract(archive: str, sandbox: str) -> bool:
@@ -137,8 +143,8 @@ def _extract_gz(archive: str, sandbox: str) -> None:
     import gzip
 
     target = os.path.join(sandbox, os.path.basename(archive)[: -len(".gz")])
-    with gzip.open(archive) as packed, open(target, "wb") as file:
-        shutil.copyfileobj(packed, file, CHUNK)
+    with gzip.open(archive) as packed:
+        _write(packed, target)
 
 
 def _extract_tar(archive: str, sandbox: str) -> None:
@@ -222,7 +228,7 @@ def fetch(item: Mapping[str, Any], info: Mapping[str, Any]) -> str:
         if extract(cached, sandbox):
             return sandbox
         _warn_not_an_archive(value)
-    shutil.copyfile(cached, target)
+    _copy(cached, target)
     if uri.get("executable"):
         os.chmod(target, EXECUTABLE)
     return target
@@ -248,18 +254,13 @@ def make_cache_directory(info: Mapping[str, Any]) -> None:
     os.makedirs(directory, exist_ok=True)
     user = info.get("user")
     if user and os.geteuid() == 0:
-        shutil.chown(directory, user)
+        os.chown(directory, _account(user).pw_uid, -1)
 
 
 def prepare_imports(items: Sequence[Mapping[str, Any]]) -> None:
     """Import what the items will need while this Python's own files can still be read."""
     values = [item["uri"]["value"].lstrip() for item in items]
     names = [*values, *(item["uri"].get("output_file", "") for item in items)]
-    if any(scheme_of(value) in NET_SCHEMES for value in values):
-        import encodings.idna  # for host names
-        import ftplib  # noqa: F401
-        import mimetypes  # noqa: F401 - for FTP
-        import urllib.request  # noqa: F401
     if any(name.endswith((*TAR_ENDINGS, ".gz")) for name in names):
         import gzip  # noqa: F401
         import tarfile  # noqa: F401
@@ -268,14 +269,16 @@ def prepare_imports(items: Sequence[Mapping[str, Any]]) -> None:
         import zipfile  # noqa: F401
 
 
-def become(user: str) -> None:
-    """Switch to that user, so that only files it may read are read. Raises FetchError."""
-    import pwd
-
+def _account(user: str) -> pwd.struct_passwd:
     try:
-        entry = pwd.getpwnam(user)
+        return pwd.getpwnam(user)
     except KeyError as error:
         raise FetchError(f"there is no user {user!r} on this agent") from error
+
+
+def become(user: str) -> None:
+    """Switch to that user, so that only files it may read are read. Raises FetchError."""
+    entry = _account(user)
     if os.geteuid() == entry.pw_uid:
         return
     os.initgroups(user, entry.pw_gid)
@@ -285,16 +288,10 @@ def become(user: str) -> None:
 
 def words(error: Exception) -> str:
     """Return why an item could not be fetched, without what Python wraps around the reason."""
-    if hasattr(error, "code"):  # an HTTPError
-        return f"the server answered HTTP {error.code} {getattr(error, 'reason', '')}".rstrip()
-    reason = getattr(error, "reason", None)  # of a URLError
-    cause = reason if isinstance(reason, Exception) else error
-    if untrusted := getattr(cause, "verify_message", ""):
-        return f"the certificate of the server is not trusted: {untrusted}"
-    if isinstance(cause, OSError) and cause.strerror:
-        where = f": {cause.filename}" if cause.filename else ""
-        return f"{cause.strerror}{where}"
-    return str(reason or error)
+    if isinstance(error, OSError) and error.strerror:
+        where = f": {error.filename}" if error.filename else ""
+        return f"{error.strerror}{where}"
+    return str(error)
 
 
 def run(info: Mapping[str, Any]) -> None:

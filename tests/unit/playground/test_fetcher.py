@@ -133,7 +133,7 @@ def test_http_name_is_the_path_s(sandbox: Path, server: str) -> None:
 @pytest.mark.parametrize(
     ("path", "reason"),
     [
-        ("/absent", ": the server answered HTTP 404 Not Found$"),
+        ("/absent", ": the server answered HTTP 404$"),
         ("/short", f"ended at {len(CONTENT)} of {len(CONTENT) + 10}"),
     ],
 )
