@@ -5,6 +5,7 @@ Runs the executor; or `bootstrap`, called by a task; or `unpack`, called by the 
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 import time
@@ -36,9 +37,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _run_executor() -> int:
+    gc.disable()  # imports leave no garbage, and looking for some delays the first task
     from holdfast_executor import process, settings, supervisor
     from holdfast_executor.reactor import Reactor
 
+    gc.freeze()
+    gc.enable()
     own_environment = dict(os.environ)
     try:
         found = settings.read(own_environment)

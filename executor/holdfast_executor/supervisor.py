@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping
 
 from holdfast_executor import checks, environment, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
-from holdfast_executor.container_runner import ContainerRunner
 from holdfast_executor.contract import (
     ENV_CONTAINER,
     ENV_SECRET_FILES,
@@ -25,7 +24,6 @@ from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
 from holdfast_executor.contract.replicated import replicated_ids
 from holdfast_executor.contract.report import CheckState
-from holdfast_executor.entered_container import EnteredContainer
 from holdfast_executor.operator_api import OperatorApi
 from holdfast_executor.output import RotatingFile, Sink, sandbox_stream
 from holdfast_executor.preparation import TaskPlan
@@ -53,6 +51,7 @@ from holdfast_executor.volumes.mounted import why_not_mounted
 from holdfast_executor.volumes.paths import Volumes, mounts_of, volumes_of
 
 if TYPE_CHECKING:
+    from holdfast_executor.container_runner import ContainerRunner
     from holdfast_executor.tls import Tls
     from holdfast_executor.transfer.runner import TransferRunner
 
@@ -314,6 +313,8 @@ class Supervisor:
             return self._process(plan)
         if not launch.beside:
             return self._container(plan, info)
+        from holdfast_executor.entered_container import EnteredContainer
+
         entered = os.urandom(8).hex()
         own = {
             **environment.inherited(self._environment, plan.address),
@@ -343,6 +344,8 @@ class Supervisor:
         return all(other == task_id or other in self._senders for other in living)
 
     def _container(self, plan: TaskPlan, info: Message) -> ContainerRunner:
+        from holdfast_executor.container_runner import ContainerRunner
+
         if self._container_id is None:
             raise ContractError("the agent did not say which container the executor runs in")
         outputs = self._streams(plan.launch.output)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
+import time
 from importlib import import_module
 from typing import NoReturn
 
@@ -19,12 +21,18 @@ _JOBS = {
     "accept": "accept",
 }
 """The modules by argument. All else is a call of Mesos to `dvdcli`."""
+WATCH_AFTER_SECONDS = 2.0
+"""The mount has just done the watcher's job, and its imports would slow down the task's start."""
 
 
 def main() -> NoReturn:
     """Exit without waiting for Ceph's threads, which may wait for a cluster that is away."""
     arguments = sys.argv[1:]
     job = _JOBS.get(arguments[0]) if arguments else None
+    if job is None:
+        gc.disable()  # a call of Mesos is short, and a failover waits for it
+    elif job == "watcher":
+        time.sleep(WATCH_AFTER_SECONDS)
     module = import_module(f"holdfast.storage.ceph.{job or 'dvdcli'}")
     try:
         code = module.run(arguments[1:] if job else arguments)

@@ -34,7 +34,6 @@ def run(arguments: Sequence[str]) -> int:
         return pool.size_of(image_id)
 
     trouble, backups = "", BackupCalls(folder)
-    time.sleep(LOOK_SECONDS)  # the mount has just done the same
     while mounts.is_mounted(folder.mount_point) and folder.watcher.pid() == os.getpid():
         try:
             client.follow(image_size)
