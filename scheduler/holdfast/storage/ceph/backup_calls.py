@@ -5,14 +5,13 @@ from __future__ import annotations
 import os
 import stat
 import subprocess
-import tempfile
 import time
 
 from holdfast.core.storage.faults import StorageError
 from holdfast.storage.ceph.backup_copy import has_leftovers
 from holdfast.storage.ceph.host import Folder
 from holdfast.storage.ceph.places import log, own_file
-from holdfast.storage.ceph.processes import start
+from holdfast.storage.ceph.processes import output_file, start
 from holdfast_executor.contract.replicated import BACKUP_SOCKET
 
 AGAIN_SECONDS = 30.0
@@ -59,5 +58,5 @@ class BackupCalls:
 
     def _start(self, job: str) -> None:
         command = (own_file(), "holdfast-backup", job, self._folder.name)
-        with tempfile.TemporaryFile() as output:
+        with output_file() as output:
             self._running.append(start(command, output, apart=True))

@@ -9,11 +9,10 @@ import fcntl
 import json
 import math
 import os
-import shutil
 import signal
-import tempfile
 import time
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Iterator, Sequence
 
@@ -22,7 +21,8 @@ from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph import cached_replay, kernel_client, mounts, ownership, places, xfs
 from holdfast.storage.ceph import monitors as known_monitors
 from holdfast.storage.ceph.kernel_client import KernelClient
-from holdfast.storage.ceph.processes import Daemon, as_daemon, run, start, wait
+from holdfast.storage.ceph.meanwhile import Meanwhile
+from holdfast.storage.ceph.processes import Daemon, as_daemon, output_file, run, start, wait
 from holdfast.storage.ceph.settings import (
     conf_text,
     key_digest,
@@ -33,8 +33,6 @@ from holdfast.storage.ceph.settings import (
 from holdfast.storage.ceph.user_client import UserClient
 
 if TYPE_CHECKING:
-    from concurrent.futures import Future
-
     from holdfast.storage.ceph.pool import CephPool
 
 # `nouuid`: a clone has the id of its origin, and a fenced mount may still exist on this machine.
@@ -157,6 +155,8 @@ class Folder:
 
     def remove(self) -> None:
         """Remove the folder after `release`."""
+        import shutil
+
         if self.mount_point.exists():  # what is below it is never deleted
             self.mount_point.rmdir()
         if self.path.exists():
@@ -173,7 +173,7 @@ class Folder:
 
     def _start(self, job: str, daemon: Daemon) -> None:
         command = as_daemon(places.own_file(), job, daemon.pid_file)
-        with tempfile.TemporaryFile() as output:
+        with output_file() as output:
             self.write(daemon.pid_file.name, str(start(command, output, apart=True).pid))
 
 
@@ -185,31 +185,32 @@ class AgentHost:
         self._folder, self._pool = folder, pool
         self._since = time.monotonic()
         self._took: list[str] = []
-        self._opening: Future[None] | None = None
+        self._opening: Meanwhile[str] | None = None
 
     def is_mounted(self, attachment: Attachment) -> bool:
         return mounts.is_mounted(self._folder.mount_point)
 
     def prepare(self, attachment: Attachment) -> None:
-        from concurrent.futures import ThreadPoolExecutor
+        self._opening = Meanwhile(lambda: self._open(attachment))
 
-        self._opening = ThreadPoolExecutor(1).submit(self._open, attachment)
+    def _open(self, attachment: Attachment) -> str:
+        """Return the address of a client in user space, or "".
 
-    def _open(self, attachment: Attachment) -> None:
-        """The kernel's driver waits for `map`: udev reads a new device, and Linux caches that."""
+        The kernel's driver waits for `map`: udev reads a new device, and Linux caches that.
+        """
         kind, _ = client_kind([keyring_of(attachment.storage)], attachment.monitors)
         self._folder.write("kind", kind)
-        if kind == UserClient.KIND:
-            UserClient(self._folder.path).open(attachment)
+        client, watchers = self._folder.client(), partial(self._pool.watchers, attachment.image)
+        return client.open(attachment, watchers) if isinstance(client, UserClient) else ""
 
     def map(self, attachment: Attachment) -> str:
         self._done("claim and fence")
-        if self._opening is None:
-            self._open(attachment)
-        else:
-            self._opening.result()
+        address = self._opening.result() if self._opening else self._open(attachment)
         client = self._folder.client()
-        address = client.start(attachment, lambda: self._pool.watchers(attachment.image))
+        if isinstance(client, UserClient):
+            client.add_device()
+        else:
+            address = client.start(attachment, partial(self._pool.watchers, attachment.image))
         self._folder.write("address", address)
         self._folder.write("image", self._pool.image_id(attachment.image) or "")
         return address
@@ -249,7 +250,7 @@ class AgentHost:
 
     def release(self, attachment: Attachment) -> str | None:
         if self._opening is not None:
-            self._opening.exception()  # else its daemon would start after the release
+            self._opening.join()  # else its daemon would start after the release
         return self._folder.release()
 
     def _replay(self, device: str) -> None:

@@ -6,7 +6,6 @@ import json
 import os
 import select
 import signal
-import traceback
 from contextlib import suppress
 from pathlib import Path
 from typing import Callable
@@ -68,6 +67,8 @@ def _outcome(doing: str, steps: Callable[[], None]) -> list[str]:
     except StorageError as error:
         return [error.fault.value, error.text[:_MOST_TEXT]]
     except Exception as error:  # noqa: BLE001  # the scheduler is told, and tries another agent
+        import traceback
+
         log(traceback.format_exc())
         text = f"cannot {doing}: {error!r}. See {run_folder()}/driver.log on the agent"
         return [Fault.AGENT.value, text[:_MOST_TEXT]]

@@ -6,13 +6,12 @@ import errno
 import math
 import os
 import re
-import tempfile
 import time
 from pathlib import Path
 from typing import Callable
 
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.storage.ceph.processes import POLL_SECONDS, start, wait
+from holdfast.storage.ceph.processes import POLL_SECONDS, output_file, start, wait
 
 STALLED_SECONDS = 30.0
 """An unmount is given up when its device has completed no request for so long."""
@@ -35,7 +34,7 @@ def detach(path: Path) -> None:
     """Take a mount out of this namespace. Its file system may need much longer to end."""
     if not is_mounted(path):
         return
-    with tempfile.TemporaryFile() as output:
+    with output_file() as output:
         start(["umount", "--lazy", "--no-canonicalize", path], output)
     if not wait(lambda: not is_mounted(path), DETACH_SECONDS):
         raise StorageError(Fault.AGENT, f"cannot unmount {path}")
@@ -47,7 +46,7 @@ def device_size(device: str) -> int:
 
 def unmount(path: Path, device: str | None) -> bool:
     """Write what the file system has cached, and end it. Return whether that was done in time."""
-    with tempfile.TemporaryFile() as output:
+    with output_file() as output:
         process = start(["sh", "-c", _UNMOUNT, "sh", path], output)
     if while_busy(device, lambda: process.poll() is not None, STALLED_SECONDS, MOST_SECONDS):
         return True

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import errno
-from concurrent.futures import ThreadPoolExecutor
+import re
 from datetime import datetime
 from typing import Sequence
 
 from holdfast.core.storage.claim import Claim, decode
 from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.core.storage.fence import LEAST_BLOCK_SECONDS
-from holdfast.storage.ceph.connection import Connection, explained
+from holdfast.storage.ceph.connection import Connection, error_of, explained
 from holdfast.storage.ceph.groups import one_in_each_group
 from holdfast.storage.ceph.processes import wait
 
@@ -20,7 +20,6 @@ import rbd  # isort: skip
 MOST_CLAIM_BYTES = 1 << 16
 IN_FORCE_SECONDS = 10.0
 FENCE_OBJECTS = "fence."
-WRITES_AT_ONCE = 64
 
 _OVERTAKEN = (errno.EEXIST, errno.ENOENT, errno.ERANGE, errno.EOVERFLOW)
 FULL_FORCE = 128
@@ -69,12 +68,14 @@ class CephPool:
         return self.image_id(image) is not None
 
     def image_id(self, image: str) -> str | None:
+        """It asks as the kernel's driver does. To open the image would take ten times as long."""
         with explained(f"open the image {image}"):
             try:
-                with rbd.Image(self.objects, image, read_only=True) as opened:
-                    return str(opened.id())
-            except rbd.ImageNotFound:
+                id_ = self.objects.execute(f"rbd_id.{image}", "rbd", "get_id", b"")[1][4:].decode()
+                self.objects.stat(f"rbd_header.{id_}")
+            except rados.ObjectNotFound:
                 return None
+        return str(id_)
 
     def is_in_trash(self, image_id: str) -> bool:
         with explained("look into the trash"):
@@ -128,30 +129,37 @@ class CephPool:
         with the block. The next client reads from replicas, so it would not bring that map there.
 
         So each group gets a write from here. The primary takes it only with a map as new as this
-        client's, and answers when all replicas have it, after all that it has taken before.
+        client's, and answers when all replicas have it, after all that it has taken before. A
+        group that is split off or merged later begins with a newer map.
         """
         with explained("get the map with the blocklist"):
             status = self.connection.cluster.wait_for_latest_osdmap()
+        writes = {} if status else write_to_each_group(self.connection, FULL_FORCE)
         if status or not wait(
             lambda: set(addresses).isdisjoint(self.watchers(image).values()), IN_FORCE_SECONDS
         ):
             text = f"the OSDs do not confirm that they block the former client of {image}"
             raise StorageError(Fault.NOT_FENCED, f"{text}. Look at `ceph status`")
-        self._write_to_each_group()
+        for write in writes.values():
+            write.wait_for_complete_and_cb()
+            if (result := write.get_return_value()) < 0:
+                raise error_of(-result, "tell all OSDs of the block")
 
-    def _write_to_each_group(self) -> None:
-        """A group that is split off or merged later begins with a newer map."""
 
-        def write(name: str) -> None:
-            with rados.WriteOpCtx() as operation:
-                operation.write_full(b"fence")
-                self.objects.operate_write_op(operation, name, flags=FULL_FORCE)
+def write_to_each_group(link: Connection, flags: int = 0) -> dict[str, rados.Completion]:
+    """Send a write to each placement group of the pool, and return them by their objects."""
 
-        pools = {each["pool_name"]: each for each in self.connection.ask("osd dump")["pools"]}
-        names = one_in_each_group(FENCE_OBJECTS, pools[self.connection.pool]["pg_num"])
-        with explained("tell all OSDs of the block"), ThreadPoolExecutor(WRITES_AT_ONCE) as threads:
-            list(threads.map(write, names))
+    def send(name: str) -> rados.Completion:
+        with rados.WriteOpCtx() as operation:
+            operation.write_full(b"fence")
+            return link.objects.operate_aio_write_op(operation, name, flags=flags)
+
+    pools = {each["pool_name"]: each for each in link.ask("osd dump")["pools"]}
+    names = one_in_each_group(FENCE_OBJECTS, pools[link.pool]["pg_num"])
+    with explained(f"write to the pool {link.pool}"):
+        return {name: send(name) for name in names}
 
 
 def _time(text: str) -> float:
-    return datetime.strptime(text, "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
+    """Ceph writes an offset such as +0100, which Python before 3.11 reads only with a colon."""
+    return datetime.fromisoformat(re.sub(r"(?<=[+-]\d\d)(?=\d\d$)", ":", text)).timestamp()

@@ -7,10 +7,8 @@ device fails or answers.
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 import subprocess
-import tempfile
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -24,7 +22,15 @@ _SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def find(tool: str) -> str | None:
-    return shutil.which(tool, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}".lstrip(":"))
+    """A failover waits for each import, so this module does without `shutil` and `tempfile`."""
+    folders = filter(None, f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}".split(":"))
+    files = (os.path.join(folder, tool) for folder in folders)
+    return next((each for each in files if os.path.isfile(each) and os.access(each, os.X_OK)), None)
+
+
+def output_file() -> IO[bytes]:
+    """Return a file in memory. A daemon that inherits it holds up nobody, unlike with a pipe."""
+    return open(os.memfd_create("output"), "w+b")
 
 
 def start(
@@ -53,7 +59,7 @@ def start(
 
 def run(*command: object, fault: Fault = Fault.AGENT, seconds: float = SECONDS) -> str:
     """Return the output of a tool. Raises StorageError, with `fault` if it fails."""
-    with tempfile.TemporaryFile() as output:
+    with output_file() as output:
         process = start(command, output)
         if not wait(lambda: process.poll() is not None, seconds):
             process.kill()

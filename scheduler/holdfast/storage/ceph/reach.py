@@ -5,13 +5,13 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from typing import Mapping
 
-from holdfast.storage.ceph.connection import Connection, error_of, explained
-from holdfast.storage.ceph.groups import one_in_each_group
+from holdfast.storage.ceph.connection import Connection, error_of
 from holdfast.storage.ceph.monitors import listens
-from holdfast.storage.ceph.pool import FENCE_OBJECTS, WRITES_AT_ONCE
+from holdfast.storage.ceph.pool import write_to_each_group
 from holdfast.storage.ceph.processes import wait
 
 SECONDS = 15.0
+AT_ONCE = 64
 MOST_ASKED = 50
 """Of so many groups without an answer the OSD is looked up."""
 
@@ -19,13 +19,10 @@ MOST_ASKED = 50
 def silent_osds(link: Connection) -> list[str]:
     """Write to each placement group. Return the OSDs that do not answer, with their addresses."""
     osd_map, doing = link.ask("osd dump"), f"write to the pool {link.pool}"
-    groups = next(each["pg_num"] for each in osd_map["pools"] if each["pool_name"] == link.pool)
-    with explained(doing):
-        names = one_in_each_group(FENCE_OBJECTS, groups)
-        writes = {name: link.objects.aio_write_full(name, b"fence") for name in names}
+    writes = write_to_each_group(link)
     wait(lambda: all(each.is_complete() for each in writes.values()), SECONDS)
     silent = [name for name, each in writes.items() if not each.is_complete()]
-    for name in set(names).difference(silent):
+    for name in set(writes).difference(silent):
         if (status := writes[name].get_return_value()) < 0:
             raise error_of(-status, doing)
     places = (link.ask("osd map", pool=link.pool, object=name) for name in silent[:MOST_ASKED])
@@ -40,6 +37,6 @@ def _closed(link: Connection, addresses: Mapping[int, str]) -> list[int]:
     answer = link.ask_manager("pg ls-by-pool", poolstr=link.pool)
     groups = answer.get("pg_stats", ()) if isinstance(answer, dict) else ()
     numbers = sorted({each for group in groups for each in group["acting"] if each in addresses})
-    with ThreadPoolExecutor(WRITES_AT_ONCE) as threads:
+    with ThreadPoolExecutor(AT_ONCE) as threads:
         answers = threads.map(listens, [addresses[each] for each in numbers])
         return [number for number, is_open in zip(numbers, answers) if not is_open]

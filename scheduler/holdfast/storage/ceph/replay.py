@@ -12,7 +12,6 @@ The client stays in the claim meanwhile, and a launch on another agent fences it
 
 from __future__ import annotations
 
-import tempfile
 import threading
 import time
 from pathlib import Path
@@ -22,7 +21,7 @@ from holdfast.core.storage.faults import Fault, StorageError, error_in
 from holdfast.storage.ceph import mounts, ownership
 from holdfast.storage.ceph.host import HANDS_OVER, MOUNT_OPTIONS, Folder
 from holdfast.storage.ceph.places import run_folder
-from holdfast.storage.ceph.processes import last_words, start, wait
+from holdfast.storage.ceph.processes import last_words, output_file, start, wait
 
 WAIT_SECONDS = 20.0
 """So long a launch waits for a replay. The rest of its time is for its own mount."""
@@ -93,7 +92,7 @@ def finish(folder: Folder) -> None:
         if folder.read("busy") == HANDS_OVER:
             _hand_over(folder, await_)
         return
-    with tempfile.TemporaryFile() as output:
+    with output_file() as output:
         process = start(["mount", "-t", "xfs", "-o", MOUNT_OPTIONS, device, point], output)
         try:
             await_(lambda: process.poll() is not None)

@@ -32,8 +32,11 @@ class UserClient:
         self._folder, self._file = folder, folder / "disk"
         self._daemon, self._log = Daemon(folder / "client.pid"), folder / "client.log"
 
-    def open(self, wanted: Attachment) -> None:
-        """Start the daemon. It has no cache, and reads no data before `start` gives it a device."""
+    def open(self, wanted: Attachment, watchers: Callable[[], Mapping[int, str]]) -> str:
+        """Start the daemon. Return its address: its log tells which of the `watchers` it is.
+
+        It has no cache, and reads no data before it has a device.
+        """
         conf = self._folder / "client.conf"
         settings = f"log_file = {self._log}\nlog_to_file = true\ndebug_monc = 5/5\n"
         conf.write_text((self._folder / "ceph.conf").read_text() + settings)
@@ -47,9 +50,6 @@ class UserClient:
         )
         run(*command)
 
-    def start(self, wanted: Attachment, watchers: Callable[[], Mapping[int, str]]) -> str:
-        """Return the daemon's address. Its log tells which of the image's `watchers` it is."""
-
         def addresses() -> list[str]:
             ids = _ID.findall(self._log.read_text(errors="replace") if self._log.exists() else "")
             return [address for id_, address in watchers().items() if str(id_) in ids]
@@ -58,8 +58,10 @@ class UserClient:
             found = addresses()
         if len(found) != 1:
             raise StorageError(Fault.AGENT, f"Ceph does not list the new client of {wanted.image}")
-        run("losetup", "--find", "--direct-io=on", self._file)
         return found[0]
+
+    def add_device(self) -> None:
+        run("losetup", "--find", "--direct-io=on", self._file)
 
     def device(self) -> str | None:
         for file in Path("/sys/block").glob("loop*/loop/backing_file"):
