@@ -6,13 +6,18 @@ in the environment. The library's own class for that subcommand does the work an
 the container's command. Imports of this module slow down every launch.
 """
 
+from __future__ import annotations
+
 import ctypes
 import os
 import struct
-from collections.abc import Sequence
-from typing import Final
 
 from holdfast_playground.libmesos import LibMesos, Pointer
+
+TYPE_CHECKING = False  # without the import of `typing`
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Final
 
 LAUNCH_INFO: Final = "MESOS_CONTAINERIZER_LAUNCH_INFO"
 SYSRQ_TRIGGER: Final = "/proc/sysrq-trigger"

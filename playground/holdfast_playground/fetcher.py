@@ -4,12 +4,13 @@ The agent runs it with a FetcherInfo as JSON in MESOS_FETCHER_INFO (mesos/fetche
 1.11), and redirects stdout and stderr to the sandbox. The agent manages its cache; this program
 only processes one item after the other.
 
-It runs at every launch, so slow modules are imported only when an item needs them.
+It runs at every launch, so slow modules are imported only when an item needs them. An agent looks
+for its end ten times a second, so a few milliseconds can cost a hundred.
 """
 
 from __future__ import annotations
 
-import json
+import _json
 import os
 import pwd
 import sys
@@ -310,6 +311,17 @@ def run(info: Mapping[str, Any]) -> None:
         print(f"Fetched '{value}' to '{result}'", file=sys.stderr)
 
 
+def parsed(text: str) -> Any:
+    """Do what `json.loads` does with the agent's JSON. Importing that module is slow."""
+
+    class Rules:
+        strict, object_hook, object_pairs_hook = True, None, None
+        parse_float, parse_int, parse_constant = float, int, float
+
+    rules: Any = Rules
+    return _json.make_scanner(rules)(text.lstrip(), 0)[0]
+
+
 def main() -> int:
     """Return 0 if everything was fetched; else 1, with the reason on stderr."""
     text = os.environ.get("MESOS_FETCHER_INFO")
@@ -320,8 +332,15 @@ def main() -> int:
         )
         return 1
     try:
-        run(json.loads(text))
+        run(parsed(text))
     except (FetchError, OSError) as error:
         print(error, file=sys.stderr)
         return 1
     return 0
+
+
+def main_and_exit() -> None:
+    """Exit without Python's slow cleanup."""
+    code = main()
+    sys.stderr.flush()
+    os._exit(code)

@@ -5,11 +5,16 @@ names, `std::string` and `Option<T>` laid out by hand. Every layout used here wa
 Mesos 1.11.0 headers; none of it can change, because the library is one pinned file.
 """
 
+from __future__ import annotations
+
 import ctypes
 import os
 import struct
-from collections.abc import Callable, Sequence
-from typing import Any, Final
+
+TYPE_CHECKING = False  # without the import of `typing`, which would delay every launch
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from typing import Any, Final
 
 STRING: Final = "NSt7__cxx1112basic_stringIcSt11char_traitsIcESaIcEEE"
 FLAGS_LOAD: Final = f"_ZN5flags9FlagsBase4loadERK6OptionI{STRING}EiPKPKcbb"

@@ -167,7 +167,7 @@ def write_launcher_programs(layout: Layout, library: str) -> None:
         "mesos-io-switchboard": python_command(
             "switchboard", "main(sys.argv[1], sys.argv[2:])", library
         ),
-        "mesos-fetcher": python_command("fetcher", "main()"),
+        "mesos-fetcher": python_command("fetcher", "main_and_exit()"),
     }
     for name, command in programs.items():
         path = layout.launcher / name
