@@ -11,6 +11,7 @@ import sys
 import time
 from typing import TYPE_CHECKING, Callable, Mapping, Sequence
 
+from holdfast_executor import archive_import
 from holdfast_executor.contract import BOOTSTRAP_NAME, UNPACK_NAME
 
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _run_executor() -> int:
+    archive_import.install()
     gc.disable()  # imports leave no garbage, and looking for some delays the first task
     from holdfast_executor import process, settings, supervisor
     from holdfast_executor.reactor import Reactor

@@ -10,6 +10,7 @@ from importlib import import_module
 from typing import NoReturn
 
 from holdfast.core.storage.faults import StorageError
+from holdfast_executor import archive_import
 
 _JOBS = {
     "holdfast-request": "serve",
@@ -29,8 +30,10 @@ def main() -> NoReturn:
     """Exit without waiting for Ceph's threads, which may wait for a cluster that is away."""
     arguments = sys.argv[1:]
     job = _JOBS.get(arguments[0]) if arguments else None
-    if job is None:
-        gc.disable()  # a call of Mesos is short, and a failover waits for it
+    archive_import.install()
+    if arguments[:1] == ["mount"]:  # it is short, and a failover waits for it
+        gc.disable()
+        import_module("holdfast.storage.ceph.preload").begin()
     elif job == "watcher":
         time.sleep(WATCH_AFTER_SECONDS)
     module = import_module(f"holdfast.storage.ceph.{job or 'dvdcli'}")

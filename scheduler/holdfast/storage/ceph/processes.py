@@ -6,6 +6,7 @@ device fails or answers.
 
 from __future__ import annotations
 
+import math
 import os
 import signal
 import subprocess
@@ -15,6 +16,7 @@ from pathlib import Path
 from typing import IO, Callable, Sequence
 
 from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph.meanwhile import Meanwhile
 
 SECONDS = 45.0
 POLL_SECONDS = 0.01
@@ -61,7 +63,7 @@ def run(*command: object, fault: Fault = Fault.AGENT, seconds: float = SECONDS) 
     """Return the output of a tool. Raises StorageError, with `fault` if it fails."""
     with output_file() as output:
         process = start(command, output)
-        if not wait(lambda: process.poll() is not None, seconds):
+        if not _ends(process, seconds):
             process.kill()
             raise StorageError(Fault.UNREACHABLE, f"{command[0]} did not end in {seconds:g} s")
         output.seek(0)
@@ -69,6 +71,13 @@ def run(*command: object, fault: Fault = Fault.AGENT, seconds: float = SECONDS) 
     if process.returncode:
         raise StorageError(fault, f"{command[0]} failed: {last_words(text) or process.returncode}")
     return text
+
+
+def _ends(process: subprocess.Popen[bytes], seconds: float) -> bool:
+    """Return as soon as it has ended. `Popen.wait` with a limit would only look now and then."""
+    waiting = Meanwhile(process.wait)
+    waiting.join(None if math.isinf(seconds) else seconds)
+    return not waiting.is_alive()
 
 
 def last_words(text: str, most: int = 250) -> str:

@@ -64,10 +64,11 @@ class UserClient:
         run("losetup", "--find", "--direct-io=on", self._file)
 
     def device(self) -> str | None:
-        for file in Path("/sys/block").glob("loop*/loop/backing_file"):
-            with suppress(OSError):  # it was detached meanwhile
-                if file.read_text().rstrip("\n") == str(self._file):
-                    return f"/dev/{file.parent.parent.name}"
+        for name in (each for each in os.listdir("/sys/block") if each.startswith("loop")):
+            # Only a device that is attached has the file.
+            with suppress(OSError), open(f"/sys/block/{name}/loop/backing_file") as file:
+                if file.read().rstrip("\n") == str(self._file):
+                    return f"/dev/{name}"
         return None
 
     def mounted(self) -> None:
