@@ -348,6 +348,7 @@ def test_a_short_blocklist_entry_is_no_fence(pool, agents):
     second = next_launch(first)
     error = there.refusal(second)
     assert error.fault is Fault.NOT_FENCED
+    assert there.leftovers() == []  # its client had logged in meanwhile
     pool.ceph.run(*error.text.split("`")[1].split())
     assert (there.mount(next_launch(second)) / "log").read_text() == "old\n"
 
