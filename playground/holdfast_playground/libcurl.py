@@ -16,6 +16,7 @@ _RESPONSE_CODE, _OS_ERRNO, _SIZE_DOWNLOAD, _CONTENT_LENGTH = 0x200002, 0x200019,
 _COULDNT_CONNECT, _PARTIAL_FILE, _HTTP_ERROR, _WRITE_ERROR = 7, 18, 22, 23
 _TIMED_OUT, _UNTRUSTED = 28, 60
 _ERROR_BYTES = 256
+_COMPLETE = (200, 226)  # of HTTP and FTP
 MOST_REDIRECTS = 10
 
 
@@ -49,6 +50,8 @@ def download(url: str, target: str, stall_seconds: float) -> None:
         code = next(filter(None, codes), 0) or curl.curl_easy_perform(handle)
         if code == _WRITE_ERROR or (not code and libc.fflush(file)):
             raise _os_error(target)
+        if not code and _fact(curl, handle, _RESPONSE_CODE) not in _COMPLETE:
+            code = _HTTP_ERROR  # such as a redirect without a target
         if code:
             raise DownloadError(_reason(curl, handle, code, told.value.decode(errors="replace")))
     finally:
@@ -60,11 +63,15 @@ def _os_error(path: str) -> OSError:
     return OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), path)
 
 
+def _fact(curl: ctypes.CDLL, handle: c_void_p, which: int) -> int:
+    value = c_int64()
+    curl.curl_easy_getinfo(handle, which, byref(value))
+    return value.value
+
+
 def _reason(curl: ctypes.CDLL, handle: c_void_p, code: int, told: str) -> str:
     def fact(which: int) -> int:
-        value = c_int64()
-        curl.curl_easy_getinfo(handle, which, byref(value))
-        return value.value
+        return _fact(curl, handle, which)
 
     if code == _HTTP_ERROR:
         return f"the server answered HTTP {fact(_RESPONSE_CODE)}"

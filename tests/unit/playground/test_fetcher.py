@@ -39,7 +39,7 @@ def source(tmp_path: Path) -> Path:
 
 
 class Files(BaseHTTPRequestHandler):
-    """/file, /moved (to it), /short (ends early), /stalled (never ends); else 404."""
+    """/file, /moved (to it), /nowhere (no target), /short (ends early), /stalled (never ends); else 404."""
 
     requests: list[str]
 
@@ -51,6 +51,8 @@ class Files(BaseHTTPRequestHandler):
             self.send_header("Location", "/file")
             self.send_header("Content-Length", "0")
             self.end_headers()
+        elif name == "/nowhere":
+            self.send_error(302)
         elif name in ("/file", "/short", "/stalled"):
             self.send_response(200)
             more = 0 if name == "/file" else 10
@@ -134,6 +136,7 @@ def test_http_name_is_the_path_s(sandbox: Path, server: str) -> None:
     ("path", "reason"),
     [
         ("/absent", ": the server answered HTTP 404$"),
+        ("/nowhere", ": the server answered HTTP 302$"),
         ("/short", f"ended at {len(CONTENT)} of {len(CONTENT) + 10}"),
     ],
 )

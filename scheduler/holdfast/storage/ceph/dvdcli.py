@@ -58,8 +58,12 @@ def mount(wanted: Attachment) -> Path:
 
     def steps() -> None:
         pool = folder.connect(wanted.monitors if is_new else "")
-        for seconds in attach(wanted, pool, AgentHost(folder, pool)):
-            time.sleep(seconds)
+        host = AgentHost(folder, pool)
+        try:
+            for seconds in attach(wanted, pool, host):
+                time.sleep(seconds)
+        finally:
+            host.await_opening()
 
     replay.await_earlier(wanted.volume_id, unmount)
     with folder.locked(MOUNT_SECONDS):

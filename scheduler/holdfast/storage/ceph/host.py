@@ -249,9 +249,13 @@ class AgentHost:
         places.log(f"{self._folder.name}: {', '.join(self._took)}")
 
     def release(self, attachment: Attachment) -> str | None:
-        if self._opening is not None:
-            self._opening.join()  # else its daemon would start after the release
+        self.await_opening()
         return self._folder.release()
+
+    def await_opening(self) -> None:
+        """A release finds a daemon only when that has started."""
+        if self._opening is not None:
+            self._opening.join()
 
     def _replay(self, device: str) -> None:
         """If this fails, the mount replays the log, or tells what is wrong with it."""

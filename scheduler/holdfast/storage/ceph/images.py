@@ -159,6 +159,15 @@ class ManagedCephPool(CephPool):
                     self._refuse_protected(opened, image, [name])
                     opened.remove_snap(name)
 
+    def image_id(self, image: str) -> str | None:
+        """Only an image that opens counts. A clone without its parent does not, and is removed."""
+        with explained(f"open the image {image}"):
+            try:
+                with rbd.Image(self.objects, image, read_only=True) as opened:
+                    return str(opened.id())
+            except rbd.ImageNotFound:
+                return None
+
     def remove(self, image: str) -> None:
         for copy in self.names(f"{image}.{FOR_BACKUP}"):  # of a backup whose agent was lost
             self.remove(copy)
