@@ -493,7 +493,7 @@ def test_a_slow_replay_that_fails_is_damage(pool, agents, tmp_path):
     second = next_launch(first)
     assert here.refusal(second).fault is Fault.DAMAGED
     assert "bad log" in (here.folder / "run" / "driver.log").read_text()
-    assert here.leftovers() == []
+    wait_until("the keeper has removed its folder", lambda: here.leftovers() == [])
     script.unlink()
     assert (here.mount(next_launch(second)) / "log").read_text() == "old\n"
 

@@ -39,7 +39,7 @@ def source(tmp_path: Path) -> Path:
 
 
 class Files(BaseHTTPRequestHandler):
-    """/file, /moved (to it), /nowhere (no target), /short (ends early), /stalled (never ends); else 404."""
+    """/file, /moved (to it), /nowhere, /short (ends early), /stalled (never ends); else 404."""
 
     requests: list[str]
 
