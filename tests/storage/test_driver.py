@@ -348,6 +348,7 @@ def test_a_short_blocklist_entry_is_no_fence(pool, agents):
     second = next_launch(first)
     error = there.refusal(second)
     assert error.fault is Fault.NOT_FENCED
+    assert there.leftovers() == []  # its client had logged in meanwhile
     pool.ceph.run(*error.text.split("`")[1].split())
     assert (there.mount(next_launch(second)) / "log").read_text() == "old\n"
 
@@ -492,7 +493,7 @@ def test_a_slow_replay_that_fails_is_damage(pool, agents, tmp_path):
     second = next_launch(first)
     assert here.refusal(second).fault is Fault.DAMAGED
     assert "bad log" in (here.folder / "run" / "driver.log").read_text()
-    assert here.leftovers() == []
+    wait_until("the keeper has removed its folder", lambda: here.leftovers() == [])
     script.unlink()
     assert (here.mount(next_launch(second)) / "log").read_text() == "old\n"
 

@@ -9,11 +9,10 @@ import fcntl
 import json
 import math
 import os
-import shutil
 import signal
-import tempfile
 import time
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Iterator, Sequence
 
@@ -22,7 +21,8 @@ from holdfast.core.storage.faults import Fault, StorageError
 from holdfast.storage.ceph import cached_replay, kernel_client, mounts, ownership, places, xfs
 from holdfast.storage.ceph import monitors as known_monitors
 from holdfast.storage.ceph.kernel_client import KernelClient
-from holdfast.storage.ceph.processes import Daemon, as_daemon, run, start, wait
+from holdfast.storage.ceph.meanwhile import Meanwhile
+from holdfast.storage.ceph.processes import Daemon, as_daemon, output_file, run, start, wait
 from holdfast.storage.ceph.settings import (
     conf_text,
     key_digest,
@@ -155,6 +155,8 @@ class Folder:
 
     def remove(self) -> None:
         """Remove the folder after `release`."""
+        import shutil
+
         if self.mount_point.exists():  # what is below it is never deleted
             self.mount_point.rmdir()
         if self.path.exists():
@@ -171,7 +173,7 @@ class Folder:
 
     def _start(self, job: str, daemon: Daemon) -> None:
         command = as_daemon(places.own_file(), job, daemon.pid_file)
-        with tempfile.TemporaryFile() as output:
+        with output_file() as output:
             self.write(daemon.pid_file.name, str(start(command, output, apart=True).pid))
 
 
@@ -183,16 +185,32 @@ class AgentHost:
         self._folder, self._pool = folder, pool
         self._since = time.monotonic()
         self._took: list[str] = []
+        self._opening: Meanwhile[str] | None = None
 
     def is_mounted(self, attachment: Attachment) -> bool:
         return mounts.is_mounted(self._folder.mount_point)
 
-    def map(self, attachment: Attachment) -> str:
-        self._done("claim and fence")
+    def prepare(self, attachment: Attachment) -> None:
+        self._opening = Meanwhile(lambda: self._open(attachment))
+
+    def _open(self, attachment: Attachment) -> str:
+        """Return the address of a client in user space, or "".
+
+        The kernel's driver waits for `map`: udev reads a new device, and Linux caches that.
+        """
         kind, _ = client_kind([keyring_of(attachment.storage)], attachment.monitors)
         self._folder.write("kind", kind)
+        client, watchers = self._folder.client(), partial(self._pool.watchers, attachment.image)
+        return client.open(attachment, watchers) if isinstance(client, UserClient) else ""
+
+    def map(self, attachment: Attachment) -> str:
+        self._done("claim and fence")
+        address = self._opening.result() if self._opening else self._open(attachment)
         client = self._folder.client()
-        address = client.start(attachment, lambda: self._pool.watchers(attachment.image))
+        if isinstance(client, UserClient):
+            client.add_device()
+        else:
+            address = client.start(attachment, partial(self._pool.watchers, attachment.image))
         self._folder.write("address", address)
         self._folder.write("image", self._pool.image_id(attachment.image) or "")
         return address
@@ -231,7 +249,13 @@ class AgentHost:
         places.log(f"{self._folder.name}: {', '.join(self._took)}")
 
     def release(self, attachment: Attachment) -> str | None:
+        self.await_opening()
         return self._folder.release()
+
+    def await_opening(self) -> None:
+        """A release finds a daemon only when that has started."""
+        if self._opening is not None:
+            self._opening.join()
 
     def _replay(self, device: str) -> None:
         """If this fails, the mount replays the log, or tells what is wrong with it."""

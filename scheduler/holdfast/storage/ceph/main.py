@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
+import time
 from importlib import import_module
 from typing import NoReturn
 
 from holdfast.core.storage.faults import StorageError
+from holdfast_executor import archive_import
 
 _JOBS = {
     "holdfast-request": "serve",
@@ -19,12 +22,20 @@ _JOBS = {
     "accept": "accept",
 }
 """The modules by argument. All else is a call of Mesos to `dvdcli`."""
+WATCH_AFTER_SECONDS = 2.0
+"""The mount has just done the watcher's job, and its imports would slow down the task's start."""
 
 
 def main() -> NoReturn:
     """Exit without waiting for Ceph's threads, which may wait for a cluster that is away."""
     arguments = sys.argv[1:]
     job = _JOBS.get(arguments[0]) if arguments else None
+    archive_import.install()
+    if arguments[:1] == ["mount"]:  # it is short, and a failover waits for it
+        gc.disable()
+        import_module("holdfast.storage.ceph.preload").begin()
+    elif job == "watcher":
+        time.sleep(WATCH_AFTER_SECONDS)
     module = import_module(f"holdfast.storage.ceph.{job or 'dvdcli'}")
     try:
         code = module.run(arguments[1:] if job else arguments)

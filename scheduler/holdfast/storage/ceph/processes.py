@@ -6,17 +6,17 @@ device fails or answers.
 
 from __future__ import annotations
 
+import math
 import os
-import shutil
 import signal
 import subprocess
-import tempfile
 import time
 from contextlib import suppress
 from pathlib import Path
 from typing import IO, Callable, Sequence
 
 from holdfast.core.storage.faults import Fault, StorageError
+from holdfast.storage.ceph.meanwhile import Meanwhile
 
 SECONDS = 45.0
 POLL_SECONDS = 0.01
@@ -24,7 +24,15 @@ _SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def find(tool: str) -> str | None:
-    return shutil.which(tool, path=f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}".lstrip(":"))
+    """A failover waits for each import, so this module does without `shutil` and `tempfile`."""
+    folders = filter(None, f"{os.environ.get('PATH', '')}:{_SYSTEM_PATH}".split(":"))
+    files = (os.path.join(folder, tool) for folder in folders)
+    return next((each for each in files if os.path.isfile(each) and os.access(each, os.X_OK)), None)
+
+
+def output_file() -> IO[bytes]:
+    """Return a file in memory. A daemon that inherits it holds up nobody, unlike with a pipe."""
+    return open(os.memfd_create("output"), "w+b")
 
 
 def start(
@@ -53,9 +61,9 @@ def start(
 
 def run(*command: object, fault: Fault = Fault.AGENT, seconds: float = SECONDS) -> str:
     """Return the output of a tool. Raises StorageError, with `fault` if it fails."""
-    with tempfile.TemporaryFile() as output:
+    with output_file() as output:
         process = start(command, output)
-        if not wait(lambda: process.poll() is not None, seconds):
+        if not _ends(process, seconds):
             process.kill()
             raise StorageError(Fault.UNREACHABLE, f"{command[0]} did not end in {seconds:g} s")
         output.seek(0)
@@ -63,6 +71,13 @@ def run(*command: object, fault: Fault = Fault.AGENT, seconds: float = SECONDS) 
     if process.returncode:
         raise StorageError(fault, f"{command[0]} failed: {last_words(text) or process.returncode}")
     return text
+
+
+def _ends(process: subprocess.Popen[bytes], seconds: float) -> bool:
+    """Return as soon as it has ended. `Popen.wait` with a limit would only look now and then."""
+    waiting = Meanwhile(process.wait)
+    waiting.join(None if math.isinf(seconds) else seconds)
+    return not waiting.is_alive()
 
 
 def last_words(text: str, most: int = 250) -> str:

@@ -30,12 +30,15 @@ class UserClient:
 
     def __init__(self, folder: Path) -> None:
         self._folder, self._file = folder, folder / "disk"
-        self._daemon = Daemon(folder / "client.pid")
+        self._daemon, self._log = Daemon(folder / "client.pid"), folder / "client.log"
 
-    def start(self, wanted: Attachment, watchers: Callable[[], Mapping[int, str]]) -> str:
-        """Return the client's address. Its log tells which of the image's `watchers` it is."""
-        conf, own_log = self._folder / "client.conf", self._folder / "client.log"
-        settings = f"log_file = {own_log}\nlog_to_file = true\ndebug_monc = 5/5\n"
+    def open(self, wanted: Attachment, watchers: Callable[[], Mapping[int, str]]) -> str:
+        """Start the daemon. Return its address: its log tells which of the `watchers` it is.
+
+        It has no cache, and reads no data before it has a device.
+        """
+        conf = self._folder / "client.conf"
+        settings = f"log_file = {self._log}\nlog_to_file = true\ndebug_monc = 5/5\n"
         conf.write_text((self._folder / "ceph.conf").read_text() + settings)
         self._file.touch()
         image = f"pool={wanted.pool},image={wanted.image},user={wanted.user},conf={conf}"
@@ -48,21 +51,24 @@ class UserClient:
         run(*command)
 
         def addresses() -> list[str]:
-            ids = _ID.findall(own_log.read_text(errors="replace") if own_log.exists() else "")
+            ids = _ID.findall(self._log.read_text(errors="replace") if self._log.exists() else "")
             return [address for id_, address in watchers().items() if str(id_) in ids]
 
         if not (found := addresses()) and wait(addresses, END_SECONDS):
             found = addresses()
         if len(found) != 1:
             raise StorageError(Fault.AGENT, f"Ceph does not list the new client of {wanted.image}")
-        run("losetup", "--find", "--direct-io=on", self._file)
         return found[0]
 
+    def add_device(self) -> None:
+        run("losetup", "--find", "--direct-io=on", self._file)
+
     def device(self) -> str | None:
-        for file in Path("/sys/block").glob("loop*/loop/backing_file"):
-            with suppress(OSError):  # it was detached meanwhile
-                if file.read_text().rstrip("\n") == str(self._file):
-                    return f"/dev/{file.parent.parent.name}"
+        for name in (each for each in os.listdir("/sys/block") if each.startswith("loop")):
+            # Only a device that is attached has the file.
+            with suppress(OSError), open(f"/sys/block/{name}/loop/backing_file") as file:
+                if file.read().rstrip("\n") == str(self._file):
+                    return f"/dev/{name}"
         return None
 
     def mounted(self) -> None:
