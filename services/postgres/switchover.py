@@ -5,7 +5,6 @@ imports no file of the service. It needs Python 3.8 or later and nothing else.
 """
 
 import base64
-import fcntl
 import json
 import os
 import ssl
@@ -26,7 +25,6 @@ SECONDS = float(os.environ["SWITCHOVER_SECONDS"])
 BEGAN = time.monotonic()
 PROMOTION_SECONDS = 30.0
 
-DONE = "the lead was handed over"
 SYNCHRONOUS = ("sync_standby", "quorum_standby")
 COUNT = "synchronous_node_count"
 FORMER_COUNT = "holdfast_former_synchronous_node_count"
@@ -206,37 +204,15 @@ def is_serving() -> bool:
     return False
 
 
-def detach() -> None:
-    """Go on in a process that is no descendant of this one, which ends with what that one says.
-
-    The executor kills the command if the scheduler dies. Its changes must be undone even so.
-    """
-    read, write = os.pipe()
-    if os.fork():
-        os.close(write)
-        with open(read) as pipe:
-            said = pipe.read().strip()
-        sys.exit(None if said.endswith(DONE) else said or "it was killed")
-    os.setsid()
-    if os.fork():
-        os._exit(0)
-    for stream in (sys.stdout, sys.stderr):
-        os.dup2(write, stream.fileno())
-
-
 def main() -> None:
-    detach()
     os.environ["HOME"] = os.getcwd()  # libpq looks for files there
-    with open("switchover.lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    try:
         try:
-            try:
-                hand_over(successor())
-            finally:
-                restore_count()
-        except OSError as error:
-            sys.exit(str(error))
-    print(DONE)
+            hand_over(successor())
+        finally:
+            restore_count()
+    except OSError as error:
+        sys.exit(str(error))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,6 @@ The scheduler sends this file to the leader, which may still run an earlier defi
 imports no file of the service. It needs Python 3.8 or later and nothing else but Redis.
 """
 
-import fcntl
 import os
 import subprocess
 import sys
@@ -13,7 +12,6 @@ from typing import Callable, Dict, List, Sequence
 
 HOST = os.environ["MESOS_CONTAINER_IP"]
 CANDIDATES = dict(each.split("=") for each in os.environ["SWITCHOVER_CANDIDATES"].split(","))
-DONE = "the lead was handed over"
 GROUP = "redis"
 PROMOTABLE, FIRST = "100", "1"  # values of replica-priority
 
@@ -144,34 +142,12 @@ def hand_over(name: str) -> None:
             preferring.kill()
 
 
-def detach() -> None:
-    """Go on in a process that is no descendant of this one, which ends with what that one says.
-
-    The executor kills the command if the scheduler dies. Writes must not stay paused then.
-    """
-    read, write = os.pipe()
-    if os.fork():
-        os.close(write)
-        with open(read) as pipe:
-            said = pipe.read().strip()
-        sys.exit(None if said.endswith(DONE) else said or "it was killed")
-    os.setsid()
-    if os.fork():
-        os._exit(0)
-    for stream in (sys.stdout, sys.stderr):
-        os.dup2(write, stream.fileno())
-
-
 def main() -> None:
-    detach()
     os.environ["REDISCLI_AUTH"] = os.environ["PASSWORD"]
-    with open("switchover.lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        try:
-            hand_over(successor())
-        except OSError as error:
-            sys.exit(str(error))
-    print(DONE)
+    try:
+        hand_over(successor())
+    except OSError as error:
+        sys.exit(str(error))
 
 
 if __name__ == "__main__":

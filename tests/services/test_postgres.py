@@ -397,6 +397,9 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
         assert switching.switchovers(service)[-1]["state"] == "done"
         assert leader(service) == primary(service) == name
         writes.note("switchover without a scheduler")
+        # The command was killed with the scheduler. The next one undoes what it has left.
+        name = wait_until("one is synchronous", partial(standby, "sync_standby"), DEPLOY_SECONDS)
+        switching.switch_to(service, name, writes, lambda: leader(service))
     writes.judge("postgres", written(service))
     assert shared_settings() == before
 
