@@ -15,7 +15,7 @@ from holdfast.core.view import View
 class PlanRunBody(TypedDict):
     """`trigger` is `schedule`, `growth`, `change` or `operator`. `state` is `open`, `complete`,
     `stopped`, or `forced` if steps were only marked as complete. A run that is not `whole` had
-    parameters or only some steps, and counts for no trigger."""
+    parameters or only some steps, or lost an instance, and counts for no trigger."""
 
     number: Annotated[int, Example(12)]
     trigger: Annotated[str, Example("schedule")]

@@ -376,7 +376,7 @@ class PlanCoordinator:
             return WorkResult(Reason(short))
         if short := self._gate.shortage.of_own(job.work.spec, move.tasks):
             return WorkResult(Reason(short))
-        if self._ledger.holds and (held := self._held_up(job, name)):
+        if self._ledger.holds and (held := self._held_up(job, name, move)):
             return WorkResult(Reason(held))
         if job.backs_up and self.down.fails(name) and not is_stopped_for_backup(pod):
             return WorkResult(Reason(f"its backup is made when {name} serves again"))
@@ -399,9 +399,12 @@ class PlanCoordinator:
         why = f"{how_failed(failed[0])}; " if failed else ""
         return WorkResult(Reason(f"{why}it waits until {waits_for}"), job.wanted(name, move))
 
-    def _held_up(self, job: Job, name: str) -> str:
-        """Return why a run that nobody ordered must not launch in the instance; "" if it may."""
+    def _held_up(self, job: Job, name: str, move: Start) -> str:
+        """Return why a run that nobody ordered, or the work of an instance that leaves, must not be
+        launched; "" if it may."""
         plan = job.work.aim.run.rpartition("/")[0]
+        if job.leaves and any(map(job.work.spec.ends, move.tasks)):
+            plan = DECOMMISSION
         why = self._ledger.holds.get(plan)
         if why == "" and name in self.down.names:
             why = f"{name} is not ready"

@@ -152,7 +152,7 @@ class Ledger:
         """What the tasks of backups are to do, by instance and plan. It is not stored."""
         self.triggers: Map[str, TriggerRecord] = Map()
         self.holds: dict[str, str] = {}
-        """The runs that nobody ordered, by plan, and what each waits for. It is not stored."""
+        """What the runs that nobody ordered wait for, and a decommission for them. Not stored."""
         self.restores = Restores()
         self.sizes: dict[str, OrderedSize] = {}
         """The least sizes that were ordered for volumes, by `size_key`."""

@@ -34,9 +34,10 @@ class RunState(StrEnum):
 class PlanRun:
     """One run. Its `number` is that in the overrides of the plan, which have its progress.
 
-    One that is not `whole` had parameters, or only some steps, and proves nothing. `counts` are the
-    counts of pods that it takes care of. It is `current` while nothing has changed that its tasks
-    get. `timed_out` names the last task that was stopped for its `timeout`, at `timed_out_at`.
+    One that is not `whole` had parameters or only some steps, or lost an instance, and proves
+    nothing. `counts` are the counts of pods that it takes care of. It is `current` while nothing
+    has changed that its tasks get. `timed_out` names the last task that was stopped for its
+    `timeout`, at `timed_out_at`.
     """
 
     number: int

@@ -1,4 +1,4 @@
-"""Tells why a run that nobody ordered must wait. What an operator starts does not wait for this."""
+"""Tells why a run that nobody ordered must wait, and why a decommission waits for a run."""
 
 from collections.abc import Collection, Iterator
 
@@ -6,6 +6,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.records.triggers import Trigger
 from holdfast.core.shortage import Shortage
+from holdfast.core.triggers.runs import launched_by
 from holdfast.service.model import Goal, PlanSpec, ServiceSpec
 from holdfast.service.plan_parameters import tasks_of
 
@@ -51,6 +52,23 @@ def _absent(ledger: Ledger, plan: PlanSpec, down: Collection[str]) -> Iterator[s
                 planned = planned_tasks(service, spec.type, index)
                 if any(spec.task(task).goal is Goal.RUNNING for task in planned):
                     yield name
+
+
+def growth_at_work(ledger: Ledger) -> str:
+    """Return which task the instance that leaves waits for; "" if none.
+
+    A cleanup would remove the data that this one hands over, as not belonging there yet.
+    """
+    if (leaving := ledger.leaving()) is None:
+        return ""
+    for name, plan in ledger.service.triggered.items():
+        if plan.triggers is None or leaving.type not in plan.triggers.after_growth:
+            continue
+        for pod, task, _ in launched_by(ledger, name):
+            stays = ledger.rank(pod.name) is not None
+            if stays and task.live and ledger.spec_of(pod).ends(task.name):
+                return f"{task.name} of {pod.name} must end first, which plan {name} has started"
+    return ""
 
 
 def lacking(service: ServiceSpec, plan: PlanSpec, shortage: Shortage) -> str:

@@ -7,12 +7,18 @@ from holdfast.core.backups.tasks import end_task
 from holdfast.core.disruption.gate import Gate
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.outbox import Outbox
-from holdfast.core.plans.derive import DEPLOY
+from holdfast.core.plans.derive import DECOMMISSION, DEPLOY
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.triggers import PlanRun, RunState, Trigger, TriggerRecord
 from holdfast.core.triggers import changes, growth, runs
 from holdfast.core.triggers.due import due, why
-from holdfast.core.triggers.obstacles import has_steps, lacking, obstacle, stops_servers
+from holdfast.core.triggers.obstacles import (
+    growth_at_work,
+    has_steps,
+    lacking,
+    obstacle,
+    stops_servers,
+)
 from holdfast.service.model import PlanSpec
 
 SETTLE_SECONDS = 3.0
@@ -48,10 +54,15 @@ class TriggerRunner:
         if not self._begun:
             self._begun = True
             for name in [name for name in ledger.triggers if name not in ledger.service.triggered]:
-                ledger.drop_triggers(name)
+                runs.abandon(ledger, name)
             for plan in self._plans:
                 ledger.put_triggers(runs.adopted(ledger, plan.name, now))
-        if not self._plans or ledger.deployed is None:
+        if not self._plans:
+            return
+        if (leaving := ledger.leaving()) is not None:
+            for plan in self._plans:
+                plan.loses(leaving.type)
+        if ledger.deployed is None:
             return
         is_deployed = ledger.deployed == ledger.target_id
         if is_deployed and (self._changes or self._data is None):
@@ -69,6 +80,7 @@ class TriggerRunner:
         self.observe(now)
         for plan in self._plans:
             plan.step(connected, now)
+        ledger.hold(DECOMMISSION, growth_at_work(ledger) or None)
         return before != (ledger.orders, ledger.holds)
 
 
@@ -118,6 +130,12 @@ class _Plan:
         self._seen = seen
         ledger.put_triggers(record)
 
+    def loses(self, pod_type: str) -> None:
+        """An instance leaves. Its data may go to others that have had their step of this run."""
+        concerned = any(phase.pod == pod_type for phase in self._spec.phases)
+        if concerned and self.triggers.schedule and not self._stops_servers:
+            runs.discount(self._ledger, self.name)
+
     def step(self, connected: bool, now: float) -> None:
         self.waits = ""
         if self._record.open is not None and self._is_complete(self.name):
@@ -129,7 +147,7 @@ class _Plan:
             self._begin(now)
         if (open_ := self._record.open) is not None and knows_tasks:
             self._end_overdue(open_, now)
-        self._hold()
+        self._hold(now)
 
     def _begin(self, now: float) -> None:
         """Begin a run if one is due. It replaces one that is outdated, between two steps."""
@@ -140,7 +158,7 @@ class _Plan:
         for trigger in reasons:
             if trigger is Trigger.CHANGE and now < self._calm_at:
                 return
-            waits = self._obstacle(trigger)
+            waits = self._obstacle(trigger, now)
             self.waits = waits or lacking(ledger.service, self._spec, self._gate.shortage)
             if not self.waits:
                 run = runs.begin_run(ledger, self.name, trigger, {}, True, now)
@@ -151,7 +169,9 @@ class _Plan:
 
     def _outdates(self, trigger: Trigger, run: PlanRun) -> bool:
         """Return whether the run would have to be repeated anyway, and can end at this moment."""
-        if trigger is Trigger.SCHEDULE or run.trigger is Trigger.OPERATOR or self._stops_servers:
+        if run.trigger is Trigger.OPERATOR or self._stops_servers:
+            return False
+        if trigger is Trigger.SCHEDULE and run.whole:
             return False
         ledger = self._ledger
         if trigger is Trigger.CHANGE and run.current:
@@ -161,18 +181,18 @@ class _Plan:
             return False
         return all(task.dead for _, task, _ in runs.launched_by(ledger, self.name))
 
-    def _obstacle(self, trigger: Trigger) -> str:
-        ledger = self._ledger
+    def _obstacle(self, trigger: Trigger, now: float) -> str:
+        ledger, gate = self._ledger, self._gate
         # On the way back to the deployed definition, only the plan tells of the update.
         if ledger.deployed != ledger.target_id or not self._is_complete(DEPLOY):
             return f"the {'update' if ledger.deployed else 'deployment'} is not complete"
-        return obstacle(ledger, self._spec, trigger, self._gate.down.names)
+        return obstacle(ledger, self._spec, trigger, {*gate.down.names, *gate.unready(now)})
 
-    def _hold(self) -> None:
+    def _hold(self, now: float) -> None:
         """Tell the coordinator whether the run may launch tasks."""
         run, held = self._record.open, None
         if run is not None and run.trigger is not Trigger.OPERATOR and not self._stops_servers:
-            held = self.waits = self._obstacle(run.trigger)
+            held = self.waits = self._obstacle(run.trigger, now)
         self._ledger.hold(self.name, held)
 
     def _end_overdue(self, run: PlanRun, now: float) -> None:

@@ -86,6 +86,23 @@ def complete_run(ledger: Ledger, plan: str, now: float) -> PlanRun:
     return run
 
 
+def discount(ledger: Ledger, plan: str) -> None:
+    """The run under way, if any, proves nothing. The times that it stood for are due again."""
+    record = ledger.triggers[plan]
+    if (run := record.open) is not None and run.whole:
+        due_from = min(record.due_from, max(record.proven, record.scheduled_at))
+        ledger.put_triggers(replace(record, run=replace(run, whole=False), due_from=due_from))
+
+
+def abandon(ledger: Ledger, plan: str) -> None:
+    """The plan has no triggers any more. A run that nobody ordered would now wait for nothing, so
+    it launches no further task."""
+    run = ledger.triggers[plan].open
+    if run is not None and run.trigger is not Trigger.OPERATOR and plan in ledger.orders:
+        ledger.put_orders(replace(ledger.orders[plan], interrupted=True))
+    ledger.drop_triggers(plan)
+
+
 def adopted(ledger: Ledger, plan: str, now: float) -> TriggerRecord:
     """Return the record of a plan for a new core. An operator may have started it before it had
     triggers, and a clock that was ahead may have stored its times."""
