@@ -151,7 +151,7 @@ def given(
     env_file: Path | None,
     options: Mapping[str, str] | None = None,
     *,
-    any_boolean: bool = False,
+    as_variables: bool = False,
 ) -> Given:
     """Read the file as the scheduler at `api` will.
 
@@ -168,7 +168,7 @@ def given(
     from holdfast.service.used_variables import misspelt
     from holdfast_executor.contract import mustache
 
-    if wrong := list(setting_options.problems(svc_yml, options or {}, any_boolean)):
+    if wrong := list(setting_options.problems(svc_yml, options or {}, as_variables)):
         return Given(None, wrong, {}, ())
     variables = {**environment(env_file, output.warn), **(options or {})}
     here = set(variables)

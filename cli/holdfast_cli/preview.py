@@ -115,7 +115,7 @@ def look_ahead(
     if resets := answer.get("resets"):
         text = (
             f"this update does not set {', '.join(resets)}, so the default applies again. To keep"
-            " the settings that you do not name, give the others with -o"
+            " the settings that you do not name, make the change with -o, and without --env-file"
         )
         problems.append(Problem(0, "", text, str(svc_yml), Kind.WARNING))
     below = tuple(part for part in answer["at"].split("/") if part)

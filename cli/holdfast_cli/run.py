@@ -61,7 +61,7 @@ def run(
     _check(svc_yml, options)
     has_url = context.find_root().get_parameter_source("url") is not ParameterSource.DEFAULT
     api, folder = _framework(context.obj, has_url)
-    given = definition.given(api, svc_yml, None, options, any_boolean=True)
+    given = definition.given(api, svc_yml, None, options, as_variables=True)
     key = definition.in_path(given.name)
     if given.name in [each["service"] for each in api.get("multi").data]:
         if options:
@@ -95,7 +95,7 @@ def _list_services() -> None:
 
 def _check(svc_yml: Path, options: dict[str, str]) -> None:
     """Raise Invalid for wrong options, before a playground is started for nothing."""
-    problems = list(setting_options.problems(svc_yml, options, any_boolean=True))
+    problems = list(setting_options.problems(svc_yml, options, as_variables=True))
     if options and not problems:
         variables = {**definition.environment(None, output.warn), **options}
         _, problems = definition.read(svc_yml, variables)

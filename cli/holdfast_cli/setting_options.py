@@ -12,18 +12,21 @@ if TYPE_CHECKING:
 FOR_TASKS = "TASKCFG_"
 """Prefix of variables that are passed to the tasks even if the file does not name them."""
 
-_BOOLEANS = ("true", "false", "yes", "on", "1")
 _MOST_NAMES = 60
 
 
 def _by_name(
     _context: click.Context, _parameter: click.Parameter, options: tuple[str, ...]
 ) -> dict[str, str]:
+    if not options:
+        return {}
+    from holdfast.service.redact import without_login
+
     pairs = [option.partition("=") for option in options]
     for name, sign, _ in pairs:
         if not sign:
             raise click.UsageError(f"--option {name}: expected SETTING=VALUE")
-    return {name: value for name, _, value in pairs}
+    return dict(without_login({name: value for name, _, value in pairs})[0])
 
 
 option = click.option(
@@ -38,18 +41,17 @@ option = click.option(
 
 
 def problems(
-    svc_yml: Path, options: Mapping[str, str], any_boolean: bool = False
+    svc_yml: Path, options: Mapping[str, str], as_variables: bool = False
 ) -> "Iterator[Problem]":
     """Yield an error for each option that the file does not have, or whose value is wrong.
 
-    With `any_boolean` all values count as a boolean, as those of variables do.
+    With `as_variables` they are read as loosely as variables are: any value is a boolean.
     """
     from holdfast.inputs.problems import Problem
     from holdfast.inputs.spelling import did_you_mean
     from holdfast.service.failure_section import REPLACEMENT_SETTINGS
     from holdfast.service.load import open_file
     from holdfast.service.problems import ServiceError
-    from holdfast.service.settings.model import Type
     from holdfast.service.settings.section import KEY, declared_in
     from holdfast_executor.contract.mustache import TemplateError
 
@@ -62,9 +64,7 @@ def problems(
     for name, value in options.items() if not declared.errors else ():
         setting, why = declared.settings.get(name), ""
         if setting is not None and setting.is_set_by(value):
-            why = setting.why_not(value)
-            if setting.type is Type.BOOLEAN and not any_boolean and value.lower() not in _BOOLEANS:
-                why = f"expected true or false, found {value[:60]!r}"
+            why = setting.why_not(value, strictly=not as_variables)
         if why:
             yield Problem(declared.lines[name], f"{KEY}.{name}", why, str(svc_yml))
         if name not in declared.names.union(REPLACEMENT_SETTINGS) and not name.startswith(

@@ -302,8 +302,10 @@ def _run(options: Options) -> None:
     own_settings: Mapping[str, str] = {}
     if service is not None and options.svc_yml is not None:
         shipped = shipped_version(options.svc_yml)
-        own_settings = settings_of(options.svc_yml, environment)
-        present = present_settings(open_file(options.svc_yml)[0], own_settings, own_settings)
+        present = None
+        if options.svc_yml.is_file():  # a pipe cannot be read again
+            own_settings = settings_of(options.svc_yml, environment)
+            present = present_settings(open_file(options.svc_yml)[0], own_settings, own_settings)
         start = SchedulerStart(
             scheduler, service, settings.app_version, shipped=shipped, settings=present
         )

@@ -6,6 +6,7 @@ from concurrent.futures import Future
 from dataclasses import replace
 
 import pytest
+import requests
 from click.testing import CliRunner
 
 from holdfast import __version__
@@ -18,6 +19,7 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.daemon.starting import announced, hear
 from holdfast.engine.event_log import EventLog
+from holdfast.service import redact
 from holdfast.service.load import loads
 from holdfast.service.settings.present import present_settings
 from holdfast.state.memory import MemoryStore
@@ -111,6 +113,10 @@ class Schedulers:
     def task(self):
         return self.view.services["db"].service.pods[0].tasks[0]
 
+    @property
+    def warnings(self):
+        return [each.text for each in self.effects if isinstance(each, ef.Log) and each.warning]
+
     def listed(self, at=""):
         text = self.run(f"--url {self.url}{at} settings --json")
         return {each["name"]: each for each in json.loads(text)["settings"]}
@@ -193,12 +199,26 @@ def test_a_scheduler_with_the_former_variables_changes_nothing(single, scheduler
     assert single.runs == (5, 64)
 
 
-def test_a_start_with_changed_variables_replaces_all_and_says_so(single):
-    single.run("update start svc.yml -o MEM=64")
+@pytest.mark.parametrize("leads", [True, False])
+def test_a_start_that_would_undo_a_setting_is_refused(single, leads):
+    single.run("update start svc.yml -o COUNT=5 -o MEM=1GB -o NUM_TOKENS=4 -o FAST=false")
+    if leads:
+        single.lead(COUNT="2", OWNER="bob")
+    else:
+        single.lead(THEIRS, COUNT="2")
+        told = announced(start_of(OURS, {"OWNER": "bob", "COUNT": "2"}))
+        hear(single.step, single.now, {"version": __version__, "start": told})
+    assert (single.runs, single.task.cmd.split()[1]) == ((5, 1024), "ann")
+    assert "would undo what `holdfast update start` has set: COUNT, MEM." in single.warnings[0]
+    single.lead(COUNT="5", MEM="1024", OWNER="bob")
+    assert (single.runs, single.task.cmd.split()[1]) == ((5, 1024), "bob")
+
+
+def test_a_variable_that_has_changed_at_a_start_replaces_a_setting(single):
+    single.run("update start svc.yml -o COUNT=5")
     single.lead(COUNT="3")
     assert single.runs == (3, 32)
-    logs = [each.text for each in single.effects if isinstance(each, ef.Log) and each.warning]
-    assert "These change: COUNT, MEM." in logs[0]
+    assert "These change: COUNT." in single.warnings[0]
     single.lead(THEIRS, COUNT="2")
     single.run("update start svc.yml -o MEM=128")
     assert single.runs == (3, 128)
@@ -242,8 +262,41 @@ def test_the_settings_outlast_an_upgrade_with_another_definition(single):
     assert single.runs == (5, 64)
 
 
+@pytest.mark.parametrize("updated", [False, True])
+def test_after_an_upgrade_the_schedulers_variables_count_only_if_they_did(
+    single, tmp_path, updated
+):
+    if updated:
+        single.run("update start svc.yml", COUNT="5", OWNER="ann")
+        single.store.commit([("db:settings", None)])  # an earlier release writes none
+    for release in ("new", "newer"):
+        text = SVC_YML.replace("serve ", f"serve -{release} ")
+        single.lead(text=text, shipped=f"db@{release}", COUNT="2")
+    (tmp_path / "svc.yml").write_text(text)
+    said = single.run("update start svc.yml -o MEM=64 -o OWNER=ann", INVALID if updated else 0)
+    assert ("does not know the settings" in " ".join(said.split())) == updated
+    assert single.runs == ((5, 32) if updated else (2, 64))
+
+
+def test_a_file_of_variables_warns_of_the_kept_settings_that_it_lacks(single):
+    single.run("update start svc.yml -o MEM=64")
+    assert "does not set COUNT, MEM, so" in single.run("plan preview svc.yml --env-file all.env")
+
+
+def test_the_path_of_a_secret_is_kept(single, tmp_path, monkeypatch):
+    monkeypatch.setattr(redact, "rendered", redact.SecretVariables())
+    redact.rendered.add({"PASSWORD_SECRET": "db/password"})  # as a scheduler does
+    text = SVC_YML.replace("name: db", "  PASSWORD_SECRET: {type: secret-path}\nname: db")
+    (tmp_path / "svc.yml").write_text(text)
+    single.run("update start svc.yml -o PASSWORD_SECRET=db/password")
+    single.run("update start svc.yml -o MEM=64")
+    assert single.listed()["PASSWORD_SECRET"]["value"] == "db/password"
+
+
 def test_a_secret_is_neither_kept_nor_shown_nor_lost(single):
     single.lead(COUNT="2", PW="of-the-scheduler")
+    told = requests.get(f"{single.url}/v1/configurations/variables?keep=true", timeout=60).json()
+    assert (told["COUNT"], told["PW"]) == ("2", None)
     single.run("update start svc.yml -o MEM=64")
     assert single.task.env["DB_PASSWORD"] == "of-the-scheduler"
     said = single.run("update start svc.yml -o PW=hunter2 -o NUM_TOKENS=16")
@@ -273,12 +326,22 @@ def test_one_of_many_services_keeps_its_settings(many):
     assert "== db" in many.run("settings")
 
 
+def test_one_of_many_services_keeps_its_own_zookeeper(many, tmp_path):
+    text = SVC_YML.replace("name: db", "  FRAMEWORK_ZOOKEEPER: {default: 'zk:2181'}\nname: db")
+    (tmp_path / "svc.yml").write_text(text + "          ZK: {{{FRAMEWORK_ZOOKEEPER}}}\n")
+    many.run("service add svc.yml -o OWNER=ann -o FRAMEWORK_ZOOKEEPER=own:2181")
+    many.run("update start svc.yml -o MEM=64")
+    assert many.task.env["ZK"] == "own:2181"
+    assert "does not set FRAMEWORK_ZOOKEEPER" in many.run("plan preview svc.yml")
+
+
 @pytest.mark.parametrize("command", ["validate", "plan preview", "update start", "service add"])
 @pytest.mark.parametrize(
     ("option", "said"),
     [
         ("CUONT=2", "no setting 'CUONT' (did you mean 'COUNT'?)"),
         ("COUNT=0", "settings.COUNT: expected a whole number of at least 1, found '0'"),
+        ("MEM=null", "settings.MEM: expected a whole number of at least 0, found 'null'"),
         ("FAST=no", "settings.FAST: expected true or false, found 'no'"),
     ],
 )

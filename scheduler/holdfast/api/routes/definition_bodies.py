@@ -50,7 +50,8 @@ _PROPERTIES = {
     "keep": {
         "type": "boolean",
         "description": "With `true`, `merge` works on a scheduler of one service, too: in this"
-        " update, and in all later ones up to the first without `merge`.",
+        " update, and in all later ones up to the first without `merge`. One of many services"
+        " keeps its FRAMEWORK_ variables, too, in this update.",
     },
 }
 _YAML = "name: web\npods: ..."
@@ -132,26 +133,33 @@ async def definition_in(context: Context, request: Request, name: str | None) ->
     `name` is the expected service; None for any. Raises HTTPException if it is invalid.
     """
     yaml, given, files, merge, keep = await _parts(request)
-    environment, _ = without_login(given)
-    environment = {**variables(context), **environment}
+    sent, _ = without_login(given)
+    environment = {**variables(context), **sent}
+    kept: Mapping[str, str] = {}
     if merge:
         named = context.service or ""
         if not named:
             named = await _in_turn(name_in, yaml, environment)
-        environment = {**await _kept(context, yaml, environment, named, keep), **environment}
+        kept = await _kept(context, yaml, environment, named, keep)
+        environment = {**kept, **environment}
+        if keep and context.many:  # it can have another user or ZooKeeper than its framework
+            environment |= {**kept, **sent}
     spec = await _read(context, Hosted(name or "a service", yaml, environment, files))
     if name is not None and _key(name) != _key(spec.name):
         raise HTTPException(
             400, f"The command is for {name!r}, but svc.yml names {spec.name!r}. {UNCHANGED}"
         )
     settings = await _in_turn(present_settings, yaml, environment, context.settings)
-    before = None if context.many or not merge else context.view.present_settings
-    declared = {setting.name for setting in settings.declared}
+    resets: set[str] = set()
+    if context.many:
+        resets = {each for each in kept.keys() - sent.keys() if kept[each] != environment[each]}
+    elif (merge or keeps(context)) and (before := context.view.present_settings):
+        resets = set(before.names - environment.keys())
     return Sent(
         Hosted(spec.name, yaml, environment, files),
         spec,
         replace(settings, keep=keep or (merge and keeps(context))),
-        sorted(before.names & declared - environment.keys()) if before else (),
+        sorted(resets.intersection(setting.name for setting in settings.declared)),
     )
 
 

@@ -58,8 +58,8 @@ class CheckBody(TypedDict):
 
     `on_data` has tasks that would run on existing data, and backups that would end. `former` is the
     id of the configuration to replace, empty for a new service. `at` is the path of the service's
-    API, relative to this one. `resets` is there if settings of a single service would return to
-    their defaults because the update leaves them out.
+    API, relative to this one. `resets` is there if settings would return to their defaults
+    because the update leaves them out.
     """
 
     accepted: Annotated[bool, Example(True)]
@@ -138,9 +138,11 @@ async def show_variables(context: Current, keep: Keep = False) -> Response:
     settings = known_settings(context, keep=keep).values
     shown = shown_pairs(settings)
     kept = {name: value if shown[name] == value else None for name, value in settings.items()}
-    if None in kept.values() and (present := await run_in_threadpool(shown_settings, context)):
+    if kept and (present := await run_in_threadpool(shown_settings, context)):
         # Only texts can be secret: the value of NUM_TOKENS is needed to read the definition.
-        kept |= {name: value for name, value in present.values.items() if name in kept}
+        kept |= {name: present.values.get(name) for name, value in kept.items() if value is None}
+        if not context.many:  # a secret can have a harmless name
+            kept |= {name: None for name in present.withheld if name in kept}
     return as_json({**kept, **variables(context)})
 
 

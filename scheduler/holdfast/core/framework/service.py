@@ -90,7 +90,7 @@ class HostedService:
 
     def _take_start(self, start: SchedulerStart, leads: bool) -> StartResult:
         former = self.ledger.target_id
-        taken = take_start(self.ledger, start, leads)
+        taken = take_start(self.ledger, start, leads, self._settings.refusals(start))
         if self.ledger.target_id != former and (lost := self._settings.started(start, former)):
             return replace(taken, text=f"{taken.text}. {lost}", warning=True)
         return taken

@@ -4,10 +4,11 @@ A definition does not say that, and the scheduler that leads may have other vari
 services needs no such record: it has its svc.yml and its variables.
 """
 
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Annotated
 
-from holdfast.codec import Codec
+from holdfast.codec import OMIT_EMPTY, Codec
 from holdfast.core.effects import Write
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored, read_record
@@ -27,11 +28,13 @@ class SettingsRecord:
 
     Earlier releases ignore the record, so it counts only while that configuration is the target.
     `start` is the id of the definition of the scheduler that `settings.at_hand` speaks of.
+    `replaced` has the values of that scheduler's variables that updates have replaced since `-o`.
     """
 
     config: str
     start: str
     settings: PresentSettings
+    replaced: Annotated[Mapping[str, str], OMIT_EMPTY] = field(default_factory=dict)
 
 
 _RECORD = Codec(SettingsRecord)
@@ -57,7 +60,7 @@ class KeptSettings:
         """Return the settings; None if they are not known.
 
         Without a record they are the scheduler's own, if the service has its definition or that is
-        `held` after an upgrade.
+        `held` after an upgrade, unless the service had got other ones before.
         """
         if record := self._record_of(self._ledger.target_id):
             at_hand = record.settings.at_hand and record.start == self._id_of_start()
@@ -67,7 +70,9 @@ class KeptSettings:
         if self._compared[0] != self._ledger.target_id:
             is_own = same(self._start.definition, self._ledger.service)
             self._compared = self._ledger.target_id, is_own
-        return self._start.settings if held or self._compared[1] else None
+        last = self._ledger.starts.get(self._start.scheduler)
+        waits = held and last is not None and self._ledger.target_id not in last.ordered
+        return self._start.settings if waits or self._compared[1] else None
 
     def ordered(self, settings: PresentSettings | None, changed: bool) -> bool:
         """Take the settings of an accepted order; return whether a value differs now.
@@ -77,8 +82,33 @@ class KeptSettings:
         before = self.present()
         has_record = self._record_of(self._ledger.target_id) is not None
         if changed or has_record or before is None or (settings and settings.keep):
-            self._put(settings, self._id_of_start())
+            self._put(settings, self._id_of_start(), self._replaced_by(settings))
         return bool(settings and settings.keep and (before is None or differing(before, settings)))
+
+    def refusals(self, start: SchedulerStart) -> tuple[str, ...]:
+        """Return why the start must not update the service: it would undo what `-o` has set.
+
+        That is so for each variable that the scheduler has as before. One that has changed there
+        is a newer order.
+        """
+        record, new = self._record_of(self._ledger.target_id), start.settings
+        if record is None or new is None:
+            return ()
+        kept = record.settings
+        removed = {s.name for s in kept.declared} - {s.name for s in new.declared} - new.names
+        undone = [
+            name
+            for name, former in sorted(record.replaced.items())
+            if name not in removed and new.written(name) == former
+            if new.filled_in(name) != kept.filled_in(name)
+        ]
+        if not undone:
+            return ()
+        return (
+            f"settings: it would undo what `holdfast update start` has set: {', '.join(undone)}."
+            " Start the scheduler with the values that `holdfast settings` shows, or make the"
+            " change with `holdfast update start SVC_YML -o SETTING=VALUE`",
+        )
 
     def started(self, start: SchedulerStart, former: str) -> str:
         """Take the settings of a start that has replaced the configuration `former`.
@@ -87,7 +117,7 @@ class KeptSettings:
         """
         before, settings = self._record_of(former), start.settings
         keep = before is not None and before.settings.keep
-        self._put(settings and replace(settings, keep=keep), config_id(start.definition))
+        self._put(settings and replace(settings, keep=keep), config_id(start.definition), {})
         names = differing(before.settings, settings) if before and keep and settings else ()
         if not names:
             return ""
@@ -103,10 +133,18 @@ class KeptSettings:
             yield Write(SETTINGS_PATH, settings_to_json(record) if record else None)
         self._written = record
 
-    def _put(self, settings: PresentSettings | None, start: str) -> None:
+    def _replaced_by(self, settings: PresentSettings | None) -> dict[str, str]:
+        own = self._start.settings if self._start else None
+        if own is None or settings is None or not settings.keep:
+            return {}
+        return {name: own.written(name) for name in differing(own, settings)}
+
+    def _put(
+        self, settings: PresentSettings | None, start: str, replaced: Mapping[str, str]
+    ) -> None:
         self._record = None
         if settings is not None and (settings.declared or settings.keep):
-            self._record = SettingsRecord(self._ledger.target_id, start, settings)
+            self._record = SettingsRecord(self._ledger.target_id, start, settings, replaced)
 
     def _record_of(self, config: str) -> SettingsRecord | None:
         return self._record if self._record and self._record.config == config else None

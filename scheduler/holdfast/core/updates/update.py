@@ -147,19 +147,22 @@ class StartResult:
     by: str = ""
 
 
-def take_start(ledger: Ledger, start: SchedulerStart, leads: bool) -> StartResult:
+def take_start(
+    ledger: Ledger, start: SchedulerStart, leads: bool, refusals: tuple[str, ...] = ()
+) -> StartResult:
     """Update the service if the start orders that, and remember the start.
 
-    `leads` when the scheduler leads from now on; others stand by.
+    `leads` when the scheduler leads from now on; others stand by. With `refusals`, an update that
+    it orders is refused.
     """
     last = ledger.starts.get(start.scheduler)
     if not leads and last is not None and start.since == last.since:
         return StartResult()  # it was judged already, when it came
     what = meaning(start, last or _unrecorded_start(ledger, start), ledger.service)
     if what is StartMeaning.UPDATE:
-        return _ordered(ledger, start)
+        return _ordered(ledger, start, refusals)
     if what is StartMeaning.UPGRADED:
-        last = replace(start, held=True)
+        last = replace(start, held=True, ordered=_from_elsewhere(ledger, last))
         ledger.put_start(last)
     elif what is StartMeaning.REPEATED and last is not None:
         known = replace(start, refused=last.refused, ordered=last.ordered, held=last.held)
@@ -181,11 +184,18 @@ def _unrecorded_start(ledger: Ledger, start: SchedulerStart) -> SchedulerStart |
     return SchedulerStart(start.scheduler, ledger.service)
 
 
-def _ordered(ledger: Ledger, start: SchedulerStart) -> StartResult:
+def _from_elsewhere(ledger: Ledger, last: SchedulerStart | None) -> tuple[str, ...]:
+    """Return the target if it was not made with the variables of the scheduler's `last` start."""
+    if last is None or same(last.definition, ledger.service):
+        return ()
+    return () if last.held and ledger.target_id not in last.ordered else (ledger.target_id,)
+
+
+def _ordered(ledger: Ledger, start: SchedulerStart, refusals: tuple[str, ...]) -> StartResult:
     definition = with_earlier_reading(start.definition, ledger.service)
     name, changed = ledger.service.name, named(ledger.service, definition)
     warnings = update_warnings(ledger.service, definition, ledger.deployed is not None)
-    refused = update(ledger, definition)
+    refused = refusals or update(ledger, definition)
     ledger.put_start(replace(start, refused=refused))
     if refused:
         text = _refusal(ledger, start, refused)

@@ -43,6 +43,7 @@ HIGHEST_PORT = 65535
 
 _WHOLE = re.compile(r"[+-]?(?=[0-9_]{1,30}\Z)[0-9]+(_[0-9]+)*\Z")
 _NULLS = ("", "~", "null", "Null", "NULL")
+_BOOLEANS = ("true", "false", "yes", "on", "1")
 
 
 class Hidden(str):
@@ -81,6 +82,11 @@ class Setting:
         return UNITS[self.type].bare(value) if self.type in UNITS else value
 
     @property
+    def plain_default(self) -> str:
+        """The default, which is `false` for a boolean without one."""
+        return self.default or ("false" if self.type is Type.BOOLEAN else "")
+
+    @property
     def limits(self) -> str:
         """The values that it takes beyond its type, in words; empty if it takes all."""
         if self.one_of:
@@ -90,15 +96,19 @@ class Setting:
             return f"matches {self.matches}"
         return _range(self.at_least, self.at_most)
 
-    def why_not(self, value: str) -> str:
+    def why_not(self, value: str, strictly: bool = False) -> str:
         """Return why the value is wrong, as "expected ..., found ..."; "" if it is right.
 
-        Any value is a boolean, as in Mustache.
+        Any value is a boolean, as in Mustache, and YAML's comments and `null` pass, unless it is
+        read `strictly`.
         """
         if isinstance(value, Hidden):
             return ""
         plain = value
-        if self.type not in (Type.TEXT, Type.SECRET_PATH) or self.one_of:
+        if strictly:
+            if self.type is Type.BOOLEAN and value.lower() not in _BOOLEANS:
+                return f"expected true or false, found {value[:60]!r}"
+        elif self.type not in (Type.TEXT, Type.SECRET_PATH) or self.one_of:
             plain = value.partition(" #")[0].strip()  # as YAML reads it
             if plain in _NULLS and not self.required:
                 return ""

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from holdfast.service.failure_section import REPLACEMENT_SETTINGS
 from holdfast.service.redact import NOT_SHOWN, looks_secret, without_logins
-from holdfast.service.settings.model import Setting
+from holdfast.service.settings.model import Setting, Type
 from holdfast.service.settings.section import declared_in
 from holdfast.service.settings.values import Value, values_of
 from holdfast.service.task_env import SETTING
@@ -33,6 +33,15 @@ class PresentSettings:
     def names(self) -> frozenset[str]:
         """The variables that were set."""
         return frozenset((*self.values, *self.withheld))
+
+    def written(self, name: str) -> str:
+        """Return the value that the variable was set to, as far as it is known; "" for none."""
+        return NOT_SHOWN if name in self.withheld else self.values.get(name, "")
+
+    def filled_in(self, name: str) -> str:
+        """Return that value without a unit, or else the default, whose tags stay as they are."""
+        setting = next((each for each in self.declared if each.name == name), Setting(name))
+        return setting.filled_in(self.written(name) or setting.plain_default)
 
     def hiding(self, names: Collection[str]) -> "PresentSettings":
         """Return the settings without these values."""
@@ -63,7 +72,8 @@ def present_settings(
     for name, value in sorted(given.items(), key=lambda pair: (len(pair[1]), pair[0])):
         by_name = name in declared.secrets or (name not in declared.names and looks_secret(name))
         room -= len(name) + len(value)
-        if room >= 0 and not (value and (by_name or _has_secret(value))):
+        setting = declared.settings.get(name, Setting(name))
+        if room >= 0 and not (value and (by_name or _has_secret(setting, value))):
             values[name] = value
     withheld = tuple(sorted(given.keys() - values.keys()))
     at_hand = own is not None and all(own.get(name) == given[name] for name in withheld)
@@ -71,13 +81,17 @@ def present_settings(
     return PresentSettings(settings, values, withheld, at_hand)
 
 
-def _has_secret(value: str) -> bool:
-    """Bytes that are no text cannot be stored or shown either."""
-    is_text = value.encode(errors="replace").decode() == value
-    return not is_text or without_logins(value, anywhere=True) != value
+def _has_secret(setting: Setting, value: str) -> bool:
+    """Only a text can: the path in PASSWORD_SECRET is none, although messages hide it.
+
+    Bytes that are no text cannot be stored or shown either.
+    """
+    if value.encode(errors="replace").decode() != value:
+        return True
+    return setting.type is Type.TEXT and without_logins(value, anywhere=True) != value
 
 
 def _without_secret(setting: Setting) -> Setting:
-    if setting.default and (setting.secret or _has_secret(setting.default)):
+    if setting.default and (setting.secret or _has_secret(setting, setting.default)):
         return replace(setting, default=NOT_SHOWN)
     return setting
