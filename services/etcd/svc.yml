@@ -157,13 +157,15 @@ endpoints:
     role: {url: 'http://${POD_IP}:${POD_PORT_WATCH}/leader'}
     switchover:
       # Only the leader takes this order, and etcdctl sends it to no other member.
+      # Before 3.4.21 and 3.5.5, `move-leader` refuses variables such as ETCDCTL_ENDPOINTS.
       cmd: |
-        export ETCDCTL_API=3 ETCDCTL_ENDPOINTS="http://$MESOS_CONTAINER_IP:$CLIENT_PORT"
+        export ETCDCTL_API=3
+        own="http://$MESOS_CONTAINER_IP:$CLIENT_PORT"
         [ -z "${ROOT_PASSWORD:-}" ] || export ETCDCTL_USER=root ETCDCTL_PASSWORD="$ROOT_PASSWORD"
-        members=$(etcdctl member list) || exit
+        members=$(etcdctl --endpoints "$own" member list) || exit
         id=$(echo "$members" | awk -F', ' -v name="$SWITCHOVER_TO" '$3 == name { print $1 }')
         [ -n "$id" ] || { echo "etcd has no member $SWITCHOVER_TO"; exit 1; }
-        exec etcdctl move-leader "$id"
+        exec etcdctl --endpoints "$own" move-leader "$id"
 plans:
   deploy:
     strategy: serial

@@ -31,7 +31,9 @@ FORMER_COUNT = "holdfast_former_synchronous_node_count"
 """In Patroni's settings while COUNT is raised: the value to go back to, or 0 for none."""
 
 # Commits of the new leader wait until a standby streams from it. Patroni can take seconds for that,
-# so these statements do it first. They only save time: Patroni then sets the same values.
+# so these statements do it first. They only save time. What ALTER SYSTEM has set must stay: Patroni
+# finds the standby as it wants it, and leaves the former leader in postgresql.conf. It removes both
+# settings itself when it next writes that file.
 AWAIT_PROMOTION = """
 SET statement_timeout = '{seconds:.0f}s';
 DO $$ BEGIN WHILE pg_is_in_recovery() LOOP PERFORM pg_sleep(0.02); END LOOP; END $$;
@@ -49,8 +51,6 @@ DO $$ BEGIN FOR attempt IN 1..25 LOOP
     PERFORM pg_reload_conf(), pg_sleep(0.2); -- after a failure it would wait for 5 s
     EXIT WHEN EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming');
 END LOOP; END $$;
-ALTER SYSTEM RESET primary_conninfo;
-ALTER SYSTEM RESET primary_slot_name;
 """
 
 Members = Mapping[str, Mapping[str, Any]]
@@ -161,7 +161,7 @@ def hand_over(name: str) -> None:
     promotion = psql(host, AWAIT_PROMOTION.format(seconds=SECONDS, slots=slots) + "\\q\n")
     standbys = [psql(known[each]["host"], PREPARE_TO_FOLLOW.format(host=host)) for each in others]
     with ThreadPoolExecutor(2) as pool:
-        order = pool.submit(patroni, "switchover", "POST", {"leader": NAME, "candidate": name})
+        order = pool.submit(order_switchover, name)
         pool.submit(keep_awake, host, lambda: order.done() or promotion.poll() is not None)
         while promotion.poll() is None and not order.done():
             time.sleep(0.02)
@@ -178,6 +178,22 @@ def hand_over(name: str) -> None:
     order.result()
 
 
+def order_switchover(name: str) -> None:
+    """Return when another member has the lock. Raises OSError."""
+    try:
+        patroni("switchover", "POST", {"leader": NAME, "candidate": name})
+    except ConnectionError as error:
+        # It says so after 20 s, and goes on: the checkpoint of a busy server takes longer.
+        if "status unknown" not in str(error):
+            raise
+        while time.monotonic() < BEGAN + SECONDS:
+            with suppress(OSError):  # the next answer tells
+                if lock_holder() not in (NAME, None):
+                    return
+            time.sleep(0.25)
+        raise ConnectionError("Patroni has not completed it in time, and may still do so") from None
+
+
 def keep_awake(host: str, is_over: Callable[[], bool]) -> None:
     """Have that member's Patroni look at ZooKeeper often, once this one has given up its lock.
 
@@ -187,14 +203,14 @@ def keep_awake(host: str, is_over: Callable[[], bool]) -> None:
     while not is_over():
         time.sleep(0.15)
         with suppress(OSError):  # it then wakes up by itself
-            if not is_serving() and not has_lock():
+            if not is_serving() and lock_holder() != NAME:
                 patroni("config", "PATCH", {"holdfast_nothing": None}, host)
 
 
-def has_lock() -> bool:
-    """Return whether ZooKeeper names this member as the leader. Raises OSError."""
+def lock_holder() -> Optional[str]:
+    """Return the member that ZooKeeper names as the leader. Raises OSError."""
     known = json.loads(patroni("cluster"))["members"]
-    return any((each["name"], each["role"]) == (NAME, "leader") for each in known)
+    return next((each["name"] for each in known if each["role"] == "leader"), None)
 
 
 def is_serving() -> bool:

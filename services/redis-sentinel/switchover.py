@@ -8,6 +8,7 @@ import os
 import subprocess
 import sys
 import time
+from contextlib import suppress
 from typing import Callable, Dict, List, Sequence
 
 HOST = os.environ["MESOS_CONTAINER_IP"]
@@ -72,10 +73,11 @@ def successor() -> str:
     if replication(HOST)["role"] != "master" or chosen() != HOST:
         raise ConnectionError("this server is not the one that its Sentinel takes for the leader")
     for name, host in CANDIDATES.items():
-        told = replication(host)
-        follows = (told.get("master_host"), told.get("master_link_status")) == (HOST, "up")
-        if follows and told["slave_priority"] in (PROMOTABLE, FIRST):
-            return name
+        with suppress(OSError):  # the next one may answer
+            told = replication(host)
+            follows = (told.get("master_host"), told.get("master_link_status")) == (HOST, "up")
+            if follows and told["slave_priority"] in (PROMOTABLE, FIRST):
+                return name
     raise ConnectionError(f"{' or '.join(CANDIDATES)} does not follow the leader, or lacks keys")
 
 
@@ -95,33 +97,38 @@ def is_preferred(host: str) -> bool:
     return [each for each in priorities if priorities[each] == FIRST] == [host]
 
 
-def replicas_have_all() -> bool:
+def replicas_have_all(host: str) -> bool:
+    """Return whether that replica is connected, and all that are have what this server wrote.
+
+    The Sentinel would also promote a replica whose link has just broken.
+    """
     told = replication(HOST)
-    replicas = (told[f"slave{number}"] for number in range(int(told["connected_slaves"])))
-    offsets = {dict(pair.split("=") for pair in each.split(","))["offset"] for each in replicas}
-    return offsets == {told["master_repl_offset"]}
+    lines = (told[f"slave{number}"] for number in range(int(told["connected_slaves"])))
+    replicas = [dict(pair.split("=") for pair in line.split(",")) for line in lines]
+    has_all = all(each["offset"] == told["master_repl_offset"] for each in replicas)
+    return has_all and any(each["ip"] == host for each in replicas)
 
 
-def pause_writes(seconds: float) -> None:
-    server(HOST, "client", "pause", str(int(seconds * 1000)), "write")
-
-
-def fail_over() -> None:
-    """Have the Sentinel promote a replica that has all writes, and follow it. Raises OSError."""
-    pause_writes(5 * CATCH_UP_SECONDS)
+def fail_over(host: str) -> None:
+    """Have the Sentinel promote that replica with all writes, and follow it. Raises OSError."""
+    # A command that was killed may have ordered one. Its pause must not be ended.
+    if any("failover_in_progress" in line for line in sentinel("master", GROUP)):
+        raise ConnectionError("the Sentinel is in a failover already")
+    # Once the order may have arrived, no write may follow until this server is a replica.
+    server(HOST, "client", "pause", str(int(2 * FAILOVER_SECONDS * 1000)), "write")
     try:
-        wait_until(replicas_have_all, CATCH_UP_SECONDS, "a replica is behind; nothing was changed")
+        behind = "a replica is behind, or has lost its link; nothing was changed"
+        wait_until(lambda: replicas_have_all(host), CATCH_UP_SECONDS, behind)
     except OSError:
         server(HOST, "client", "unpause")
         raise
-    # Once the order may have arrived, no write may follow until this server is a replica.
-    pause_writes(2 * FAILOVER_SECONDS)
     try:
         sentinel("failover", GROUP)
     except Refused:
         server(HOST, "client", "unpause")
         raise
-    wait_until(lambda: chosen() != HOST, FAILOVER_SECONDS, "the Sentinel has promoted no replica")
+    late = f"the Sentinel has promoted no replica. Writes wait for {FAILOVER_SECONDS:.0f} s more"
+    wait_until(lambda: chosen() != HOST, FAILOVER_SECONDS, late)
     server(HOST, "replicaof", chosen(), os.environ["REDIS_PORT"])
     server(HOST, "client", "kill", "type", "normal")  # they ask a Sentinel again
     server(HOST, "client", "unpause")
@@ -130,16 +137,20 @@ def fail_over() -> None:
 def hand_over(name: str) -> None:
     """Raises OSError."""
     host = CANDIDATES[name]
-    # Its readiness checks set the priority back, which also cleans up afterwards.
+    # Its readiness checks set the priority back, so it is set again and again.
     times = str(int((NOTICE_SECONDS + FAILOVER_SECONDS) / 0.005))
     again = ("-r", times, "-i", "0.005", "config", "set", "replica-priority", FIRST)
     with subprocess.Popen((*client(host), *again), stdout=subprocess.DEVNULL) as preferring:
         try:
             unseen = f"the Sentinel has not noticed that {name} is to lead; nothing was changed"
             wait_until(lambda: is_preferred(host), NOTICE_SECONDS, unseen, every=0.5)
-            fail_over()
+            fail_over(host)
         finally:
             preferring.kill()
+            preferring.wait()
+            # They leave a leader alone. As a replica again, it would beat those with more data.
+            with suppress(OSError):  # a server that restarts has forgotten it
+                server(host, "config", "set", "replica-priority", PROMOTABLE)
 
 
 def main() -> None:

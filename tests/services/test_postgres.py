@@ -375,6 +375,18 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
         settled = all(each["state"] in ("running", "streaming") for each in members)
         return next((each["name"] for each in members if settled and each["role"] == role), None)
 
+    def follow_by_files(name: str) -> bool:
+        """Otherwise the next reload of its settings would cut a standby off."""
+        asked = "SELECT setting FROM pg_file_settings WHERE name = 'primary_conninfo' AND applied"
+        hosts = {each: told["agent"] for each, told in service.instances().items()}
+        wanted = [hosts.pop(name)]
+        for host in hosts.values():
+            with psycopg.connect(connection(service), host=host, target_session_attrs="any") as one:
+                found = " ".join(setting for (setting,) in one.execute(asked))
+            if re.findall(r"\bhost=(\S+)", found)[-1:] != wanted:
+                return False
+        return True
+
     def shared_settings() -> str:
         return holdfast(service.url, "connect", "patronictl", "--", "show-config")
 
@@ -384,6 +396,7 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
             wait_until("a standby is synchronous", partial(standby, "sync_standby"), DEPLOY_SECONDS)
             name = wait_until(f"there is a {role}", partial(standby, role))
             switching.switch_to(service, name, writes, lambda: leader(service))
+            wait_until("the files name the leader", partial(follow_by_files, name), every=1.0)
         wait_until("a standby is synchronous", partial(standby, "sync_standby"), DEPLOY_SECONDS)
         name = wait_until("one standby is not synchronous", partial(standby, "replica"))
         order = partial(service.session.post, f"{service.url}/v1/leaders/switchovers?to={name}")

@@ -18,11 +18,13 @@ from holdfast.core.framework.config import framework_of
 from holdfast.core.records.plan import Status
 from holdfast.core.roles.election import Answer
 from holdfast.core.settings import CoreSettings
+from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
 from holdfast.service.load import loads
 from holdfast.state.format import OldestReader
 from holdfast_cli import polling
 from holdfast_cli.main import main
+from tests.commands import command_for, status_of
 from tests.unit.api.serving import serving
 from tests.unit.cli.test_cli_no_effect import Live
 from tests.unit.core.test_certificate_renewal import DAY, OURS, signed_by
@@ -109,6 +111,18 @@ def test_an_operator_stops_no_instance_during_a_switchover_without_force():
     assert world.order(ev.Verb.SWITCHOVER, "primary", to="db-1") == 200
     assert world.order(ev.Verb.POD_RESTART, "db-1") == 409
     assert world.order(ev.Verb.POD_RESTART, "db-1", force=True) == 200
+
+
+def test_a_switchover_is_refused_in_the_step_in_which_the_server_of_the_leader_ends():
+    watch = "      watch: {goal: RUNNING, cmd: watch, cpus: 0.1, memory: 32}\nendpoints:"
+    world = Led(SVC_YML.replace("endpoints:", watch))
+    agent = world.pod("db-0").reservation.agent_id
+    ended = TaskStatus(world.task("db-0", "server").id, TaskState.FAILED, agent_id=agent, uuid="u")
+    order = command_for(ev.Verb.SWITCHOVER, "primary", id="c")
+    effects = world.step(ev.StatusReceived(ended), order)
+    (reply,) = (each for each in effects if isinstance(each, ef.Reply))
+    assert (status_of(reply), world.commands) == (409, [])
+    assert "the leader db-0 has ended" in reply.body["message"]
 
 
 def test_only_a_definition_with_a_switchover_keeps_earlier_releases_from_the_records():

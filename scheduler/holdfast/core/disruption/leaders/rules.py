@@ -143,7 +143,7 @@ class LeaderRules:
             )
         if to == role.leader:
             return Outcome.UNCHANGED, f"{to} leads {spec.name} already; nothing was changed"
-        self._require_leader(self._ledger.pods[role.leader], reconciled)
+        self._require_leader(role.leader, spec, reconciled)
         candidates = _chosen(self.successors.judged(role, now), to, updates)
         return Outcome.DONE, self.switchovers.begin(spec, role.leader, candidates, "", now).words
 
@@ -156,17 +156,19 @@ class LeaderRules:
             raise Conflict(f"{spec.pod} has no second instance that could lead. {UNCHANGED}")
         return spec, self.known.roles[name]
 
-    def _require_leader(self, pod: Pod, reconciled: bool) -> None:
+    def _require_leader(self, name: str, spec: EndpointSpec, reconciled: bool) -> None:
         """Raise Conflict if the command cannot run in the leader."""
         if not reconciled:
             raise Conflict(
                 f"Mesos has not reported the state of all instances yet. {UNCHANGED}. Repeat the"
                 " command in a moment"
             )
-        if pod.stopping is not None or not pod.has_live_tasks:
+        # The role is as of the last step, so its task may have ended since.
+        task = self.known.task_of(name, spec)
+        if task is None or not task.live or (pod := self._ledger.pods[name]).stopping is not None:
             raise Conflict(
-                f"the leader {pod.name} is being stopped, or its agent is unreachable. {UNCHANGED}."
-                " Type `holdfast status`"
+                f"the leader {name} has ended or is being stopped, or its agent is unreachable."
+                f" {UNCHANGED}. Type `holdfast status`"
             )
         if lacking := release_of(pod.executor).lacks([EXEC]):
             raise Conflict(f"{UNCHANGED}, because {lacks_in_words(pod, lacking)}")
