@@ -237,10 +237,14 @@ pods:
       cleanup:
         goal: FINISH
         essential: false
-        cmd: exec python3 -c 'import server; server.nodetool("cleanup")'
+        cmd: exec python3 cleanup.py cleanup
         resource-set: nodetool
         env: *env
-        configs: *programs
+        configs:
+          cleanup: {template: cleanup.py, dest: cleanup.py, render: false}
+          server: {template: server.py, dest: server.py, render: false}
+          cql: {template: cql.py, dest: cql.py, render: false}
+          instance: {template: ../shared/instance.py, dest: instance.py, render: false}
       {{/CLEANUP_AFTER_GROWTH}}
 clients:
   cqlsh:

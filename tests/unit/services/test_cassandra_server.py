@@ -1,6 +1,7 @@
 """The settings of services/cassandra, above all for the releases that no test can run."""
 
 import os
+import subprocess
 from pathlib import Path
 from types import ModuleType
 from unittest.mock import Mock
@@ -8,7 +9,10 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
+from holdfast.service.load import load
 from tests.unit.services.conftest import Program
+
+SERVICES = Path(__file__).parents[3] / "services"
 
 KNOWN = {
     *("authenticator", "authorizer", "cdc_raw_directory", "client_encryption_options"),
@@ -126,3 +130,45 @@ def test_the_first_node_notices_that_it_is_cut_off_once_it_has_met_others(
     server.ready()
     with pytest.raises(SystemExit):
         server.ready()
+
+
+@pytest.mark.parametrize(
+    ("status", "variables", "prints", "runs", "told"),
+    [
+        (STATUS.format("UN"), {}, "", True, ""),
+        *((STATUS.format(s), {}, "", False, f"10.0.0.5 is {s}") for s in ("UL", "UJ", "DN", "?N")),
+        ("", {}, "", False, "it shows none"),
+        (STATUS.format("UN"), {"CASSANDRA_YAML_AUTO_BOOTSTRAP": "false"}, "", False, "may lack"),
+        (
+            STATUS.format("UN"),
+            {"JVM_OPTIONS": "-Dcassandra.auto_bootstrap=false"},
+            "",
+            False,
+            "lack",
+        ),
+        (STATUS.format("UN"), {}, "Aborted cleaning up for at least one table", True, "aborted"),
+    ],
+)
+def test_a_cleanup_needs_a_settled_ring_and_counts_only_if_whole(
+    tmp_path: Path, status: str, variables: dict[str, str], prints: str, runs: bool, told: str
+) -> None:
+    """The task has only the files that svc.yml gives it."""
+    service = load(SERVICES / "cassandra/svc.yml", {"CLEANUP_AFTER_GROWTH": "true"})
+    task = service.pod("cassandra").task("cleanup")
+    for config in task.configs:
+        (tmp_path / config.dest).write_text(config.content)
+    programs = tmp_path / "release/bin"
+    programs.mkdir(parents=True)
+    (programs / "cassandra").touch()
+    (programs / "nodetool").write_text('#!/bin/sh\ncat "$3" && touch "$3.ran"\n')
+    (programs / "nodetool").chmod(0o755)
+    (tmp_path / "status").write_text(status)
+    (tmp_path / "cleanup").write_text(prints)
+    own = {"POD_INSTANCE": "node-1", "POD_INSTANCE_INDEX": "1", "MESOS_CONTAINER_IP": "127.0.0.1"}
+    environment = {"PATH": os.environ["PATH"], **task.env, **own, **variables}
+    done = subprocess.run(
+        task.cmd, shell=True, cwd=tmp_path, env=environment, capture_output=True, text=True
+    )
+    assert told in done.stderr
+    assert (done.returncode, done.stdout) == (int(bool(told)), prints)
+    assert (tmp_path / "cleanup.ran").exists() == runs

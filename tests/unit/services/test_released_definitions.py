@@ -123,6 +123,11 @@ def test_the_definition_is_the_same_so_nothing_restarts(name):
 def test_the_schedule_of_repairs_is_all_that_cassandra_gets():
     file = SERVICES / "cassandra" / FILE
     _, read = open_file(file)
-    before = loads(released("cassandra"), source=FILE, read_template=read, environment={})
-    assert load(file, {}).pods == before.pods
-    assert load(file, {"NO_SCHEDULED_REPAIR": "true"}) == before
+    for variables in ({}, samples("cassandra", OF_TYPE | AS_PEOPLE_WRITE)):
+        before = loads(
+            released("cassandra"), source=FILE, read_template=read, environment=variables
+        )
+        now = load(file, variables)
+        assert tuple(replace(pod, downloads=()) for pod in now.pods) == before.pods
+        by_hand = load(file, {**variables, "NO_SCHEDULED_REPAIR": "true"})
+        assert replace(by_hand, pods=before.pods) == before
