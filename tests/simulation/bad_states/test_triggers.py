@@ -4,6 +4,7 @@ import requests
 
 from holdfast.core.conditions.codes import Code
 from holdfast.core.records.triggers import RunState, Trigger
+from tests.simulation.bad_states.of_instances import READINESS_CHECK
 from tests.simulation.bad_states.of_scheduler import with_triggers
 
 GROWS = {"after-growth": ["db"]}
@@ -121,6 +122,46 @@ def test_a_schedule_waits_for_an_instance_but_an_operator_does_not(stage, operat
     assert record(stage).run is None
     stage.type("holdfast plan start job")
     stage.until(lambda: stage.scheduler.view.pods["db-0"].task("job"))
+
+
+def test_a_run_waits_for_an_instance_that_is_no_longer_ready(stage):
+    keys = with_triggers({"schedule": "*/5 * * * *"}, count=2)
+    stage.install(**keys, task=READINESS_CHECK)
+    stage.agent("db-1").lag(stage.task("db-1"), True)
+    stage.until(lambda: stage.scheduler.view.plan_waits == {"job": "db-1 is not ready"})
+    before = record(stage).run
+    stage.wait(30.0)
+    assert record(stage).run == before
+    stage.agent("db-1").lag(stage.task("db-1"), False)
+    stage.until(lambda: record(stage).run != before)
+
+
+def test_a_run_goes_no_further_without_its_triggers(stage):
+    stage.install(**with_triggers({"schedule": "* * * * *"}, "run", count=2))
+    stage.until(lambda: stage.scheduler.view.pods["db-0"].task("job"))
+    stage.update(**with_triggers({}, "run", count=2))
+    stage.agent().end_task(stage.task(task="job"), "TASK_FINISHED")
+    stage.wait(30.0)
+    assert stage.scheduler.view.pods["db-1"].task("job") is None
+
+
+def test_a_decommission_waits_for_the_task_after_growth_and_says_so(stage, operator):
+    def resized(count):
+        keys = with_triggers(GROWS, "run", count=count, **{"allow-decommission": True})
+        keys["tasks"]["leave"] = {**keys["tasks"]["job"], "cmd": "finish"}
+        phase = {"pod": "db", "steps": [{"default": [["leave"]]}]}
+        keys["plans"]["decommission"] = {"phases": {"db": phase}}
+        return keys
+
+    stage.install(**resized(1))
+    stage.update(**resized(2))
+    stage.until(lambda: stage.scheduler.view.pods["db-0"].task("job"))
+    stage.update(**resized(1))
+    stage.wait(60.0)
+    assert stage.scheduler.view.pods["db-1"].task("leave") is None
+    assert "job of db-0 must end first" in said(operator, "holdfast plan show decommission")
+    stage.agent().end_task(stage.task(task="job"), "TASK_FINISHED")
+    stage.until(lambda: "db-1" not in stage.scheduler.view.pods)
 
 
 def test_a_new_secret_of_a_task_holds_up_no_server(stage, operator):
