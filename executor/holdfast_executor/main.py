@@ -12,8 +12,7 @@ import sys
 import time
 from typing import TYPE_CHECKING, Callable, Mapping, Sequence
 
-from holdfast_executor import archive_import
-from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, UNPACK_NAME
+from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, UNPACK_NAME, archive_import
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls

@@ -10,7 +10,7 @@ from importlib import import_module
 from typing import NoReturn
 
 from holdfast.core.storage.faults import StorageError
-from holdfast_executor import archive_import
+from holdfast_executor.contract import archive_import
 
 _JOBS = {
     "holdfast-request": "serve",
