@@ -379,10 +379,13 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
         """Otherwise the next reload of its settings would cut a standby off."""
         asked = "SELECT setting FROM pg_file_settings WHERE name = 'primary_conninfo' AND applied"
         hosts = {each: told["agent"] for each, told in service.instances().items()}
-        wanted = [hosts.pop(name)]
+        wanted, any_role = [hosts.pop(name)], {"target_session_attrs": "any"}
         for host in hosts.values():
-            with psycopg.connect(connection(service), host=host, target_session_attrs="any") as one:
-                found = " ".join(setting for (setting,) in one.execute(asked))
+            try:
+                with psycopg.connect(connection(service), host=host, **any_role) as client:
+                    found = " ".join(setting for (setting,) in client.execute(asked))
+            except psycopg.OperationalError:  # the former leader is starting again
+                return False
             if re.findall(r"\bhost=(\S+)", found)[-1:] != wanted:
                 return False
         return True
@@ -396,7 +399,7 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
             wait_until("a standby is synchronous", partial(standby, "sync_standby"), DEPLOY_SECONDS)
             name = wait_until(f"there is a {role}", partial(standby, role))
             switching.switch_to(service, name, writes, lambda: leader(service))
-            wait_until("the files name the leader", partial(follow_by_files, name), every=1.0)
+            wait_until("files name the leader", partial(follow_by_files, name), DEPLOY_SECONDS, 1.0)
         wait_until("a standby is synchronous", partial(standby, "sync_standby"), DEPLOY_SECONDS)
         name = wait_until("one standby is not synchronous", partial(standby, "replica"))
         order = partial(service.session.post, f"{service.url}/v1/leaders/switchovers?to={name}")
@@ -415,6 +418,8 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
         switching.switch_to(service, name, writes, lambda: leader(service))
     writes.judge("postgres", written(service))
     assert shared_settings() == before
+    everybody = set(service.instances())
+    wait_until("all replicate", lambda: replicating(service) == everybody, DEPLOY_SECONDS)
 
 
 @pytest.mark.timeout(600)

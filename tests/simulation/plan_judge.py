@@ -307,9 +307,10 @@ class PlanJudge:
             if phase.strategy in CANARY:
                 self._canary(pod, config, phase)
         last = self._last.get(config, [])
-        if pod in last and pod in self._lagged:
-            return  # a leader that is no longer ready must not wait for those that it holds up
+        holds_up = pod in last and pod in self._lagged
         for before, task in _predecessors(service, self._plan[config], pod, name, last):
+            if holds_up and before != pod and _type(before) == _type(pod):
+                continue  # a leader that is no longer ready must not wait for its followers
             if not self._is_done(before, service.pod(_type(before)).task(task), config):
                 self._violate(
                     "I8", f"{name} of {pod} is launched before {task} of {before} reached its goal"

@@ -42,9 +42,10 @@ class Servers:
 
     def step(self) -> None:
         """Note who has ended, and elect the next instance after the last leader, as Patroni may."""
-        if self.impostor is not None and not self.impostor.alive:
+        running = self.tasks()  # without those that went down with their machine
+        if self.impostor is not None and self.impostor.id not in running:
             self.claim(None)
-        if self.leader is not None and not self.leader.alive:
+        if self.leader is not None and self.leader.id not in running:
             self.elect(None)
         waited = self._clock.now - self.history[-1][0] >= ELECTION_SECONDS
         if self.leader is None and waited and (followers := self.followers()):
