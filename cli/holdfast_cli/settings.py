@@ -51,7 +51,7 @@ def settings(api: Connection, svc_yml: Path | None, as_json: bool) -> None:
 
 def _running(api: Connection) -> Mapping[str, Any]:
     try:
-        body: Mapping[str, Any] = api.get("settings").data
+        body: Mapping[str, Any] = api.get_built_in("settings").data
     except NotFound:
         require_settings(api, "list the settings of its service")
         raise

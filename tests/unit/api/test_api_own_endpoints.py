@@ -9,6 +9,7 @@ from fastapi.testclient import TestClient
 
 from holdfast.api import app, page
 from holdfast.service.extra_model import EndpointSpec
+from holdfast.service.settings.present import PresentSettings
 from tests.unit.api.agents import ListedAgents
 from tests.unit.api.many import ManySource
 from tests.unit.api.pictures import SERVICE, Source, framework, well
@@ -24,7 +25,8 @@ NEW = sorted({path[4:] for path in PATHS if re.fullmatch(r"/v1/[A-Za-z0-9][\w.-]
 
 def with_endpoints(*names):
     endpoints = tuple(EndpointSpec(name, "etcd") for name in names)
-    return replace(well(), service=replace(SERVICE, endpoints=endpoints))
+    service = replace(SERVICE, endpoints=endpoints)
+    return replace(well(), service=service, present_settings=PresentSettings((), {}))
 
 
 def test_the_new_routes_are_found():
@@ -37,7 +39,8 @@ def test_the_new_routes_are_found():
 def test_an_endpoint_keeps_its_path_and_builtin_gets_the_new_route(name, many):
     def get(view, query=""):
         given = {"names": ["testserver"], "agents": ListedAgents()}
-        api = multi_app(ManySource(view=framework(view)), **given) if many else None
+        of_all = replace(framework(view), hosted=ManySource().view.hosted)
+        api = multi_app(ManySource(view=of_all), **given) if many else None
         http = TestClient(api or single_app(Source(view), **given))
         below = "service/team__etcd.prod/" if many else ""
         return http.get(f"/v1/{below}{name}{query}").json()

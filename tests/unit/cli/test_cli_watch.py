@@ -389,7 +389,7 @@ def test_on_a_terminal_it_ends_with_the_plan(url: str, source: Source) -> None:
 def test_an_update_that_another_replaces_is_no_success(url, source, monkeypatch, tmp_path):
     monkeypatch.setattr(update.preview, "look_ahead", lambda *_: SimpleNamespace(below=()))
     source.view = showing(BEGUN)
-    started = update._started(Connection(url), tmp_path / "svc.yml", None, yes=True)
+    started = update._started(Connection(url), tmp_path / "svc.yml", None, {}, yes=True)
     assert started.read()["status"] == "IN_PROGRESS"
     source.view = replace(showing(DONE), target_id="config-0")
     with pytest.raises(Trouble, match="Another update has replaced"):

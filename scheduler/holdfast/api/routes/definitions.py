@@ -122,12 +122,13 @@ async def check_definition(context: Current, request: Request) -> Response:
 
 @shared.get(
     "/configurations/variables",
-    responses={
-        200: ok(
+    responses=documented(
+        ok(
             dict[str, str | None],
             example={"FRAMEWORK_ZOOKEEPER": "zk1.example:2181", "NODE_COUNT": "3", "TOKEN": None},
-        )
-    },
+        ),
+        400,
+    ),
 )
 async def show_variables(context: Current, keep: Keep = False) -> Response:
     """Show the variables of the scheduler that are filled in when a definition is read.

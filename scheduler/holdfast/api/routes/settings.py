@@ -7,6 +7,7 @@ from typing_extensions import TypedDict
 
 from holdfast.api.answers import as_json, documented, new_router, ok
 from holdfast.api.context import Current
+from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.known_settings import NOT_KNOWN, shown_settings
 from holdfast.service.settings.listing import SettingBody, listing
 
@@ -35,16 +36,18 @@ _COUNT: SettingBody = {
     "required": False,
     "one_of": [],
     "at_least": 3,
-    "at_most": None,
-    "matches": None,
+    "at_most": 9,
+    "matches": "[0-9]",
     "description": "The number of servers",
 }
 _EXAMPLE: SettingsBody = {"settings": [_COUNT], "kept": True, "waiting": False}
 
 
-@router.get("/settings", responses=documented(ok(SettingsBody, example=_EXAMPLE), 409))
-async def show_settings(context: Current) -> Response:
+@router.get("/settings", responses=documented(ok(SettingsBody, example=_EXAMPLE), 400, 409))
+async def show_settings(context: Current, own: OwnAnswer) -> Response:
     """List the settings of the service with their present values, except secret ones."""
+    if own is not None:
+        return own
     view = context.view
     present = await run_in_threadpool(shown_settings, context)
     if present is None:
