@@ -41,6 +41,11 @@ def is_http(uri: str) -> bool:
     return uri.strip().lower().startswith(("http://", "https://"))
 
 
+def cannot_fetch(name: str) -> str:
+    """Return the start of the message of a failure. The scheduler tells the file by it."""
+    return f"cannot fetch {name}: "
+
+
 def encode(downloads: Iterable[Download]) -> str:
     """Return the value of the label. It is plain JSON, so that the API can hide credentials."""
     return json.dumps([each._asdict() for each in downloads], separators=(",", ":"))

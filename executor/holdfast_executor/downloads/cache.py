@@ -1,7 +1,7 @@
 """One user's cache of downloads on an agent. It outlasts restarts of the agent and the machine.
 
     SHA256       a file, named by its content. Its time is that of its last use
-    KEY.json     the file that an address gave or that has a sha512, and its validators
+    KEY.json     the file that an address gave last, or with a checksum; and its validators
     KEY.lock     held while one instance downloads for all. Its time changes with the progress
     part         the file that is being stored, under `store.lock`
 

@@ -14,7 +14,7 @@ import time
 from typing import Callable, Iterable, Iterator, Mapping, Sequence
 
 from holdfast_executor.contract import FETCHED_FOLDER
-from holdfast_executor.contract.downloads import Download, decode, is_http
+from holdfast_executor.contract.downloads import Download, cannot_fetch, decode, is_http
 from holdfast_executor.downloads import (
     ENV_DOWNLOADS,
     FAILED,
@@ -61,7 +61,7 @@ def fetch_all(
         try:
             Fetch(download, sandbox, cache if is_http(download.uri) else None, say).run()
         except (Unusable, OSError) as error:
-            text = f"cannot fetch {download.name}: {error}. Nothing was started"
+            text = f"{cannot_fetch(download.name)}{error}. Nothing was started"
             say(FULL if isinstance(error, NoRoom) else FAILED, text)
             return False
     return True
@@ -78,8 +78,8 @@ class Fetch:
         self._folder = os.path.join(sandbox, FETCHED_FOLDER, str(download.number))
         self._target = os.path.join(self._folder, download.name)
         self._part = f"{self._folder}.part"
-        self._address = f"uri-{hashlib.sha256(download.uri.encode()).hexdigest()}"
-        self._by_sha512 = f"sha512-{download.sha512}"
+        self._address = _key(download.uri)
+        self._proven = _key(download.uri, download.sha256, download.sha512)
 
     def run(self) -> None:
         """Raises Unusable or OSError."""
@@ -108,14 +108,19 @@ class Fetch:
     # The cache
 
     def _take_from_cache(self) -> Record | None:
-        """Copy the file from the cache, and return what is known of it; None if it is not there."""
+        """Copy the file from the cache, and return what is known of it; None if it is not there.
+
+        A checksum alone finds no file: if it was forgotten beside the address of a new release,
+        the former release would start, and only on the agents that have it.
+        """
         cache, download = self._cache, self._download
         if cache is None:
             return None
-        keys = [self._by_sha512, self._address] if download.sha512 else [self._address]
-        records = [Record(download.sha256, {})] if download.sha256 else map(cache.record, keys)
-        for record in records:
+        keys = [self._proven, self._address] if download.has_checksum else [self._address]
+        for record in map(cache.record, keys):
             if record is None or not cache.has(record.sha256):
+                continue
+            if download.sha256 not in ("", record.sha256):
                 continue
             try:
                 content = self._write(_cached(cache, record.sha256))
@@ -140,10 +145,11 @@ class Fetch:
         cache = self._cache
         if cache is None:
             return
-        records = {self._by_sha512: Record(content.sha256, {})} if content.sha512 else {}
+        proven = self._download.has_checksum
+        records = {self._proven: Record(content.sha256, {})} if proven else {}
         known = cache.record(self._address)
         # A checksum may ask for an older file than the one that the address gives to others.
-        if not self._download.has_checksum or known is None or not cache.has(known.sha256):
+        if not proven or known is None or not cache.has(known.sha256):
             records[self._address] = known = Record(content.sha256, validators)
         try:
             cache.store(content.sha256, self._target, records)
@@ -158,12 +164,12 @@ class Fetch:
     # Servers
 
     def _download_for_all(self) -> None:
-        """Download, unless another instance on this agent does that already."""
+        """Download, unless another instance on this agent asks the same servers already."""
         download = self._download
         text = f"waiting for {self._name}, which another instance on its agent downloads"
         with contextlib.ExitStack() as held:
             if self._cache is not None:
-                key = download.sha256 or download.sha512 or self._address
+                key = _key(self._proven, *download.mirrors)
                 try:
                     held.enter_context(self._cache.lock(key, lambda: self._say(PROGRESS, text)))
                 except OSError as error:
@@ -248,6 +254,11 @@ class Fetch:
             proof.check_checksums(self._download, content)
         else:
             proof.check_form(self._name, path)
+
+
+def _key(*words: str) -> str:
+    """Return a name for a file of the cache that shows no credential."""
+    return f"uri-{hashlib.sha256(ascii(words).encode()).hexdigest()}"
 
 
 def _cached(cache: Cache, sha256: str) -> Iterator[bytes]:

@@ -42,8 +42,9 @@ def _checksums(old: ServiceSpec, new: ServiceSpec) -> Iterator[Problem]:
                 )
             elif not same and any(True in _agreements(was, now) for was in gone):
                 text = (
-                    "has another address and the same checksum: instances restart with the SAME"
-                    " file as before. If this is another release, change the checksum, too"
+                    "has another address and the same checksum. If this is another release, change"
+                    " the checksum and the mirrors, too. Else a restarted instance does not start,"
+                    " or gets the former file from a mirror"
                 )
             else:
                 continue

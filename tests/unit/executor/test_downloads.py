@@ -21,8 +21,8 @@ from tests.file_server import FileServer, begin, redirect, sha256, sha512
 from tests.unit.executor.fake_agent import eventually
 from tests.unit.executor.test_unpack import tar
 
-FILE = gzip.compress(bytes(range(256)) * 40)
-OTHER = gzip.compress(b"another release")
+FILE = gzip.compress(bytes(range(256)) * 40, mtime=0)
+OTHER = gzip.compress(b"another release", mtime=0)
 PAGE = b"\n<!DOCTYPE html><title>Sign in</title>"
 NAME, PATH = "db.gz", "/db.gz"
 PROVEN = {"sha256": sha256(FILE)}
@@ -114,11 +114,30 @@ def test_after_one_start_no_server_is_needed_whichever_checksum_comes_or_goes(
 
 
 @pytest.mark.parametrize("checksum", KINDS[:2])
-def test_a_proven_file_is_not_asked_for_again_at_any_address(machine, serve, checksum):
+def test_a_proven_file_is_asked_for_once_at_each_address(machine, serve, checksum):
+    uris = [(server := serve()).url + PATH, (other := serve()).url + PATH]
+    assert [machine.start(uri, **checksum) for uri in uris * 2] == [FILE] * 4
+    assert (len(server.requests), len(other.requests)) == (1, 1)
+
+
+@pytest.mark.parametrize("checksum", KINDS[:2])
+def test_a_new_release_with_the_former_checksum_is_not_the_former_file(machine, serve, checksum):
+    former, new = serve(), serve(OTHER)
+    machine.start(former.url + PATH, **checksum)
+    former.stop()
+    assert machine.start(new.url + PATH, **checksum) is None
+    assert f"{new.host}: wrong sha" in machine.said[-1][1]
+    assert machine.start(former.url + PATH, **checksum) == FILE
+
+
+@pytest.mark.parametrize("checksum", KINDS[:2])
+def test_a_proven_file_stays_when_its_address_gives_others_a_new_one(machine, serve, checksum):
     server = serve()
     machine.start(server.url + PATH, **checksum)
-    assert machine.start(f"{server.url}/moved{PATH}", **checksum) == FILE
-    assert len(server.requests) == 1
+    server.files[PATH] = OTHER
+    assert machine.start(server.url + PATH) == OTHER
+    server.stop()
+    assert machine.start(server.url + PATH, **checksum) == FILE
 
 
 def test_a_new_checksum_is_never_given_the_former_file(machine, serve):
@@ -310,9 +329,15 @@ def test_instances_that_start_together_download_once(machine, serve):
 
 def test_an_instance_that_hangs_is_not_waited_for(machine, serve, monkeypatch):
     monkeypatch.setattr(cache, "STUCK_SECONDS", 0)
-    with cache.open_cache(machine.environment).lock(sha256(FILE), lambda: None):
-        assert machine.start(serve().url + PATH, **PROVEN) == FILE
-    assert "waiting for" in machine.text
+    server = serve(None)
+    machine.start(server.url + PATH, **PROVEN)
+    (lock,) = machine.cache.glob("*.lock")
+    with cache.open_cache(machine.environment).lock(lock.stem, lambda: None):
+        assert machine.start(server.url + PATH, **PROVEN) is None
+        assert "waiting for" in machine.text
+        assert "HTTP 404" in machine.said[-1][1]
+        assert machine.start(server.url + PATH, mirrors=(serve().url + PATH,), **PROVEN) == FILE
+        assert "waiting for" not in machine.text
 
 
 def test_the_longest_unused_files_are_evicted_and_never_one_in_use(machine, serve):

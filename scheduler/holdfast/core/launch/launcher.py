@@ -6,7 +6,7 @@ from dataclasses import replace
 from holdfast.core.instances.replace import CREATE
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.backup_facts import backup_facts
-from holdfast.core.launch.fetching import is_agents_turn
+from holdfast.core.launch.fetching import handed_to_agent
 from holdfast.core.launch.secrets import certified
 from holdfast.core.launch.task_info import Launch, LaunchSettings, executor_info, task_infos
 from holdfast.core.placement.difference import Json, Placement
@@ -60,7 +60,7 @@ class Launcher:
                 self._settings,
                 cached=not any(task.failures for task in old.tasks),
                 replicated=mounts_for(ledger, old, spec, placement, id_),
-                agents_turn=is_agents_turn(old, spec),
+                for_agent=handed_to_agent(old, spec),
             )
         tasks = self._tasks(wanted, old, now)
         pod = replace(

@@ -2,7 +2,7 @@
 
 import hashlib
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from holdfast.core.launch import secrets as confidential
@@ -149,14 +149,14 @@ def executor_info(
     settings: LaunchSettings,
     cached: bool = True,
     replicated: Sequence[Json] = (),
-    agents_turn: bool = False,
+    for_agent: Collection[str] = (),
 ) -> Json:
     """Return the ExecutorInfo of a pod instance; tasks that join it later must repeat it exactly.
 
     `cached` lets the agent take the executor from its cache, where a damaged copy would stay.
-    `replicated` are the mounts of its replicated volumes. For `agents_turn` see `fetching`.
+    `replicated` are the mounts of its replicated volumes. For `for_agent` see `fetching`.
     """
-    uris = agent_uris(spec, agents_turn)
+    uris = agent_uris(spec, for_agent)
     container = executor_container(service.name, spec, index, held.ports, replicated)
     # The volumes belong to the executor, so that Mesos itself keeps a second one off them.
     share = holding.share(settings.executor.cpus, settings.executor.memory_mb)

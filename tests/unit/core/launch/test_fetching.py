@@ -6,6 +6,7 @@ import pytest
 
 from holdfast.core.effects import ReadFetchError
 from holdfast.core.events import StatusReceived
+from holdfast.core.launch.fetching import handed_to_agent
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.fetched import fetched_by_agent
 from holdfast.core.records.plan import Status
@@ -35,14 +36,16 @@ def listed(world):
     return downloads.decode(labels.get(DOWNLOADS_LABEL, "[]"))
 
 
-def fail(world, code):
-    """End all tasks as an executor does; return the effects."""
+def fail(world, code, told=TOLD, source="SOURCE_EXECUTOR"):
+    """End all tasks as an executor or an agent does; return the effects."""
     effects = []
     for each in world.pod("db-0").tasks:
         del world.agent_of(f"db-0-{each.name}").tasks[each.id]
-        signs = signs_of(TOLD, [(causes.CAUSES_LABEL, code)])
-        status = TaskStatus(each.id, TaskState.FAILED, message=TOLD, signs=signs)
-        effects += world.step(StatusReceived(replace(status, source="SOURCE_EXECUTOR")))
+        signs = signs_of(told, [(causes.CAUSES_LABEL, code)])
+        status = TaskStatus(each.id, TaskState.FAILED, message=told, signs=signs)
+        effects += world.step(
+            StatusReceived(replace(status, source=source, raw={"source": source}))
+        )
     return effects
 
 
@@ -59,15 +62,46 @@ def test_the_executor_gets_the_mappings_and_the_agent_what_it_alone_can_fetch():
     ]
 
 
-def test_agent_and_executor_take_turns_while_fetching_fails():
+DB, JRE = (causes.FETCH_FAILED, TOLD), (causes.FETCH_FAILED, TOLD.replace("db.", "jre."))
+CRASH = causes.FETCH_FAILED, "cannot fetch its files: exit code 1. Nothing was started"
+AGENT = causes.FETCH_FAILED, "Failed to fetch all URIs", "SOURCE_AGENT"
+
+
+@pytest.mark.parametrize(
+    ("failures", "turns"),
+    [
+        ([DB, DB, DB, AGENT], [[OPEN], [], [OPEN], []]),
+        ([JRE], [[PRIVATE]]),
+        ([DB, JRE, JRE], [[OPEN], [OPEN, PRIVATE], []]),
+        ([CRASH, CRASH], [[OPEN, PRIVATE], []]),
+        ([AGENT], [[]]),
+        ([(causes.DISK_FULL, TOLD)], [[]]),
+    ],
+)
+def test_the_agent_gets_only_the_files_that_the_executor_has_failed_to_get(failures, turns):
     world = deployed(service(PROVEN, DownloadSpec(PRIVATE)))
-    turns = []
-    for code in (*[causes.FETCH_FAILED] * 4, causes.DISK_FULL):
-        fail(world, code)
+    for failure, turn in zip(failures, turns, strict=True):
+        fail(world, *failure)
         world.until(lambda: len(world.running()) == 2)
-        turns.append(fetched_by_agent(world.pod("db-0")))
+        assert fetched_by_agent(world.pod("db-0")) == turn
         assert len(listed(world)) == 2
-    assert turns == [[OPEN], [], [OPEN], [], []]
+
+
+def test_a_failure_before_the_last_launch_gives_the_agent_nothing():
+    world = deployed(defined := service(PROVEN))
+    fail(world, *DB)
+    pod, (spec,) = world.pod("db-0"), defined.pods
+    assert handed_to_agent(pod, spec) == {OPEN}
+    later = replace(pod.task("side"), launched=pod.task("node").failed.at + 1)
+    assert not handed_to_agent(pod.with_task(later), spec)
+
+
+def test_a_corrected_checksum_reaches_the_instance_that_fails():
+    world = deployed(service(PROVEN))
+    fail(world, *DB)
+    world.start(service(replace(PROVEN, sha256="2" * 64)))
+    world.until(lambda: len(world.running()) == 2)
+    assert [each.sha256 for each in listed(world)] == ["2" * 64]
 
 
 def test_the_words_of_the_executor_are_the_cause():
