@@ -53,6 +53,11 @@ pods:
     external-volumes: {remote: {type: CSI, plugin: plugin, volume-id: remote, container-path: remote}}
     tasks:
       server: {goal: RUNNING, cmd: run, cpus: 1, memory: 32}
+  downloading:
+    count: 1
+    uris: [{uri: "http://files.example/server"}]
+    tasks:
+      server: {goal: RUNNING, cmd: run, cpus: 1, memory: 32}
 plans:
   deploy:
     phases:
@@ -60,9 +65,14 @@ plans:
       sections: {pod: sections, steps: [default: [[server]]]}
       contained: {pod: contained}
       replicated: {pod: replicated}
+      downloading: {pod: downloading}
   custom:
     phases:
       tool: {pod: sections, steps: [0: [[tool]]]}
+  scheduled:
+    schedule: "0 0 * * *"
+    phases:
+      tool: {pod: sections, steps: [default: [[tool]]]}
 endpoints:
   all: {pod: sections, port: main}
   leader: {pod: sections, port: main, role: {url: "http://role.example/"}}

@@ -63,6 +63,7 @@ pods:
         readiness-check: {cmd: run, interval: 1, timeout: 1}
         discovery: {prefix: server}
         transport-encryption: [{name: node, type: TLS}]
+      chore: {goal: FINISH, cmd: run, resource-set: small}
   copied:
     count: 1
     failover: {after-secs: 1}
@@ -72,6 +73,7 @@ pods:
     tasks: {server: {goal: RUNNING, cmd: run, cpus: 1}}
 plans:
   deploy: {phases: {nodes: {pod: node, steps: [default: [[server]]]}, copies: {pod: copied}}}
+  chores: {schedule: 0 3 * * *, phases: {all: {pod: node, steps: [default: [[chore]]]}}}
 """)
 
 PLACES: Mapping[str, Steps] = {
@@ -129,8 +131,12 @@ OF_OTHER_TYPES: Mapping[tuple[str, str], Steps] = {
         ("pods.*.external-volumes.*", key): ("pods", "copied", "external-volumes", "shared")
         for key in ("plugin", "volume-id", "context", "access-mode", "fs-type", "mount-flags")
     },
+    **{
+        ("plans.*", key): ("plans", "chores")
+        for key in ("schedule", "after-growth", "after-change", "late-after", "timeout")
+    },
 }
-"""Where those keys of a mapping are that need another `type`."""
+"""Where those keys of a mapping are that need another `type`, or another plan than `deploy`."""
 
 NAMES = {"copied or node": "the type of a pod", "small": "the name of a resource set of the pod"}
 """Descriptions of names that only this example uses."""
