@@ -39,6 +39,8 @@ class TriggerJudge(Judge):
         self._work, self._triggers, self._began, self._settled = {}, {}, {}, {}
         self._target_id = self._deployed = self._count = self._instances = None
         self._seen = set()
+        self._repairs_for = []
+        """The instances when the latest repair began."""
         self._grown_from = None
         """The count before a growth that was deployed."""
 
@@ -61,6 +63,7 @@ class TriggerJudge(Judge):
             if path.startswith("pods/") and data is not None:
                 pod = records.pod_from_json(data)
                 self._of_server(before, pod)
+                self._of_leaving(before, pod)
                 self._of_launches(pod, was_calm)
 
     def _new_target(self, id_):
@@ -115,6 +118,20 @@ class TriggerJudge(Judge):
             if same and was.run != "restart" and task.run != "restart":
                 self.violate("BESIDE", f"the server of {pod.name} restarts, which has not changed")
 
+    def _of_leaving(self, before, pod):
+        if (leave := pod.task("leave")) is None or leave.id in self._seen:
+            return
+        for name in self._wanted():
+            was, task = (
+                each[name].task("cleanup") if name in each else None
+                for each in (before, self.plans.pods)
+            )
+            if was and task and was.id == task.id and was.live and task.live:
+                self.violate("APART", f"{pod.name} hands its data over while {name} cleans up")
+
+    def _wanted(self):
+        return [f"db-{n}" for n in range(editions(self._configs[self._target_id])["count"])]
+
     def _of_launches(self, pod, was_calm):
         for task in pod.tasks:
             run = (record := self._triggers.get(task.name)) and record.run
@@ -128,16 +145,18 @@ class TriggerJudge(Judge):
         former, self._triggers[name] = self._triggers.get(name), record
         last = former and former.run
         if record.proven > (former.proven if former else 0.0):
-            for index in range(editions(self._configs[self._target_id])["count"]):
-                work = self.done.get((name, f"db-{index}"))
+            for pod in (*self._wanted(), *(self._repairs_for if name == "repair" else ())):
+                work = self.done.get((name, pod))
                 if work is None or work.at < self._began[name]:
-                    self.violate("PROVEN", f"{name} counts as complete without db-{index}")
+                    self.violate("PROVEN", f"{name} counts as complete without {pod}")
             if last.trigger is not Trigger.OPERATOR:
                 self._settled[name] = self._began[name]
         if run is not None and (last is None or last.number != run.number):
             if run.trigger is not Trigger.OPERATOR:
                 self._starts(name, run, last)
             self._began[name] = now
+            if name == "repair":
+                self._repairs_for = [each for each in self._wanted() if each in self.plans.pods]
 
     def _starts(self, name, run, last):
         if name in self.paused:
@@ -147,7 +166,9 @@ class TriggerJudge(Judge):
             if reason is None or reason < self._settled.get(name, 0.0) - SKEW_SECONDS:
                 self.violate("UNASKED", f"{name} starts, although nothing has grown or changed")
         elif last is not None and last.whole and last.began // PERIOD == run.began // PERIOD:
-            self.violate("UNASKED", f"{name} starts twice for one time of its schedule")
+            has_shrunk = not set(self._repairs_for) <= set(self._wanted())
+            if not has_shrunk:
+                self.violate("UNASKED", f"{name} starts twice for one time of its schedule")
 
     # -- what is done
 

@@ -18,6 +18,7 @@ def definition(count=3, users=0, version=0, **of_plans):
         "server": {"goal": "RUNNING", "cmd": "run", "env": {"EDITION": str(version)}, **size},
         "repair": {**job, "resource-set": "tools"},
         "cleanup": {**job, "resource-set": "tools"},
+        "leave": {**job, "resource-set": "tools"},
         "users": {
             **job,
             **size,
@@ -50,7 +51,7 @@ def definition(count=3, users=0, version=0, **of_plans):
         "name": "sim",
         "scheduler": {"principal": "sim-principal", "user": "nobody", "zookeeper": "zk:2181"},
         "pods": {"db": db},
-        "plans": {"deploy": running("server"), **plans},
+        "plans": {"deploy": running("server"), "decommission": running("leave"), **plans},
     }
     text = yaml.safe_dump(whole, sort_keys=False)
     return loads(text, source="svc.yml", read_template=lambda _: f"{users}", environment={})

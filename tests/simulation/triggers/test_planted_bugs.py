@@ -13,7 +13,7 @@ from holdfast.service import changes as of_pods
 from tests.simulation.run import TRIGGERS, report, run
 from tests.simulation.triggers.run import story
 
-GROW, OTHER_FILE, OTHER_SERVER = "update:0", "update:2", "update:3"
+GROW, SHRINK, OTHER_FILE, OTHER_SERVER = "update:0", "update:1", "update:2", "update:3"
 
 
 def _after(patch, owner, name, change):
@@ -85,7 +85,15 @@ def counts_skipped_steps_as_proof(patch):
 
 
 def goes_on_during_an_update(patch):
-    patch.setattr(runner._Plan, "_hold", lambda self: None)
+    patch.setattr(runner._Plan, "_hold", lambda *_: None)
+
+
+def hands_over_during_a_cleanup(patch):
+    patch.setattr(runner, "growth_at_work", lambda ledger: "")
+
+
+def overlooks_the_instance_that_left(patch):
+    patch.setattr(runs, "discount", lambda *_: None)
 
 
 def forgets_the_pause(patch):
@@ -113,6 +121,8 @@ PLANTED = [
     (waits_for_a_task_that_hangs, "LIVENESS", "80:hangs:0,81:secret_changes:0"),
     (counts_skipped_steps_as_proof, "PROVEN", "80:start_by_hand:0,81:skip_steps:0"),
     (goes_on_during_an_update, "CALM", f"80:secret_changes:0,85:{OTHER_SERVER}"),
+    (hands_over_during_a_cleanup, "APART", f"80:hangs:0,81:{GROW},115:{SHRINK}"),
+    (overlooks_the_instance_that_left, "PROVEN", f"80:hangs:0,81:start_by_hand:0,90:{SHRINK}"),
     (forgets_the_pause, "PAUSED", "80:pause_triggers:2,90:kill:0,110:secret_changes:0"),
     (restarts_the_server_for_a_file, "BESIDE", f"80:{OTHER_FILE}"),
     (stores_a_digest_of_the_secret, "SECRET", ""),

@@ -21,7 +21,7 @@ class WorkingAgent(Agent):
     hangs = 0
 
     def _finish(self, task):
-        if self.hangs:
+        if self.hangs and not task.info["name"].endswith("-leave"):  # that has no `timeout`
             self.hangs -= 1
             return
         if self._runs(task):
