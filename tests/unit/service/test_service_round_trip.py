@@ -24,12 +24,18 @@ SLOW = settings(
 
 
 def test_every_key_of_the_format_is_written() -> None:
-    """So that a key added to the reader is added here; `volume` is `volumes` with one entry."""
+    """So that a key added to the reader is added here; `volume` is `volumes` with one entry.
+
+    Settings are filled in before a definition is read, and are no part of it.
+    """
     keys = {
-        key for each in vars(vocabulary).values() if isinstance(each, Keys) for key in each.allowed
+        key
+        for each in vars(vocabulary).values()
+        if isinstance(each, Keys) and each is not vocabulary.SETTING
+        for key in each.allowed
     }
     source = inspect.getsource(svc_yaml)
-    assert {key for key in keys if f'"{key}"' not in source} == {"volume"}
+    assert {key for key in keys if f'"{key}"' not in source} == {"volume", "settings"}
 
 
 @SLOW

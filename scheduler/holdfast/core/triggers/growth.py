@@ -17,7 +17,7 @@ def deployed_counts(ledger: Ledger, pods: Collection[str]) -> dict[str, int]:
     }
 
 
-def exceeds(counts: Mapping[str, int], known: Mapping[str, int]) -> bool:
+def has_grown(counts: Mapping[str, int], known: Mapping[str, int]) -> bool:
     """Return whether a pod has more instances than `known` says."""
     return any(count > known.get(pod, 0) for pod, count in counts.items())
 
@@ -32,5 +32,5 @@ def with_counts(record: TriggerRecord, counts: Mapping[str, int], now: float) ->
     if run is not None and run is record.open:
         seen = {pod: min(count, counts[pod]) for pod, count in run.counts.items() if pod in counts}
         run = replace(run, counts=seen)
-    grown_at = (record.grown_at or now) if exceeds(counts, known) else 0.0
+    grown_at = (record.grown_at or now) if has_grown(counts, known) else 0.0
     return replace(record, counts=known, grown_at=grown_at, run=run)

@@ -177,7 +177,7 @@ class _Plan:
         if trigger is Trigger.CHANGE and run.current:
             return False
         counts = growth.deployed_counts(ledger, self.triggers.after_growth)
-        if trigger is Trigger.GROWTH and not growth.exceeds(counts, run.counts):
+        if trigger is Trigger.GROWTH and not growth.has_grown(counts, run.counts):
             return False
         return all(task.dead for _, task, _ in runs.launched_by(ledger, self.name))
 

@@ -10,7 +10,7 @@ from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.triggers import PlanRun, RunState, Trigger, TriggerRecord
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
-from holdfast.core.triggers.growth import deployed_counts, exceeds
+from holdfast.core.triggers.growth import deployed_counts, has_grown
 from holdfast.service.model import Goal
 from holdfast.service.plan_parameters import tasks_of
 
@@ -79,7 +79,7 @@ def complete_run(ledger: Ledger, plan: str, now: float) -> PlanRun:
         record = replace(record, change="", changed_at=0.0)
     if run.whole:
         counts = {pod: max(count, run.counts.get(pod, 0)) for pod, count in record.counts.items()}
-        is_left = exceeds(deployed_counts(ledger, counts), counts)
+        is_left = has_grown(deployed_counts(ledger, counts), counts)
         record = replace(record, counts=counts, grown_at=record.grown_at if is_left else 0.0)
     ledger.put_triggers(record)
     ledger.put_orders(replace(orders, interrupted=True))

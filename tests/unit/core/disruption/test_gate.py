@@ -58,7 +58,11 @@ RULE_PARTS = {
     r"\bDisruptionChecks\b": {"core/parts.py"},  # builds the gate
     r"headroom\.refusal\b": {"core/parts.py"},
     r"\brecovery_pause\b": {"core/parts.py", "core/plans/claims.py"},
-    r"shortage\.of\(": {"core/plans/coordinator.py", "core/conditions/certificates.py"},
+    r"shortage\.of\(": {
+        "core/plans/coordinator.py",
+        "core/conditions/certificates.py",
+        "core/triggers/obstacles.py",  # decides a start, not a stop
+    },
     r"\.max_unavailable\b": {
         "api/routes/earlier_releases.py",
         "api/routes/metrics.py",
