@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast.core.disruption.gate import Action
+from holdfast.core.disruption.gate import Action, Rule
 from holdfast.core.moves import runner, switch
 from holdfast.core.moves.runner import MoveRunner
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
@@ -74,7 +74,8 @@ def stops_without_the_gate(patch):
 
 
 def stops_without_the_check(patch):
-    patch.setattr(Action.MOVE.value, "rules", Action.MOVE.value.rules[:-1])
+    rules = tuple(each for each in Action.MOVE.value.rules if each is not Rule.CHECK)
+    patch.setattr(Action.MOVE.value, "rules", rules)
 
 
 def keeps_the_half_copy(patch):
