@@ -420,6 +420,8 @@ def test_a_switchover_to_any_standby_outlasts_the_scheduler(service: Scheduler) 
     assert shared_settings() == before
     everybody = set(service.instances())
     wait_until("all replicate", lambda: replicating(service) == everybody, DEPLOY_SECONDS)
+    # So many switchovers in a row can look like checks that flap.
+    wait_until("no member warns", lambda: not warnings(service), DEPLOY_SECONDS)
 
 
 @pytest.mark.timeout(600)
