@@ -123,8 +123,14 @@ def _model_defaults():
 
 
 def with_defaults():
-    """Return the definition that has each section, and nothing in it that it need not have."""
-    return load(DEFAULTS_YML, {})
+    """Return the definition that has each section, and nothing in it that it need not have.
+
+    Defaults are kept by their place in a list, and the plans of backups follow those of the file.
+    So plans with triggers, which came later, go to the end.
+    """
+    spec = load(DEFAULTS_YML, {})
+    plans = sorted(spec.plans, key=lambda plan: plan.triggers is not None)
+    return dataclasses.replace(spec, plans=tuple(plans))
 
 
 def _svc_yml_defaults():
