@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from holdfast.ready_made import FILE, SERVICES
 from holdfast_playground.cluster import ClusterSpec
 from holdfast_playground.fixtures import ClusterFactory
 from tests.cluster.running_service import Scheduler, wait_until
@@ -213,6 +214,28 @@ def test_what_is_said_of_updates_and_plans(cluster_factory: ClusterFactory, tmp_
             (preview,) = commands(section)
             svc_yml.write_text(changed(queue.replace("LEVEL: info", "LEVEL: debug"), old, new))
             assert word in operator.types(preview)
+
+
+def test_what_is_said_of_settings(cluster_factory: ClusterFactory, tmp_path: Path) -> None:
+    cluster = cluster_factory(ClusterSpec(agents=2))
+    with Scheduler(cluster, SERVICES / "hello-world" / FILE, tmp_path).start() as service:
+        service.wait_well()
+        operator = Operator(service, tmp_path)
+        operator.own = {
+            "postgres": "hello-world",
+            "NODE_MEM=4GB": "HELLO_MEMORY=96MB",
+            "NODE_MEM=": "HELLO_MEMORY=",
+        }
+        listing, preview, update, back = commands("Settings")
+        before = operator.types(listing)
+        assert "server.memory" in operator.types(preview)
+        assert operator.types(listing) == before
+        operator.types(update)
+        service.wait_well()
+        assert re.search(r"HELLO_MEMORY +96\b", operator.types(listing))
+        operator.types(back)
+        service.wait_well()
+        assert not re.search(r"HELLO_MEMORY +96\b", operator.types(listing))
 
 
 def changed(text: str, old: str, new: str) -> str:
