@@ -58,17 +58,21 @@ def sandboxes(cluster: Cluster) -> list[Path]:
 
 
 def processes_of(task_id: str) -> list[int]:
-    """The living processes of a task: those of its container, by the environment of each."""
+    """The living processes of a task: those of its container, by the environment of each.
+
+    The oldest comes first. Its id need not be the lowest, because ids wrap around.
+    """
     mark = f"MESOS_TASK_ID={task_id}".encode()
     found = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
             try:
                 if mark in (entry / "environ").read_bytes().split(b"\0"):
-                    found.append(int(entry.name))
+                    began = int((entry / "stat").read_bytes().rpartition(b")")[2].split()[19])
+                    found.append((began, int(entry.name)))
             except OSError:
                 continue
-    return sorted(collecting.some(found, f"process of {task_id}"))
+    return [pid for _, pid in sorted(collecting.some(found, f"process of {task_id}"))]
 
 
 def text_of(path: Path) -> str:
