@@ -169,6 +169,7 @@ def test_volumes_are_backed_up_and_restored_on_trial(
         node = place(service, "node-0", name)
         wait_until("there is something to save", lambda: len(node.lines("log")) > 2)
         holdfast(service.url, "backup", "now", "nightly", *watched)
+        wait_until("its command has begun", lambda: len(node.lines("starts")) >= starts)
         assert node.lines("starts") == ["start"] * starts
         holdfast(service.url, "backup", "verify", *watched)
         (good,) = json.loads(holdfast(service.url, "backup", "list", "--json"))["backups"]
