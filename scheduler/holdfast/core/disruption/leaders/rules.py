@@ -23,6 +23,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.role import Role
 from holdfast.service.extra_model import EndpointSpec
+from holdfast.service.instance_names import type_of
 from holdfast_executor.contract.features import EXEC
 
 ROLE_SECONDS = 30.0
@@ -129,7 +130,7 @@ class LeaderRules:
         itself. Raises CommandRefused."""
         spec, role = self._endpoint(command.target)
         to = command.to
-        if to and (self._ledger.rank(to) is None or to.rpartition("-")[0] != role.pod):
+        if to and (self._ledger.rank(to) is None or type_of(to) != role.pod):
             raise NotFound(f"{to} is no instance of {role.pod}, which has {spec.name}. {UNCHANGED}")
         if (running := self.switchovers.running(role.pod)) is not None:
             text = f"a switchover is under way: {running.words}"
