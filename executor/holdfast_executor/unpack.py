@@ -8,6 +8,7 @@ starts this program to do the rest: `unpack SANDBOX [VOLUME...]`.
 from __future__ import annotations
 
 import contextlib
+import io
 import os
 import shutil
 import stat
@@ -87,6 +88,10 @@ def is_whole(path: str, name: str) -> bool:
         if tarfile.is_tarfile(path):
             with tarfile.open(path) as archive:
                 archive.getmembers()
+                if isinstance(archive.fileobj, io.BufferedReader):  # not compressed
+                    # tarfile takes a cut between two members, or in a header, for the end.
+                    archive.fileobj.seek(archive.offset)
+                    return archive.fileobj.read(tarfile.BLOCKSIZE) == bytes(tarfile.BLOCKSIZE)
                 while archive.fileobj and archive.fileobj.read(CHUNK):
                     pass
             return True

@@ -259,6 +259,15 @@ def test_without_a_checksum_nothing_bad_is_cached_or_replaces_the_copy(
     assert "the cached copy is used" in machine.text
 
 
+@pytest.mark.parametrize("size", [1024, 1100, 1540, 2048])
+def test_without_a_checksum_a_tar_is_taken_only_with_its_end(machine, serve, tmp_path, size):
+    """Elsewhere tasks started with half of their files (hashicorp/nomad 16251)."""
+    tar(tmp_path / "two.tar", {"first": "1" * 100, "second": "2" * 100}, "w")
+    whole = (tmp_path / "two.tar").read_bytes()
+    assert machine.start(serve(whole[:size]).url + PATH, name="two.tar") is None
+    assert machine.start(serve(whole).url + PATH, name="two.tar") == whole
+
+
 @pytest.mark.parametrize(("name", "taken"), [("a.jar", None), ("a.tgz", None), ("a.html", PAGE)])
 def test_a_web_page_is_taken_only_by_that_name(machine, serve, name, taken):
     assert machine.start(serve(PAGE).url + PATH, name=name) == taken
