@@ -233,7 +233,20 @@ class _Trusting(HTTPAdapter):
         self._context = ssl.create_default_context()
         if trusted:
             self._context.load_verify_locations(cadata=trusted)
+        self._read: set[tuple[str | None, str | None]] = {(None, None)}
+        self._reading = threading.Lock()
         super().__init__(pool_maxsize=AT_ONCE)
 
     def init_poolmanager(self, *args: Any, **more: Any) -> None:
         super().init_poolmanager(*args, ssl_context=self._context, **more)
+
+    def cert_verify(self, conn: Any, url: str, verify: Any, cert: Any) -> None:
+        """Read the authorities of the machine once. urllib3 would do it for each connection, which
+        takes 30 ms, and servers such as Patroni close theirs after each answer."""
+        with self._reading:
+            super().cert_verify(conn, url, verify, cert)
+            places = conn.ca_certs, conn.ca_cert_dir
+            if places not in self._read:
+                self._context.load_verify_locations(*places)
+                self._read.add(places)
+            conn.ca_certs = conn.ca_cert_dir = None

@@ -157,6 +157,18 @@ def test_instances_with_certificates_of_the_scheduler_are_trusted(
             threading.Event().wait(0.02)
 
 
+def test_the_authorities_of_the_machine_are_trusted_and_read_once(watches, tmp_path, monkeypatch):
+    own, bundle = authority.create("db", datetime.now(UTC)), tmp_path / "bundle.pem"
+    bundle.write_bytes(b"".join(map(authority.to_pem, own.roots)))
+    monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(bundle))
+    watch = watching(watches, {})
+    for _server in range(2):
+        with _with_certificate(own, tmp_path) as server:
+            asked = SimpleNamespace(check=RoleCheck(server.url), variables={})
+            assert watch.answer(asked) is not None
+        bundle.write_text("no certificate")
+
+
 def _with_certificate(own: authority.Authority, folder: Path) -> Any:
     wanted = Certificate("node", "PEM", "db-0", ("127.0.0.1",), time.time() + 10**6)
     issued = own.issue(wanted)
