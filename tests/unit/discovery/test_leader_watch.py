@@ -161,7 +161,7 @@ def test_the_authorities_of_the_machine_are_trusted_and_read_once(watches, tmp_p
     own, bundle = authority.create("db", datetime.now(UTC)), tmp_path / "bundle.pem"
     bundle.write_bytes(b"".join(map(authority.to_pem, own.roots)))
     monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(bundle))
-    watch = watching(watches, {})
+    watch = watching(watches, {NAME: view(RoleCheck())})
     for _server in range(2):
         with _with_certificate(own, tmp_path) as server:
             asked = SimpleNamespace(check=RoleCheck(server.url), variables={})
