@@ -223,9 +223,11 @@ def given(
             found, problems = read(svc_yml, variables)
     target = _target(api, name) if name and has_staying(text) else None
     if target is not None and (staying := with_staying(text, variables, target)) != variables:
+        kept = [name for name in options or () if staying.get(name) != variables.get(name)]
         # The scheduler finds them itself. Here they decide which templates are sent.
         variables = {n: Hidden(v) if NOT_SHOWN in v else v for n, v in staying.items()}
         found, problems = read(svc_yml, variables)
+        problems = [*problems, *setting_options.not_reset(text, kept)]
     body["files"] = dict(_templates(found.spec)) if found else {}
     near = misspelt(here, wanted, [pod.type for pod in found.spec.pods]) if found else {}
     unused = [f"nothing uses the variable {name}. Did you mean {near[name]}?" for name in near]

@@ -1,6 +1,6 @@
 """The option `-o SETTING=VALUE` of the commands that read a definition."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -38,6 +38,20 @@ option = click.option(
     callback=_by_name,
     help="Change a setting; repeatable. An empty VALUE is its default. See `holdfast settings`.",
 )
+
+
+def not_reset(svc_yml: str, names: Iterable[str]) -> "Iterator[Problem]":
+    """Yield a warning for each of these settings, which stay although `-o` gave them no value."""
+    from holdfast.inputs.problems import Kind, Problem
+    from holdfast.service.settings.section import KEY, declared_in
+
+    declared = declared_in(svc_yml)
+    for name in names:
+        text = (
+            f"an empty value does not change {name}: it stays as the service has it. Name the value"
+            " that you want; `holdfast settings SVC_YML` shows the default"
+        )
+        yield Problem(declared.lines[name], f"{KEY}.{name}", text, kind=Kind.WARNING)
 
 
 def problems(

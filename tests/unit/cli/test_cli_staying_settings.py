@@ -115,6 +115,15 @@ def test_an_update_keeps_them(existing, how):
     assert runs(existing) == ("/server-1", "old", 32)
 
 
+def test_an_empty_value_that_changes_nothing_is_told(existing):
+    """Elsewhere a wrong value could not be taken back, without a word (bitnami/charts 19596)."""
+    told = existing.run("update start svc.yml -o URI= -o MEM=")
+    assert "svc.yml:5: warning: settings.URI: an empty value does not change URI" in told
+    assert told.count("does not change") == 1
+    assert "does not change" not in existing.run("update start svc.yml -o URI=/server-2")
+    assert "does not change" not in existing.run("update start svc.yml -o URI=")
+
+
 def test_they_change_by_name_and_stay_then(existing):
     existing.run("update start svc.yml", MODE="new")
     assert runs(existing) == ("/server-1", "new", 32)
