@@ -5,6 +5,7 @@ It needs Python 3.8 or later and nothing else.
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -35,14 +36,23 @@ SELECT json_build_object(
   'checksums', current_setting('data_checksums')::bool,
   'encoding', pg_encoding_to_char(encoding), 'collate', datcollate, 'ctype', datctype,
   'bytes', (SELECT sum(pg_database_size(oid)) FROM pg_database),
+  'owners', (SELECT json_object_agg(split_part(setting, '=', 1), concat_ws(' IN ',
+      'ROLE ' || coalesce(quote_ident(rolname), CASE WHEN setdatabase = 0 THEN 'ALL' END),
+      'DATABASE ' || quote_ident(d.datname)))
+    FROM pg_db_role_setting LEFT JOIN pg_roles r ON r.oid = setrole
+      LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) setting
+    WHERE setting ~ '^\\w+='),
   'subscription', (SELECT min(subname) FROM pg_subscription),
   'logical replication slot', (SELECT min(slot_name) FROM pg_replication_slots
     WHERE slot_type = 'logical'),
   'tablespace', (SELECT min(spcname) FROM pg_tablespace WHERE spcname !~ '^pg_')
 ) FROM pg_database WHERE datname = 'template0'
 """
-"""`settings` are those that extensions need, or that PostgreSQL notes in its control file."""
+"""`settings` are those that extensions need, or that PostgreSQL notes in its control file.
+`owners` has a role or database for each parameter that one sets, except those of extensions."""
 NOT_CARRIED = ("subscription", "logical replication slot", "tablespace")
+NAMED_LOG = re.compile(r'the last few lines of "(.+?)"')
+PASSWORD = re.compile(r" PASSWORD '[^']*'")
 
 
 class Conversion:
@@ -75,10 +85,17 @@ class Conversion:
                 f" {free >> 20} MB. Raise NODE_DISK, or make room on the agent's disk"
             )
         self._work.mkdir(mode=0o700)
-        read_settings = (f"{self._new}/postgres", "-C", "port", "-D", str(DATABASE.absolute()))
-        self._run("the new version refuses a setting; remove it", read_settings)
+        self._read("port", "the new version refuses a setting; remove it")
+        # pg_upgrade finds these only after the leader has stopped.
+        for name, owner in (facts["owners"] or {}).items():
+            self._read(name, f"the new version refuses a setting; run `ALTER {owner} RESET {name}`")
         self._make_empty(facts)
         self._pg_upgrade("--check")
+
+    def _read(self, parameter: str, failure: str) -> None:
+        """Have the new version read the files of settings, and look a parameter up."""
+        command = (f"{self._new}/postgres", "-C", parameter, "-D", str(DATABASE.absolute()))
+        self._run(failure, command)
 
     def _make_empty(self, facts: Mapping[str, Any]) -> None:
         options = [
@@ -136,7 +153,9 @@ class Conversion:
         if self._wait(process):
             told = output.read_text(errors="replace")
             print(told, *self._details(), sep="\n", file=sys.stderr)
-            raise Refused(f"{failure}: {cause_in(told)}")
+            logs = (self._work / each for each in NAMED_LOG.findall(told))
+            error = error_in("".join(_text(each) for each in logs if each.exists()))
+            raise Refused(f"{failure}: {error or cause_in(told)}")
 
     def _wait(self, process: "subprocess.Popen[bytes]") -> int:
         try:
@@ -153,7 +172,24 @@ class Conversion:
         """Return the lists of objects and the ends of the logs that pg_upgrade has left."""
         folders = (self._work, *self.data.glob("pg_upgrade_output.d/*"))
         files = (f for each in folders for kind in ("*.txt", "log/*.log") for f in each.glob(kind))
-        return [f"{f.name}:\n{f.read_text(errors='replace')[-2000:]}" for f in sorted(files)]
+        return [f"{f.name}:\n{_text(f)[-2000:]}" for f in sorted(files)]
+
+
+def _text(log: Path) -> str:
+    """Return a log of pg_upgrade, without the hashes of passwords."""
+    return PASSWORD.sub(" PASSWORD '...'", log.read_text(errors="replace"))
+
+
+def error_in(log: str) -> str:
+    """Return the last error in a log of pg_upgrade, with its database and object; "" if none."""
+
+    def last(pattern: str) -> List[str]:
+        return re.findall(pattern, log, re.MULTILINE)[-1:]
+
+    errors = last(r"\b(?:ERROR|FATAL): +(.+)")
+    place = last(r'^pg_restore: connecting to new (database ".+")$')
+    place += last(r"^pg_restore: from TOC entry \d+; \d+ \d+ (.+) \S*$")
+    return ": ".join((*place, *errors))[:200] if errors else ""
 
 
 def cause_in(output: str) -> str:
@@ -166,7 +202,8 @@ def cause_in(output: str) -> str:
             step = line.rpartition(" ")[0] or lines[number - 1]
             return " ".join((f"{step}.", *lines[number + 1 :]))[:200]
     errors = [line.partition("LOG: ")[2] for line in lines if "LOG: " in line]
-    return " ".join(errors[:1] or lines[-3:]).partition(" in file ")[0][:200]
+    cause = " ".join(errors[:1] or lines[-3:]).partition(" in file ")[0]
+    return cause.rpartition("FATAL: ")[2][:200]
 
 
 def stop_server(database: Path) -> None:

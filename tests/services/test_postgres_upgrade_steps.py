@@ -17,15 +17,17 @@ DONE = {""}
 @pytest.fixture
 def members(request):
     """Three members of PostgreSQL 15 that have the programs for an upgrade."""
+    variant = getattr(request, "param", "")
+    wanted = variant if isinstance(variant, int) else NEWEST
     with running() as members:
-        if getattr(request, "param", "") == "Patroni 4":
+        if variant == "Patroni 4":
             members.variables["PATH"] = postgres_software.patroni(members.folder)
         members.begin()
         members.all[0].stop()
-        newest = postgres_software.postgres(members.folder)
+        newest = postgres_software.postgres(members.folder, wanted)
         members.define(POSTGRES_BIN=newest)
         assert members.all[0].task("member") == (
-            f"FATAL: the data is of PostgreSQL 15, and POSTGRES_BIN has {NEWEST}: to upgrade, also"
+            f"FATAL: the data is of PostgreSQL 15, and POSTGRES_BIN has {wanted}: to upgrade, also"
             " set UPGRADE_FROM to the programs of 15, and then type `holdfast plan start upgrade`"
         )
         members.define(UPGRADE_FROM=DEBIAN)
@@ -56,15 +58,53 @@ def test_what_would_not_survive_is_refused_while_all_runs(members):
             'refuses a setting; remove it: unrecognized configuration parameter "vacuum_defer',
             "ALTER SYSTEM RESET ALL",
         ),
+        (  # https://github.com/CrunchyData/postgres-operator/issues/2094
+            "ALTER ROLE postgres SET force_parallel_mode = off",
+            "run `ALTER ROLE postgres RESET force_parallel_mode`: unrecognized configuration",
+            "ALTER ROLE postgres RESET force_parallel_mode",
+        ),
+        (
+            "ALTER DATABASE postgres SET force_parallel_mode = off",
+            "run `ALTER DATABASE postgres RESET force_parallel_mode`",
+            "ALTER DATABASE postgres RESET force_parallel_mode",
+        ),
         ("CREATE TABLE t (a regproc)", "pg_upgrade fails: Checking for reg", "DROP TABLE t"),
     ):
         members.sql(make)
         assert told in leader.task("upgrade-check")
         members.sql(drop)
+    for known in ("role = postgres", "search_path = s", "TimeZone = 'UTC'", "shop.mode = 1"):
+        members.sql(f"ALTER ROLE postgres IN DATABASE template1 SET {known}")
     assert members.task("upgrade-check", leader, standby) == DONE
     assert not list(members.folder.glob("*/data/upgrade*"))
     assert "it runs PostgreSQL 15" in leader.warnings
     assert members.leader() is leader
+
+
+def test_what_only_pg_upgrade_finds_is_named_and_no_password_is_logged(members):
+    """https://github.com/CrunchyData/postgres-operator/issues/2094"""
+    leader = members.leader()
+    members.sql("CREATE VIEW watched AS SELECT checkpoints_timed FROM pg_stat_bgwriter")
+    assert members.all[0].task("upgrade-begin") == ""
+    told = members.all[1].task("upgrade-prove").partition("The cause: ")[2]
+    assert told.startswith('pg_upgrade fails: database "postgres": VIEW watched: column'), told
+    assert "checkpoints_timed does not exist" in told
+    members.wait_ready()
+    assert major(members) == 15
+    assert "pg_upgrade_utility.log" in leader.log
+    assert "SCRAM-SHA-256$" not in leader.log
+
+
+@pytest.mark.parametrize(("members", "wanted"), [(16, 16), (17, 17)], indirect=["members"])
+def test_it_also_leads_to_the_versions_in_between(members, wanted):
+    """https://github.com/cloudnative-pg/cloudnative-pg/issues/7283"""
+    assert members.sql("SHOW max_slot_wal_keep_size") != ["-1"]
+    with members.inserts() as writes:
+        assert members.all[0].task("upgrade-begin") == ""
+        assert members.task("upgrade-prove") == DONE
+        writes.note("upgrade")
+    writes.judge("postgres", members.sql(NUMBERS))
+    assert major(members) == wanted
 
 
 def test_a_standby_takes_over_if_the_leader_dies_in_pg_upgrade(members):
