@@ -110,6 +110,12 @@ settings:
   ENFORCE_ACLS:
     type: boolean
     description: All users but kafka may do only what ACLs allow
+  TASKCFG_KAFKA_KAFKA_AUTHORIZER_CLASS_NAME:
+    description: The authorizer of brokers and controllers, in place of that of ENFORCE_ACLS
+  TASKCFG_KAFKA_KAFKA_SUPER_USERS:
+    description: Those who may do everything besides the user kafka, such as User:admin;User:ops
+  TASKCFG_KAFKA_KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND:
+    description: With true, brokers and controllers let all users use what has no ACL
   DECLARED_FILE:
     description: The absolute path of a file that declares topics, ACLs and quotas. It needs KRaft mode
   USERS_SECRET:
@@ -397,9 +403,24 @@ pods:
           REPLICATION_FACTOR: {{REPLICATION_FACTOR}}
           MIN_INSYNC_REPLICAS: {{MIN_INSYNC_REPLICAS}}
           JVM_OPTIONS: '{{{CONTROLLER_JVM_OPTIONS}}}'
+          {{^TASKCFG_KAFKA_KAFKA_AUTHORIZER_CLASS_NAME}}
           {{#ENFORCE_ACLS}}
           KAFKA_AUTHORIZER_CLASS_NAME: *authorizer
           {{/ENFORCE_ACLS}}
+          {{/TASKCFG_KAFKA_KAFKA_AUTHORIZER_CLASS_NAME}}
+          # Controllers decide who may create and delete topics, so they need the brokers' rules.
+          {{#TASKCFG_KAFKA_KAFKA_AUTHORIZER_CLASS_NAME}}
+          KAFKA_AUTHORIZER_CLASS_NAME: |-
+            {{{TASKCFG_KAFKA_KAFKA_AUTHORIZER_CLASS_NAME}}}
+          {{/TASKCFG_KAFKA_KAFKA_AUTHORIZER_CLASS_NAME}}
+          {{#TASKCFG_KAFKA_KAFKA_SUPER_USERS}}
+          KAFKA_SUPER_USERS: |-
+            {{{TASKCFG_KAFKA_KAFKA_SUPER_USERS}}}
+          {{/TASKCFG_KAFKA_KAFKA_SUPER_USERS}}
+          {{#TASKCFG_KAFKA_KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND}}
+          KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND: |-
+            {{{TASKCFG_KAFKA_KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND}}}
+          {{/TASKCFG_KAFKA_KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND}}
         ports:
           controller: {port: {{CONTROLLER_PORT}}, env-key: CONTROLLER_PORT}
         transport-encryption: *stores

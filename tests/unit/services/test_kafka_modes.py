@@ -107,3 +107,21 @@ def test_the_release_changes_only_after_the_migration():
 def test_the_definition_has_room_for_a_declared_file(mode, size, tmp_path):
     (tmp_path / "kafka.ini").write_text("#" * size)
     assert updated(in_mode(mode), DECLARED_FILE=str(tmp_path / "kafka.ini"), **BACKED_UP)
+
+
+@pytest.mark.parametrize("enforce", ["false", "true"])
+@pytest.mark.parametrize("mode", [COPY, TRIAL, KRAFT])
+def test_controllers_get_the_authorizer_of_the_brokers(mode, enforce):
+    """Without it they let each user delete topics."""
+    rules = {
+        "KAFKA_AUTHORIZER_CLASS_NAME": "com.example.Authorizer",
+        "KAFKA_SUPER_USERS": "User:CN=O'Neil\\, A #1;User:admin",
+        "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND": "true",
+    }
+    given = {f"TASKCFG_KAFKA_{name}": value for name, value in rules.items()}
+    spec = updated(in_mode(mode), ENFORCE_ACLS=enforce, **given)
+    for pod in spec.pods[:2]:
+        assert rules.items() <= pod.tasks[0].env.items(), pod.type
+    for pod in updated(spec, ENFORCE_ACLS="true", **dict.fromkeys(given, "")).pods[:2]:
+        left = {name: value for name, value in pod.tasks[0].env.items() if name in rules}
+        assert left == {"KAFKA_AUTHORIZER_CLASS_NAME": "kafka.security.authorizer.AclAuthorizer"}
