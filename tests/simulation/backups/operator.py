@@ -126,9 +126,10 @@ class Operator:
         self._with_backup(pick, partial(self._restore, force=pick % 5 == 0))
 
     def _restore(self, backup: Backup, found: Found, force: bool) -> None:
-        """`force` skips the checks. It is never typed for a backup of another `count`."""
+        """`force` skips the checks. It is never typed for a run of another `count`."""
         world = self._world
-        if backup.manifest is not None and backup.manifest.count != world.settings.count:
+        run = [each for each in found.backups if world.is_together and each.run == backup.run]
+        if any(e.manifest and e.manifest.count != world.settings.count for e in (backup, *run)):
             force = False
         world.restores.asked.add(backup.id)
         if force:

@@ -1,9 +1,10 @@
 """Judges restores by the data that arrives.
 
 RESTORED: a server starts only on exactly the data of the backup that an operator chose. A restore
-of all instances leaves out no part of the data. No restore or test restore succeeds that leaves all
-volumes empty, unless the saved ones were. One that reads only a part says so. No task that prepares
-empty volumes runs on restored ones.
+of all instances leaves out no part of the data, and a backup beside a shard that is being removed
+warns of that. No restore or test restore succeeds that leaves all volumes empty, unless the saved
+ones were. One that reads only a part says so. No task that prepares empty volumes runs on restored
+ones.
 """
 
 from collections.abc import Callable, Mapping
@@ -20,7 +21,7 @@ from tests.simulation.backups.services import Kind
 
 class RestoreJudge:
     """`asked` are the ids that operators have typed. `parts` are the instances that had data when
-    a job began."""
+    a job began. The jobs `beside_leaving` began while a surplus one still served."""
 
     def __init__(
         self,
@@ -31,6 +32,7 @@ class RestoreJudge:
     ) -> None:
         self.asked: set[str] = set()
         self.parts: dict[Job, set[str]] = {}
+        self.beside_leaving: set[Job] = set()
         self._kind = kind
         self._made = made
         self._violate = violate
@@ -60,6 +62,8 @@ class RestoreJudge:
         if not any(self.parts.get(made.job, set()) <= sources.keys() for made in named):
             ids = ", ".join(made.id for made in sources.values())
             self._violate("RESTORED", f"only {sorted(sources)} get {ids}: a part is left out")
+        elif len({made.job.work.count for made in sources.values()}) > 1:
+            self._violate("RESTORED", "the shards get backups from before and after a new count")
         elif not any(all(_is_no_later(each, made) for each in sources.values()) for made in named):
             self._violate("RESTORED", "a shard gets a later backup than the one that was chosen")
 
@@ -77,6 +81,10 @@ class RestoreJudge:
         filled = {Mode.RESTORE: job.content, Mode.VERIFY: job.stand_in}.get(job.work.mode)
         if filled is not None and job.code == 0:
             self._judge_success(job, filled)
+        if job in self.beside_leaving and job.work.mode is Mode.BACK_UP and job.code == 0:
+            self._note("a backup beside a shard that leaves")
+            if not caveats.read(job.line)[0] & caveats.Caveat.MAY_LACK_WRITES:
+                self._violate("RESTORED", f"{job.line}: no warning of the shard that leaves")
         if job.work.mode is not Mode.RESTORE:
             return
         made = self._made[job.work.backup_id[:8]]

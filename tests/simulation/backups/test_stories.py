@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from holdfast.core.backups import runner, tries
+from holdfast.core.backups import choice, runner, tries
 from holdfast.core.launch import backup_facts
 from holdfast.core.plans import actions
 from holdfast.core.repository import damage, restoring, retention
@@ -82,6 +82,14 @@ def prepares_restored_volumes(patch):
     patch.setattr(actions, "is_spared", lambda *_: False)
 
 
+def looks_only_at_the_count_of_the_named_backup(patch):
+    patch.setattr(choice, "_changing_count", lambda *_: [])
+
+
+def overlooks_a_shard_that_leaves(patch):
+    patch.setattr(backup_facts, "_leaving", lambda ledger, spec: [])
+
+
 CORRUPT = ((40.0, "corrupt_block", 0), (200.0, "backup_now", 0), (360.0, "backup_now", 0))
 MISPLACED = (40.0, "command_misplaces", 500)
 LOST = (
@@ -103,6 +111,9 @@ UPDATED = (
     (150.0, "change_server", 1),
     (200.0, "wait", 0),
 )
+SHRUNK = ((40.0, "change_count", 1), (90.0, "backup_now", 0), (95.0, "change_count", 1))
+MIXED = (*SHRUNK, (170.0, "backup_restore", 4), (220.0, "wait", 0))
+LEAVES = ((40.0, "change_count", 0), (44.0, "backup_now", 0), (100.0, "wait", 0))
 
 STORIES = [
     (reads_only_the_last_part_that_is_due, "READ", ALONE, CORRUPT),
@@ -114,6 +125,8 @@ STORIES = [
     (takes_an_emptied_volume_for_its_data, "KEEP", ALONE, WIPED),
     (does_not_count_what_restore_reads, "RESTORED", ALONE, UNREAD),
     (keeps_for_each_instance_alone, "KEEP", SHARDS, ONE_FAILS),
+    (looks_only_at_the_count_of_the_named_backup, "RESTORED", SHARDS, MIXED),
+    (overlooks_a_shard_that_leaves, "RESTORED", SHARDS, LEAVES),
     (takes_a_killed_server_for_a_stopped_one, "KEEP", STOPS, CUT_SHORT),
     (overlooks_a_restart_of_the_server, "KEEP", ALONE, TORN),
     (asks_member_after_the_stop, "CHECKED", MEMBERS, ()),

@@ -188,11 +188,20 @@ class BackupWorld(World):
             for name, content in list(contents.items())[:launched]
             if content is not None and content.used
         }
+        if self.settings.kind is Kind.SHARDS and self._has_surplus_server(job, task):
+            self.restores.beside_leaving.add(job)
         self.runs.job_starts(job, self.calm_since)
         for skip, seconds, action in self._planned:
             if not skip:
                 self.clock.after(seconds, lambda action=action: self._healed or action())
         self._planned = [(skip - 1, *rest) for skip, *rest in self._planned if skip]
+
+    def _has_surplus_server(self, job: Job, task: Task) -> bool:
+        """Whether an instance beyond the job's count has served since before its launch."""
+        tasks = [(pod, each) for pod in self.pods.values() for each in pod.tasks]
+        launched = next((each.launched for _, each in tasks if each.id == task.id), 0.0)
+        surplus = (each for pod, each in tasks if pod.index >= job.work.count)
+        return any(each.launched < launched and self._serves(each.id) for each in surplus)
 
     def job_ended(self, job: Job, line: str) -> None:
         self.log(f"{job.work.mode.value} of {job.work.instance} ends with {job.code}: {line}")

@@ -222,6 +222,22 @@ def _other_count(
     raise CannotRestore(text + (". To restore it all the same, add --force" if may_force else ""))
 
 
+def _changing_count(first: Backup, chosen: Mapping[str, Backup], force: bool | None) -> list[str]:
+    """Refuse a run during which `count` changed, or return the warning. No `count` fits all its
+    backups, so a new service, which has no `force`, may begin with it."""
+    counts = sorted({each.manifest.count for each in chosen.values() if each.manifest})
+    if len(counts) < 2:
+        return []
+    text = (
+        f"run of backup {first.id} was made while `count` changed between {counts[0]} and"
+        f" {counts[-1]}: data that was moved then may be LEFT OUT, and the instances may not agree"
+        " on who is a member"
+    )
+    if force is not False:
+        return [f"The {text}"]
+    raise CannotRestore(f"the {text}. Choose another run in `holdfast backup list`, or add --force")
+
+
 def _checked(
     pod: PodSpec,
     spec: BackupSpec,
@@ -234,7 +250,7 @@ def _checked(
     now: float,
 ) -> Choice:
     """Return the choice if each backup can be restored; `force` as in `_other_count`."""
-    told = list(notes)
+    told = [*notes, *_changing_count(first, chosen, force)]
     wanted = _parse_time(time) if time else None
     for backup in chosen.values():
         _refuse_unusable(backup)

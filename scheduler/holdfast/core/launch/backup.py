@@ -54,6 +54,7 @@ class BackupFacts:
     last_run: int = 0
     sections: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
     replicated: Sequence[SavedVolume] = ()
+    leaving: Sequence[str] = ()
 
 
 NO_FACTS = BackupFacts()
@@ -118,6 +119,7 @@ def as_backup(
         keep=dict(backup.keep),
         whole_runs=tuple(facts.whole_runs),
         killed=tuple(facts.killed),
+        leaving=tuple(facts.leaving),
         servers=tuple(facts.servers),
         sections=facts.sections,
         last_run=facts.last_run,

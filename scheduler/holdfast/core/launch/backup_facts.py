@@ -25,6 +25,7 @@ MOST_VOLUMES = 50
 """A longer list of volumes is replaced by its digest."""
 
 WITNESSES = 4
+MOST_LEAVING = 3
 
 REPORT_SECONDS = 3.0
 """The task is told to end so long before its deadline: it knows better what has hindered it."""
@@ -59,7 +60,16 @@ def backup_facts(
             if of.type == pod.type and other.name != task.backup.name
         },
         replicated=_replicated(ledger, spec, pod),
+        leaving=() if task.backup.member else _leaving(ledger, spec),
     )
+
+
+def _leaving(ledger: Ledger, spec: PodSpec) -> list[str]:
+    """Return the instances that are being removed, if all can only be restored together."""
+    if spec.min_serving_copies is None:
+        return []
+    launched = (each for each in ledger.pods.values() if each.type == spec.type and each.tasks)
+    return sorted(each.name for each in launched if ledger.rank(each.name) is None)[:MOST_LEAVING]
 
 
 def _replicated(ledger: Ledger, spec: PodSpec, pod: Pod) -> list[SavedVolume]:

@@ -190,7 +190,7 @@ def _save(
         length=meter.length,
         digest=meter.digest,
         ended=instance.now(),
-        notes=instance.notes(),
+        notes={**_of_leaving(work), **instance.notes()},
         had_files=had_files and instance.has_files(),
         links_out=tuple(links),
         failed_lines=tuple(instance.failed_lines()),
@@ -199,6 +199,11 @@ def _save(
     text = json.dumps(made.to_json(), indent=2).encode()
     repository.save(manifest.FILE, contents.manifest_tags(made), [text])
     return made, not_undone
+
+
+def _of_leaving(work: Work) -> dict[str, str]:
+    why = f"what only {', '.join(work.leaving)} had while being removed is in no backup of this run"
+    return {manifest.MAY_LACK_WRITES: why} if work.leaving else {}
 
 
 def _not_empty(blocks: Iterable[bytes]) -> Iterator[bytes]:

@@ -68,7 +68,8 @@ class Work(NamedTuple):
     `killed` are the tasks that did not end in time when they were stopped for this backup. The
     `servers` are those without which the instance does not serve.
     `sections` are the pod's other sections of `backups`, each with its `keep`. `last_run` is that
-    of the instance's last backup by the records; 0 if nobody would miss one.
+    of the instance's last backup by the records; 0 if nobody would miss one. The instances
+    that are `leaving` make no backup, and may still have data that no other one has.
     """
 
     mode: Mode
@@ -102,6 +103,7 @@ class Work(NamedTuple):
     last_run: int = 0
     sections: Mapping[str, Mapping[str, int]] = {}
     replicated: bool = False
+    leaving: tuple[str, ...] = ()
 
     @property
     def instance(self) -> str:

@@ -113,6 +113,17 @@ def test_a_run_is_not_restored_into_another_number_of_instances(old, svc_yml, co
         assert words in restore("10", svc_yml, *backups, force=True).notes[0]
 
 
+@pytest.mark.parametrize("other", [3, 1])
+def test_a_run_during_which_count_changed_is_not_taken_for_a_whole_one(other):
+    """Elsewhere a ring was restored from before a change of its nodes (k8ssandra 631)."""
+    mixed = day(0)[0], saved("01", "db-1", AT - 1, run=9, count=other)
+    with pytest.raises(CannotRestore, match=r"while `count` changed .* add --force$"):
+        restore("00", COPIES, *mixed)
+    assert "may be LEFT OUT" in restore("00", COPIES, *mixed, force=True).notes[0]
+    assert "may be LEFT OUT" in begin("00", COPIES, *mixed).notes[0]
+    assert restore("00", SVC_YML, *mixed).notes == (), "each has its own data"
+
+
 def test_the_manifest_names_an_instance_whose_backups_are_not_listed():
     with pytest.raises(CannotRestore, match="db-2 is LEFT OUT"):
         restore("00", COPIES, *day(0, 3)[:2])
