@@ -16,7 +16,7 @@ import time
 from collections import defaultdict
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict, Iterator, Mapping, Optional
+from typing import Any, Dict, Iterator, List, Mapping, Optional
 
 import instance
 import kafka_admin
@@ -80,6 +80,24 @@ def open_topic(admin: Admin, name: str, saved: Mapping[str, Any], brokers: int) 
     if name in admin.topics and len(admin.keys_of(name)) < saved["partitions"]:
         admin.ask("CreatePartitions", topics=[{"name": name, "count": saved["partitions"]}])
     return True
+
+
+def differences(admin: Admin, name: str, saved: Mapping[str, Any], brokers: int) -> Iterator[str]:
+    """Yield a warning for each number that a restore cannot change in a topic that existed."""
+    present = admin.topics[name].partitions if name in admin.topics else []
+    again = "stop its clients, delete it, and restore again"
+    if len(present) > saved["partitions"]:
+        yield (
+            f"the topic {name} has {len(present)} partitions, and had {saved['partitions']} in the"
+            " backup. New messages of a key can get into another partition than its restored ones."
+            f" If their order matters, {again}"
+        )
+    wanted = min(saved["replicas"], brokers)
+    if (copies := min((len(each.replicas) for each in present), default=wanted)) < wanted:
+        yield (
+            f"the topic {name} has fewer copies than in the backup: {copies} instead of"
+            f" {saved['replicas']}. Add some with `./kafka reassign-partitions`, or {again}"
+        )
 
 
 def settings_of(saved: Mapping[str, Any]) -> Dict[str, str]:
@@ -217,6 +235,7 @@ def restore_all(admin: Admin, reader: Reader, brokers: int, is_trial: bool) -> N
     """A trial deletes each topic again, so it needs room only for one."""
     wanted, suffix = chosen("RESTORE_TOPICS"), os.environ.get("RESTORE_SUFFIX", "")
     cluster, restored, kept = reader.described(b"C"), [], []
+    warnings: List[str] = []
     if not cluster:
         instance.fail("the backup is damaged. Restore another one.")
     patiently(admin.refresh)
@@ -228,6 +247,7 @@ def restore_all(admin: Admin, reader: Reader, brokers: int, is_trial: bool) -> N
             if patiently(partial(open_topic, admin, name, saved, brokers)):
                 restore_topic(admin, name, reader, saved)
                 restored.append(name)
+                warnings += differences(admin, name, saved, brokers)
                 instance.say(f"the topic {name} is restored")
             else:
                 kept.append(name)
@@ -238,6 +258,8 @@ def restore_all(admin: Admin, reader: Reader, brokers: int, is_trial: bool) -> N
             admin.ask("DeleteTopics", names=[name])
     reader.require_end()
     instance.say(f"topics restored: {named(restored)}; unchanged: {named(kept)}")
+    for warning in warnings:
+        instance.say(f"WARNING: {warning}.")
     if not restored:
         instance.say("NO topic was restored. Delete one first, or set RESTORE_SUFFIX.")
 

@@ -11,6 +11,7 @@ JAVA = "*/bin/java"  # of JRE_URI
 MOST_HEAP_MB = 6144  # more makes collecting garbage slow; the rest is for the cache of files
 SHORT_RUN = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 """Options with which a tool starts faster."""
+SUPER_USERS, OWN_USER = "super.users", "User:kafka"
 
 
 def first(pattern: str) -> str:
@@ -73,9 +74,16 @@ def lacks_java() -> NoReturn:
 
 
 def own_properties() -> Dict[str, str]:
-    """Return what the variables KAFKA_... set: KAFKA_LOG_RETENTION_HOURS is log.retention.hours."""
-    return {
+    """Return what the variables KAFKA_... set: KAFKA_LOG_RETENTION_HOURS is log.retention.hours.
+
+    The servers and their checks are OWN_USER, so it stays among the super users.
+    """
+    found = {
         name[len("KAFKA_") :].lower().replace("_", "."): value
         for name, value in sorted(os.environ.items())
         if name.startswith("KAFKA_")
     }
+    if SUPER_USERS in found:
+        users = (each.strip() for each in (OWN_USER, *found[SUPER_USERS].split(";")))
+        found[SUPER_USERS] = ";".join(dict.fromkeys(filter(None, users)))
+    return found

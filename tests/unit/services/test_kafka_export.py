@@ -147,3 +147,29 @@ def test_a_backup_that_is_cut_off_or_of_zookeeper_mode_is_refused(program, capsy
         with pytest.raises(SystemExit):
             read_all(data)
     assert "in ZooKeeper mode needs such a service" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("partitions", "copies", "brokers", "warning"),
+    [
+        (6, 3, 3, "has 6 partitions, and had 3 in the backup"),
+        (3, 1, 3, "has fewer copies than in the backup: 1 instead of 3"),
+        (1, 3, 3, ""),
+        (3, 1, 1, ""),
+        (0, 0, 3, ""),
+    ],
+)
+def test_a_restore_warns_of_numbers_that_it_cannot_change(
+    restoring, monkeypatch, capsys, partitions, copies, brokers, warning
+):
+    """An empty topic with more partitions was filled without a word (cozystack 3580)."""
+    present = [SimpleNamespace(replicas=range(copies))] * partitions
+    topics = {"orders": SimpleNamespace(partitions=present)} if present else {}
+    admin = SimpleNamespace(refresh=lambda: None, cluster="same", topics=topics)
+    parts = iter([{"id": "same"}, {"name": "orders", "partitions": 3, "replicas": 3}, None])
+    reader = SimpleNamespace(described=lambda _: next(parts), frame=lambda _: None, require_end=str)
+    monkeypatch.setattr(restoring, "open_topic", lambda *_: True)
+    monkeypatch.setattr(restoring, "restore_topic", lambda *_: None)
+    restoring.restore_all(admin, reader, brokers, is_trial=False)
+    last = capsys.readouterr().err.splitlines()[-1]
+    assert (f"WARNING: the topic orders {warning}" if warning else "topics restored") in last

@@ -191,3 +191,20 @@ def test_a_broker_is_not_drained_to_one_that_leaves_too(moves, capsys):
     with pytest.raises(SystemExit):
         moves.drained({("orders", 0): [0, 1, 2]}, dict.fromkeys(range(4)), 2)
     assert "it still has partitions: 1 (orders-0)" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("given", "users"),
+    [
+        ("User:admin", "User:kafka;User:admin"),
+        ("User:CN=a,O=b; User:kafka;", "User:kafka;User:CN=a,O=b"),
+        ("", "User:kafka"),
+    ],
+)
+def test_the_servers_stay_super_users(controller, monkeypatch, given, users):
+    """With other super users the servers refused each other (bitnami/containers 23237)."""
+    monkeypatch.setenv("FRAMEWORK_NAME", "kafka")
+    assert "super.users" not in controller.properties()
+    monkeypatch.setenv("KAFKA_SUPER_USERS", given)
+    assert controller.properties()["super.users"] == users
+    assert controller.kafka_release.own_properties()["super.users"] == users, "in ZooKeeper mode"
