@@ -4,14 +4,17 @@ Usage: python3 shrinking.py note-count|leave
 
 note-count  writes DATA_COUNT to ZooKeeper. The watch of each name node has it decommission the data
             nodes beyond that count, and takes that back when the count grows again
-leave       ends when HDFS has enough copies of all blocks without this data node
+leave       ends when HDFS has enough copies of all blocks without this data node, and it has no
+            block that is being written
 
 It needs Python 3.8 or later and nothing else.
 """
 
 import os
+import re
 import time
 from http.client import HTTPException
+from pathlib import Path
 from typing import Any, Dict, List, Mapping, Optional, Set
 
 import instance
@@ -137,6 +140,29 @@ def is_in_service(data_node: Dict[str, Any]) -> bool:
     return not is_leaving and not node.has_left(data_node)
 
 
+def open_blocks() -> List[str]:
+    """Return the blocks on this data node that clients have not finished."""
+    setting = node.properties().get("dfs.datanode.data.dir", "data/blocks")
+    folders = re.sub(r"\[\w+]|file:(//)?", "", setting).replace("${user.dir}", ".").split(",")
+    files = (file for each in folders for file in Path(each).glob("current/*/current/rbw/blk_*"))
+    return sorted(file.name for file in files if not file.suffix)
+
+
+def open_file() -> str:
+    """Return why this data node must stay for an open file; "" if it need not. Raises OSError.
+
+    HDFS does not copy a block that is being written, and decommissions its data nodes all the same
+    (HDFS-17658). A node that it has given up keeps such blocks for ever, so they do not count.
+    """
+    blocks = open_blocks()
+    if not blocks or node.IP not in map(ip_of, node.name_info(node.active(), "LiveNodes")):
+        return ""
+    return (
+        f"it has the last block of an open file, such as {blocks[0]}, which HDFS does not copy. Let"
+        " the client close the file: `holdfast connect -- dfsadmin -listOpenFiles`"
+    )
+
+
 def leave() -> None:
     """Wait for the proof, however long it takes. Its watch may be down, so follow the addresses."""
     zookeeper: Optional[ZooKeeper] = None
@@ -149,7 +175,7 @@ def leave() -> None:
                 instance.say("DATA_COUNT has grown again, so it stays")
                 return
             was_surplus = node.IP in surplus()
-            why = may_leave(instance.NAME)
+            why = may_leave(instance.NAME) or open_file()
         except OSError as error:
             why = f"no answer: {error}"
             if zookeeper:

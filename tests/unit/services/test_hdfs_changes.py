@@ -82,6 +82,30 @@ def test_enough_data_nodes_must_stay_and_answer(hdfs, monkeypatch):
     assert "3 data nodes would stay, and dfs.replication is 4" in why(shrinking, data_nodes())
 
 
+@pytest.mark.parametrize(
+    ("setting", "folder"),
+    [
+        ("", "data/blocks"),
+        ("dfs.datanode.data.dir=data/a,[SSD]file://${user.dir}/data/b", "data/b"),
+    ],
+)
+def test_a_data_node_stays_for_the_last_block_of_an_open_file(hdfs, monkeypatch, setting, folder):
+    """HDFS decommissions a node without a copy of such a block (apache/hadoop 7179)."""
+    shrinking, live = hdfs("shrinking"), data_nodes()
+    monkeypatch.setenv("PROPERTIES", setting)
+    monkeypatch.setattr(shrinking.node, "IP", "10.0.0.3")
+    monkeypatch.setattr(shrinking.node, "active", lambda: "name-0")
+    monkeypatch.setattr(shrinking.node, "name_info", lambda *_: live)
+    written = Path(folder, "current/BP-1/current/rbw")
+    written.mkdir(parents=True)
+    (written / "blk_7_1001.meta").touch()
+    assert shrinking.open_file() == ""
+    (written / "blk_7").touch()
+    assert "open file, such as blk_7," in shrinking.open_file()
+    del live["10.0.0.3:9866"]
+    assert shrinking.open_file() == "", "HDFS has given it up"
+
+
 def test_only_addresses_of_surplus_nodes_are_excluded(hdfs):
     shrinking = hdfs("shrinking")
     for count, wanted in (("", set()), ("4", set()), ("3", {"10.0.0.3"})):
