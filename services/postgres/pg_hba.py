@@ -17,7 +17,7 @@ import dynamic_alerts
 DECLARED = "holdfast_declared"
 """In Patroni's settings: `pg_hba` has the declared rules, `parameters` the names of those."""
 FILE = "rules.yml"  # Patroni reads it after member.yml
-NAMES = re.compile(r"\w[\w.$-]*(,\w[\w.$-]*)*", re.ASCII)
+NAMES = re.compile(r"\w[\w.$@-]*(,\w[\w.$@-]*)*", re.ASCII)  # a first @ would name a file
 METHODS = ("scram-sha-256", "reject")
 FOR_UPGRADE = "local all patroni trust"
 """pg_upgrade connects by a socket, which only the user of PostgreSQL may open."""
@@ -33,7 +33,10 @@ def fault(rule: str) -> str:
         return f"a rule begins with hostssl, not {kind}: all traffic is encrypted"
     for names in (databases, roles):
         if not NAMES.fullmatch(names) or {"samerole", "samegroup"} & set(names.split(",")):
-            return f"expected `all`, or names with commas between them, found {names}"
+            return (
+                "expected `all`, or names with commas between them: in ASCII, and no +group or"
+                f" @file. Found {names}"
+            )
     if address != "all" and not _is_network(address):
         return f"expected `all`, or a network such as 10.0.0.0/8, found {address}"
     return "" if method in METHODS else f"expected {' or '.join(METHODS)}, found {method}"

@@ -1,6 +1,7 @@
 """Members of services/postgres follow a declared file and their zones, and PgBouncer the leader."""
 
 import re
+from contextlib import suppress
 
 import psycopg
 import pytest
@@ -141,6 +142,22 @@ def test_each_pgbouncer_follows_the_leader(members):
         writes.note("switchover")
         assert idle.execute("SELECT host(inet_server_addr())").fetchone() == (successor.host,)
     writes.judge("postgres", members.sql("SELECT number FROM written", **SHOP))
+
+
+def test_a_rule_names_a_role_with_an_at_sign(members):
+    """PostgreSQL and PgBouncer take only a first @ for the name of a file."""
+    ann = "Ann-Lee@example.org"
+    rules = f"[pg_hba]\nhostssl postgres postgres,{ann} all scram-sha-256"
+    assert apply(members, f"[role {ann}]\nlogin = yes\n{rules}") == {""}
+    login = {"user": ann, "password": "lee"}
+    members.sql(f"ALTER ROLE \"{ann}\" PASSWORD 'lee'")
+    assert members.sql("SELECT current_user", **login) == [ann]
+
+    def is_let_in():
+        with suppress(psycopg.OperationalError):
+            return members.sql("SELECT 1", **login | pooler(members, members.leader()))
+
+    wait_until("PgBouncer has read the rule", is_let_in, SECONDS, 1)
 
 
 def test_no_rule_locks_the_members_out(members):

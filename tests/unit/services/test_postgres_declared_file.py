@@ -55,6 +55,8 @@ def test_a_file_is_read_as_people_write_it(declared_file, end):
         ("[pg_hba]\nhost all all all scram-sha-256", "all traffic is encrypted"),
         ("[pg_hba]\nhostssl all all all trust", "scram-sha-256 or reject"),
         ("[pg_hba]\nhostssl all @file all reject", "names with commas"),
+        ("[pg_hba]\nhostssl all a,@file all reject", "no .group or @file"),
+        ("[pg_hba]\nhostssl all müller all reject", "in ASCII"),
         ("[pg_hba]\nhostssl all all 10.0.0.1 reject", "a network such as"),
         ("[pg_hba]\nhostssl all all 10.0.0.0/255.0.0.0 reject", "a network such as"),
         ("[pg_hba]\nhostssl all all reject", "five words"),
@@ -63,6 +65,13 @@ def test_a_file_is_read_as_people_write_it(declared_file, end):
 def test_a_fault_is_named_with_its_line(declared_file, text, told):
     with pytest.raises(Refused, match=f"line {len(text.splitlines())}: .*{told}"):
         declared_file.read(text)
+
+
+@pytest.mark.parametrize("name", ["Shop-App", "ann.lee@example.org", "a$b"])
+def test_a_rule_can_name_what_is_declared(declared_file, name):
+    """A name was accepted for a role, but not where that was used (cloudnative-pg 6337)."""
+    rule = f"hostssl {name} shop,{name} all reject"
+    assert declared_file.read(f"[role {name}]\n[pg_hba]\n{rule}").rules == [rule]
 
 
 def test_passwords_are_never_shown(declared_file):
