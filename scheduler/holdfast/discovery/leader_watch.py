@@ -244,7 +244,7 @@ class _Trusting(HTTPAdapter):
         """Read the authorities of the machine once. urllib3 would do it for each connection, which
         takes 30 ms, and servers such as Patroni close theirs after each answer."""
         with self._reading:
-            super().cert_verify(conn, url, verify, cert)
+            super().cert_verify(conn, url, verify, cert)  # type: ignore[no-untyped-call]
             places = conn.ca_certs, conn.ca_cert_dir
             if places not in self._read:
                 self._context.load_verify_locations(*places)
