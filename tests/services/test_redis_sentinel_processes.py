@@ -354,6 +354,14 @@ def test_a_replica_backs_up_only_with_all_writes_of_the_leader(servers):
     assert "MAY_LACK_WRITES=no leader" in notes.read_text()
 
 
+def test_a_priority_that_was_set_by_hand_is_overwritten(servers):
+    """Operators expect that a priority of 0 stays (kubeblocks-addons 2985). See the README."""
+    for priority in ("0", "50"):
+        servers.ask(1, "config", "set", "replica-priority", priority)
+        servers.check(1)
+        assert servers.ask(1, "info", "replication")["slave_priority"] == 100
+
+
 def test_a_killed_switchover_leaves_no_server_preferred(servers):
     servers.ask(1, "config", "set", "masterauth", "wrong")
     servers.ask(1, "client", "kill", "type", "master")
