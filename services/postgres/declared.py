@@ -53,6 +53,11 @@ HASHES = "SELECT json_object_agg(rolname, rolpassword) FROM pg_catalog.pg_authid
 SCRAM = re.compile(r"SCRAM-SHA-256\$(\d+):(.+)\$.+:(.+)")
 PENDING = "SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings WHERE pending_restart"
 WRONG_RULES = "SELECT count(*) FROM pg_hba_file_rules WHERE error IS NOT NULL"
+TEMPLATE_IN_USE = (
+    "template1 is in use, maybe only by PgBouncer. End its sessions: holdfast connect -- -c"
+    " \"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'template1'\""
+)
+"""PgBouncer keeps a connection for ten minutes after its client has gone."""
 
 
 def run(connection: str, text: str, *options: str) -> str:
@@ -224,7 +229,8 @@ def apply(text: str) -> None:
             try:
                 apply_database(name, keys)
             except Refused as refusal:
-                raise Refused(f"DECLARED_FILE, database {name}: {refusal}") from None
+                why = TEMPLATE_IN_USE if '"template1" is being' in str(refusal) else str(refusal)
+                raise Refused(f"DECLARED_FILE, database {name}: {why}") from None
     deadline = time.monotonic() + IN_FORCE_SECONDS
     while why := not_in_force(values, settings, pg_hba.declared(settings)):
         if time.monotonic() > deadline:

@@ -144,6 +144,16 @@ def test_each_pgbouncer_follows_the_leader(members):
     writes.judge("postgres", members.sql("SELECT number FROM written", **SHOP))
 
 
+def test_a_template_that_pgbouncer_holds_is_told_with_the_remedy(members):
+    """CREATE DATABASE failed because template1 had other sessions (doctrine/dbal 2280)."""
+    members.sql("SELECT 1", dbname="template1", **pooler(members, members.all[0]))
+    (result,) = apply(members, "[database blog]", members.all[0])
+    (remedy,) = re.findall('PgBouncer.*holdfast connect -- -c "(.*)"', result)
+    assert members.sql(remedy)
+    assert apply(members, "[database blog]", members.all[0]) == {""}
+    assert members.sql("SELECT current_database()", dbname="blog") == ["blog"]
+
+
 def test_a_rule_names_a_role_with_an_at_sign(members):
     """PostgreSQL and PgBouncer take only a first @ for the name of a file."""
     ann = "Ann-Lee@example.org"
