@@ -434,7 +434,8 @@ def test_no_acknowledged_write_is_lost(service: harness.Service) -> None:
     service.settings = {**service.settings, "MAX_CONNECTIONS": "60"}  # for the rolling update
     with inserts(service) as writes:
         harness.survive(service, writes, leading)
-    assert replicating(service) == set(service.instances())
+    # After the loss of all agents a member may get ready as the leader, and then lose the lead.
+    service.wait_for("all replicate", lambda: replicating(service) == set(service.instances()))
     with psycopg.connect(connection(service)) as client:
         assert client.execute("SHOW max_connections").fetchone() == ("60",)
         (release,) = client.execute("SHOW server_version").fetchall()[0]
