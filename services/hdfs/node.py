@@ -179,10 +179,16 @@ def beans(name: str, port: str, query: str) -> Dict[str, Any]:
 def name_node(name: str) -> Dict[str, Any]:
     """Return what a name node tells: State, FSState and the numbers of blocks. Raises OSError."""
     state = beans(name, "NAME_HTTP_PORT", "service=NameNode,name=NameNodeStatus")
-    numbers = beans(name, "NAME_HTTP_PORT", "service=NameNode,name=FSNamesystem*")
-    if "FSState" not in numbers:
+    # Hadoop caches this bean for ten seconds, and not the others. So theirs must win.
+    cached = beans(name, "NAME_HTTP_PORT", "service=NameNode,name=FSNamesystem")
+    numbers = beans(name, "NAME_HTTP_PORT", "service=NameNode,name=*State")
+    if "FSState" not in numbers or not cached:
         raise ConnectionError(f"{name} still reads its files")
-    return {**numbers, **state}
+    for kind in ("Missing", "Corrupt"):
+        parts = (f"{kind}ReplicatedBlocks", f"{kind}ECBlockGroups")
+        if all(part in numbers for part in parts):  # from Hadoop 3 on
+            numbers[f"{kind}Blocks"] = sum(numbers[part] for part in parts)
+    return {**cached, **numbers, **state}
 
 
 def active() -> str:

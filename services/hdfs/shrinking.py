@@ -121,9 +121,15 @@ def obstacle(name: str, known: DataNodes, told: Mapping[str, Any], now: float) -
     copies = int(node.properties().get("dfs.replication", "3"))
     if len(staying) < copies:
         return f"{len(staying)} data nodes would stay, and dfs.replication is {copies}: {again}"
+    lacking = max(*(told[key] for key in LACKING), sum(told.get(key, 0) for key in LACKING_NOW))
+    if lacking and told["CorruptBlocks"]:
+        return (
+            f"{told['CorruptBlocks']} blocks have corrupt copies, and {name} may have the good one."
+            " If that lasts, find their files with `holdfast connect -- fsck /`, and replace each"
+            " with a copy of itself"
+        )
     if not all(map(node.has_left, own)):
         return f"HDFS is copying the blocks of {name} to other data nodes"
-    lacking = max(*(told[key] for key in LACKING), sum(told.get(key, 0) for key in LACKING_NOW))
     if lacking:
         return (
             f"{lacking} blocks have too few copies without {name}. If that lasts, look for files"

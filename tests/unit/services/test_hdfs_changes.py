@@ -1,5 +1,6 @@
 """When services/hdfs lets a data node leave, and its name nodes get another release."""
 
+import fnmatch
 import sys
 from pathlib import Path
 
@@ -42,7 +43,7 @@ def data_nodes(last="Decommissioned", **silent):
 
 
 def why(shrinking, known, **changed):
-    none = dict.fromkeys(("MissingBlocks", *shrinking.LACKING), 0)
+    none = dict.fromkeys(("MissingBlocks", "CorruptBlocks", *shrinking.LACKING), 0)
     state = {"State": "active", "FSState": "Operational", "LastHATransitionTime": 0}
     return shrinking.obstacle("data-3", known, {**none, **state, "BlocksTotal": 9, **changed}, NOW)
 
@@ -63,6 +64,7 @@ def test_a_data_node_leaves_only_when_hdfs_has_decommissioned_it(hdfs):
         ({"UnderReplicatedBlocks": 2}, "2 blocks have too few"),
         ({"PendingReplicationBlocks": 2}, "2 blocks have too few"),
         ({"LowRedundancyReplicatedBlocks": 2}, "2 blocks have too few"),
+        ({"LowRedundancyReplicatedBlocks": 2, "CorruptBlocks": 1}, "1 blocks have corrupt copies"),
         ({"FSState": "safeMode"}, "safe mode"),
         ({"LastHATransitionTime": 1000 * (NOW - 5)}, "still counts"),
     ],
@@ -71,6 +73,40 @@ def test_a_live_a_dead_and_a_forgotten_node_wait_for_all_copies(hdfs, known, cha
     shrinking = hdfs("shrinking")
     assert why(shrinking, known) == ""
     assert words in why(shrinking, known, **changed)
+
+
+@pytest.mark.parametrize(
+    ("now", "words"),
+    [
+        ({}, ""),
+        ({"UnderReplicatedBlocks": 1}, "1 blocks have too few"),
+        ({"LowRedundancyReplicatedBlocks": 1}, "1 blocks have too few"),
+        ({"MissingReplicatedBlocks": 1}, "1 blocks have no copy"),
+        ({"UnderReplicatedBlocks": 1, "CorruptReplicatedBlocks": 1}, "have corrupt copies"),
+    ],
+)
+def test_the_proof_does_not_rest_on_cached_numbers(hdfs, monkeypatch, now, words):
+    """The only good copy of a block was on the node that left (apache/hadoop 4410)."""
+    shrinking = hdfs("shrinking")
+    kinds = ("Missing", "Corrupt", "LowRedundancy")
+    exact = {kind + of: 0 for kind in kinds for of in ("ReplicatedBlocks", "ECBlockGroups")}
+    renewed = dict.fromkeys(shrinking.LACKING, 0)
+    beans = {
+        "NameNodeStatus": {"State": "active", "LastHATransitionTime": 0},
+        "FSNamesystemState": {"FSState": "Operational", "BlocksTotal": 9, **renewed},
+        "ReplicatedBlocksState": {**exact, **now},
+        "FSNamesystem": {"MissingBlocks": 0, "CorruptBlocks": 0, **renewed, **exact},
+    }
+
+    def ask(_name, _port, query):
+        found = (beans[each] for each in fnmatch.filter(beans, query.rpartition("=")[2]))
+        return {key: value for bean in found for key, value in bean.items()}
+
+    monkeypatch.setattr(shrinking.node, "beans", ask)
+    monkeypatch.setattr(shrinking, "data_nodes", lambda _: data_nodes())
+    said = shrinking.may_leave("data-3")
+    assert words in said
+    assert bool(said) == bool(words)
 
 
 def test_enough_data_nodes_must_stay_and_answer(hdfs, monkeypatch):
