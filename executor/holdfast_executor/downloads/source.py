@@ -107,11 +107,17 @@ def ask(uri: str, validators: Mapping[str, str], seconds: float, *, proven: bool
 
 def _follow(uri: str, validators: Mapping[str, str], proven: bool) -> Answer:
     logins: dict[tuple[str, str], str] = {}
+    # By its time alone, a server would call an older file unchanged that was put back.
+    asked = validators if _VALIDATORS["ETag"] in validators else {}
     for hops in range(MOST_REDIRECTS + 1):
-        response = _get(uri, validators, logins)
+        response = _get(uri, asked, logins)
         status, location = response.status, response.headers.get("Location")
-        if status == http.HTTPStatus.OK or (status == http.HTTPStatus.NOT_MODIFIED and validators):
-            return Answer(response)
+        if status == http.HTTPStatus.OK or (status == http.HTTPStatus.NOT_MODIFIED and asked):
+            answer = Answer(response)
+            if validators and not asked and answer.validators == validators:
+                answer.unchanged = True
+                response.close()
+            return answer
         response.close()
         if status not in _REDIRECTS or not location:
             where = f" from {host_of(uri)}" if hops else ""

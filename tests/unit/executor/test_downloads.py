@@ -242,6 +242,26 @@ def test_without_a_checksum_a_changed_file_is_taken_and_an_unchanged_one_is_not_
     assert machine.start(server.url + PATH) == OTHER
 
 
+def test_without_a_checksum_or_etag_an_older_file_that_is_put_back_is_taken(machine, serve):
+    def dated(content, day):
+        def answer(handler):
+            if int(handler.headers.get("If-Modified-Since", "Day, 0").split()[1]) >= day:
+                begin(handler, 304)
+                return
+            time = f"Day, {day} Dec 2026 00:00:00 GMT"
+            begin(handler, 200, {"Content-Length": len(content), "Last-Modified": time})
+            handler.wfile.write(content)
+
+        return answer
+
+    server = serve(dated(OTHER, 20))
+    assert machine.start(server.url + PATH) == OTHER
+    server.files[PATH] = dated(FILE, 10)
+    assert machine.start(server.url + PATH) == FILE
+    server.files[PATH] = dated(OTHER, 10)
+    assert machine.start(server.url + PATH) == FILE, "with the same time it is not read again"
+
+
 @pytest.mark.parametrize("answer", [None, PAGE, b"", cut_off, cut_off_without_length, "hangs"])
 def test_without_a_checksum_nothing_bad_is_cached_or_replaces_the_copy(
     machine, serve, monkeypatch, answer
