@@ -79,7 +79,9 @@ def run(connection: str, text: str, *options: str) -> str:
 def alone() -> Iterator[None]:
     """Keep the tasks of the other members waiting: two changes of one role would collide."""
     pipe = subprocess.PIPE
-    with subprocess.Popen(psql_command(leader()), stdin=pipe, stdout=pipe, text=True) as session:
+    variables = {**os.environ, "PGOPTIONS": SESSION}  # or a read-only leader is not found
+    command = psql_command(leader())
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, env=variables) as session:
         assert session.stdin is not None
         assert session.stdout is not None
         session.stdin.write(NO_TIMEOUTS + LOCK)
@@ -108,19 +110,26 @@ def role_statements(roles: Mapping[str, Section]) -> Iterator[str]:
     yield "COMMIT;"
 
 
-def apply_database(name: str, keys: Section) -> None:
+def apply_database(name: str, keys: Section) -> Iterator[str]:
+    """Yield what PostgreSQL refuses, and go on with the rest."""
     create = f'CREATE DATABASE "{name}" OWNER "{keys.get("owner", "postgres")}"'
     statements = [_unless("pg_database", "datname", name, create)]
     if "owner" in keys:
         statements.append(f'ALTER DATABASE "{name}" OWNER TO "{keys["owner"]}";')
-    # A standby that is asked first may not have the database yet.
-    host = run(leader(), "\n".join((*statements, "SELECT host(inet_server_addr())")))
-    wanted = names_in(keys.get("extensions", ""))
-    if wanted:
-        # Its owner can set another search_path. The role postgres is the superuser of clients.
-        session = "SET ROLE postgres; SET search_path = public;"
-        creates = "".join(f'CREATE EXTENSION IF NOT EXISTS "{each}" CASCADE;' for each in wanted)
-        run(f"{connection_string(host)} dbname={name}", session + creates)
+    try:
+        # A standby that is asked first may not have the database yet.
+        host = run(leader(), "\n".join((*statements, "SELECT host(inet_server_addr())")))
+    except Refused as refusal:
+        yield TEMPLATE_IN_USE if '"template1" is being' in str(refusal) else str(refusal)
+        return
+    # Its owner can set another search_path. The role postgres is the superuser of clients.
+    session = "SET ROLE postgres; SET search_path = public;"
+    for each in names_in(keys.get("extensions", "")):
+        extension = f'CREATE EXTENSION IF NOT EXISTS "{each}" CASCADE;'
+        try:
+            run(f"{connection_string(host)} dbname={name}", session + extension)
+        except Refused as refusal:
+            yield str(refusal)
 
 
 def set_passwords(passwords: Mapping[str, str]) -> None:
@@ -225,12 +234,13 @@ def apply(text: str) -> None:
         set_passwords(passwords)
         # Before the extensions: some need a library that only a restart loads.
         settings = share(declared)
-        for name, keys in declared.databases.items():
-            try:
-                apply_database(name, keys)
-            except Refused as refusal:
-                why = TEMPLATE_IN_USE if '"template1" is being' in str(refusal) else str(refusal)
-                raise Refused(f"DECLARED_FILE, database {name}: {why}") from None
+        refusals = [
+            f"DECLARED_FILE, database {name}: {why}"
+            for name, keys in declared.databases.items()
+            for why in apply_database(name, keys)
+        ]
+    if refusals:
+        raise Refused("\n".join(reversed(refusals)))  # the plan shows the last line
     deadline = time.monotonic() + IN_FORCE_SECONDS
     while why := not_in_force(values, settings, pg_hba.declared(settings)):
         if time.monotonic() > deadline:

@@ -105,6 +105,26 @@ def test_what_cannot_be_applied_is_named(members, text, told):
     assert told in result
 
 
+def test_what_postgresql_refuses_holds_up_no_other_database_or_extension(members):
+    """An extension could not be created in one database (pulibrary/princeton_ansible 4618)."""
+    text = "[database a]\nowner = nobody\n[database b]\nextensions = gone, pg_trgm\n[database c]"
+    (result,) = apply(members, text, members.all[0])
+    assert result.strip().endswith('database a: role "nobody" does not exist')
+    assert "pg_trgm" in members.sql("SELECT extname FROM pg_extension", dbname="b")
+    assert members.sql("SELECT current_database()", dbname="c") == ["c"]
+
+
+def test_the_file_takes_back_that_all_is_read_only(members):
+    """The task found no leader, since none took writes (pulibrary/princeton_ansible 4618)."""
+    leader = members.leader()
+    there = {"host": leader.host, "target_session_attrs": "any"}
+    for value in ("on", "off"):
+        text = f"[parameters]\ndefault_transaction_read_only = {value}"
+        assert apply(members, text, leader) == {""}
+        assert members.sql("SHOW default_transaction_read_only", **there) == [value]
+    members.wait_ready()
+
+
 def test_the_synchronous_standby_moves_to_another_zone(members):
     _, near, far = members.all
     wait_until("it has moved", lambda: members.synchronous() is far, SECONDS, 1)
