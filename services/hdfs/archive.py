@@ -24,7 +24,7 @@ import time
 from collections import deque
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import PurePosixPath
-from typing import IO, Deque, Iterator, List, Optional, Tuple
+from typing import IO, Any, Deque, Iterator, List, Mapping, Optional, Tuple
 
 import instance
 import node
@@ -113,6 +113,8 @@ def describe(name: str, path: str, status: Status, began: str) -> tarfile.TarInf
     entry.mode = int(status["permission"], 8)
     more = {key: status[key] for key in ("modificationTime", "replication", "blockSize")}
     more["xattrs"] = ask("GET", "GETXATTRS", path, encoding="hex")["XAttrs"]
+    if status.get("ecBit"):
+        more["erasureCoded"] = True
     if status.get("aclBit"):
         more["acl"] = ask("GET", "GETACLSTATUS", path)["AclStatus"]["entries"]
     entry.pax_headers = {MORE: json.dumps({**more, "began": began})}
@@ -165,11 +167,20 @@ def fill(folder: str) -> tarfile.TarInfo:
     return entry
 
 
+def copies(more: Mapping[str, Any]) -> int:
+    """Return the replication for a file. Of one with erasure coding, HDFS has told 1."""
+    properties = node.properties()
+    least = int(properties.get("dfs.namenode.replication.min", "2"))
+    if more.get("erasureCoded") or more["replication"] < least:
+        return int(properties.get("dfs.replication", "3"))
+    return int(more["replication"])
+
+
 def create(path: str, entry: tarfile.TarInfo, content: Optional[IO[bytes]]) -> None:
     """Create a file, or without `content` a folder, with all its attributes."""
     more = json.loads(entry.pax_headers[MORE])
     if content:
-        blocks = {"replication": more["replication"], "blocksize": more["blockSize"]}
+        blocks = {"replication": copies(more), "blocksize": more["blockSize"]}
         webhdfs.write(path, content, entry.size, **blocks)
     else:
         ask("PUT", "MKDIRS", path)

@@ -310,6 +310,27 @@ def test_deleted_files_come_back_from_a_backup(service: Service) -> None:
     assert shell(service, "./hdfs dfs -cat /odd/large") == "later\n", "nothing is overwritten"
 
 
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.timeout(1200)
+def test_a_file_with_erasure_coding_is_restored_with_three_copies(service: Service) -> None:
+    """HDFS tells a replication of 1 for it, and its copy got that (apache/hadoop 6540)."""
+    follow = ("--watch", "--timeout", "110")
+    url = f"http://{service.instances()[active(service)[0]]['agent']}:9870/webhdfs/v1"
+    for order in ("?op=ENABLEECPOLICY", "cold?op=MKDIRS", "cold?op=SETECPOLICY"):
+        policy = {"user.name": "root", "ecpolicy": "XOR-2-1-1024k"}
+        requests.put(f"{url}/{order}", params=policy, timeout=30).raise_for_status()
+    made = "head -c 2500000 /dev/urandom >cold; ./hdfs dfs -put cold /cold/file; sha256sum <cold"
+    about = "./hdfs dfs -stat %r /cold/file; ./hdfs dfs -cat /cold/file | sha256sum"
+    checksum = shell(service, made)
+    assert shell(service, about) == f"1\n{checksum}"
+    told = holdfast(service.url, "backup", "now", "nightly", *follow)
+    (backup,) = re.findall(r"client-0: backup (\w{8})\b", told)
+    shell(service, "./hdfs dfs -rm -r '/*'")
+    holdfast(service.url, "restore", backup, "--yes", *follow)
+    assert shell(service, about) == f"3\n{checksum}"
+
+
 def known_members(service: Service, name: str, _host: str) -> dict[str, str]:
     """Return the nodes of its kind that a node knows, and that the name nodes have reports of."""
     kind = name.rpartition("-")[0]

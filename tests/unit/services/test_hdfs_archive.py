@@ -1,6 +1,7 @@
 """services/hdfs/archive.py takes no part of a backup for all of it."""
 
 import io
+import json
 import sys
 import tarfile
 from types import ModuleType
@@ -56,3 +57,23 @@ def test_a_listing_that_does_not_go_on_is_an_error(archive, monkeypatch):
     monkeypatch.setattr(archive.webhdfs, "ask", lambda *_, **__: answer)
     with pytest.raises(OSError, match="does not go on after a"):
         list(archive.webhdfs.listing("/"))
+
+
+@pytest.mark.parametrize(
+    ("properties", "status", "copies"),
+    [
+        ("", {"replication": 2}, 2),
+        ("", {"replication": 1, "ecBit": True}, 3),
+        ("dfs.replication=4", {"replication": 1}, 4),  # as earlier releases saved erasure coding
+        ("dfs.namenode.replication.min=1", {"replication": 1}, 1),
+        ("dfs.namenode.replication.min=1", {"replication": 1, "ecBit": True}, 3),
+    ],
+)
+def test_a_restored_file_gets_enough_copies(archive, monkeypatch, properties, status, copies):
+    """The copy of a file with erasure coding had one replica (apache/hadoop 6540)."""
+    monkeypatch.setenv("PROPERTIES", properties)
+    monkeypatch.setattr(archive, "ask", lambda *_, **__: {"XAttrs": []})
+    file = {"type": "FILE", "owner": "ann", "group": "staff", "permission": "644"}
+    numbers = {"length": 1, "modificationTime": 0, "blockSize": 512}
+    entry = archive.describe("a", "/a", file | numbers | status, "")
+    assert archive.copies(json.loads(entry.pax_headers[archive.MORE])) == copies
