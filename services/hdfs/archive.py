@@ -169,10 +169,9 @@ def fill(folder: str) -> tarfile.TarInfo:
 
 def copies(more: Mapping[str, Any]) -> int:
     """Return the replication for a file. Of one with erasure coding, HDFS has told 1."""
-    properties = node.properties()
-    least = int(properties.get("dfs.namenode.replication.min", "2"))
+    least = int(node.properties().get("dfs.namenode.replication.min", "2"))
     if more.get("erasureCoded") or more["replication"] < least:
-        return int(properties.get("dfs.replication", "3"))
+        return node.replication()
     return int(more["replication"])
 
 

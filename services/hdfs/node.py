@@ -387,6 +387,11 @@ def properties() -> Dict[str, str]:
     return {name: value for name, _, value in pairs}
 
 
+def replication() -> int:
+    """Return how many copies a file gets unless it asks for another number."""
+    return int(properties().get("dfs.replication", "3"))
+
+
 def write_site() -> None:
     """Write Hadoop's settings: those of the template, of this node, and of PROPERTIES."""
     own = {

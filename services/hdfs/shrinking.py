@@ -118,7 +118,7 @@ def obstacle(name: str, known: DataNodes, told: Mapping[str, Any], now: float) -
     for address, each in staying.items():
         if each["lastContact"] > node.SILENT_SECONDS:  # HDFS may still count its copies
             return f"the data node at {address} does not answer. Bring it back, or replace it"
-    copies = int(node.properties().get("dfs.replication", "3"))
+    copies = node.replication()
     if len(staying) < copies:
         return f"{len(staying)} data nodes would stay, and dfs.replication is {copies}: {again}"
     lacking = max(*(told[key] for key in LACKING), sum(told.get(key, 0) for key in LACKING_NOW))
