@@ -1,87 +1,53 @@
-"""Every benchmark: `python -m benchmarks [--record]`."""
+"""The command `python -m benchmarks`."""
 
-from collections.abc import Callable, Mapping
-from pathlib import Path
+import json
+import time
+from collections.abc import Sequence
 
 import click
 
-from benchmarks import (
-    backups,
-    cli_start,
-    core,
-    deploy,
-    encryption,
-    logs,
-    matching,
-    moves,
-    reads,
-    recovery,
-    refusals,
-    replicated,
-    restart,
-    status,
-    takeover,
-    validate,
-)
-from benchmarks.contestants import Load
-from benchmarks.rig import Failed
-
-PAGE = Path(__file__).parent.parent / "docs" / "benchmarks.md"
-MARK = "<!-- below: written by `python -m benchmarks --record` -->"
-
-BENCHMARKS: Mapping[str, tuple[str, Callable[[], tuple[str, bool]]]] = {
-    "deploy": ("Deployment", lambda: deploy.report(Load(pods=100, agents=20), rounds=3)),
-    "recovery": ("Recovery in place", recovery.report),
-    "takeover": ("Takeover by a standby", lambda: takeover.report(takeover.PODS, rounds=5)),
-    "restart": ("Restart with many records", lambda: restart.report(restart.PODS, rounds=3)),
-    "reads": ("Answers during a deployment", reads.report),
-    "status": ("The status of many instances", status.report),
-    "backups": ("Backups", backups.report),
-    "moves": ("Moves", moves.report),
-    "replicated": ("Replicated volumes", replicated.report),
-    "encryption": ("Encrypted volumes", encryption.report),
-    "logs": ("Following output", logs.report),
-    "core": ("The core in memory", core.report),
-    "matching": ("Many instances and agents", matching.report),
-    "validate": ("Reading svc.yml", validate.report),
-    "refusals": ("Files beyond their limits", refusals.report),
-    "cli_start": ("Start of the command line", lambda: cli_start.report(rounds=40)),
-}
-"""By module the heading of its part of the page, and what measures it."""
+from benchmarks.catalog import BENCHMARKS
+from benchmarks.report import machine
+from benchmarks.rig import Failed, end_with_signals
+from benchmarks.runner import Options, measure
 
 
 @click.command()
 @click.argument("names", nargs=-1, type=click.Choice(list(BENCHMARKS)))
-@click.option("--record", is_flag=True, help="Write the results into docs/benchmarks.md.")
-def main(names: tuple[str, ...], record: bool) -> None:
-    """Run these benchmarks, or all. Ends with 1 when a limit is missed."""
-    all_kept = True
+@click.option("--tiny", is_flag=True, help="Only see that they work. No limit is judged.")
+@click.option(
+    "--set",
+    "settings",
+    multiple=True,
+    metavar="NAME=JSON",
+    help="Give the benchmark's `report` an argument, such as rounds=1 or sizes=[10,100].",
+)
+@click.option("--no-wait", is_flag=True, help="Do not wait for an idle machine.")
+def main(names: tuple[str, ...], tiny: bool, settings: tuple[str, ...], no_wait: bool) -> None:
+    """Run these benchmarks, or all. Exits with 1 if one fails or misses a limit."""
+    end_with_signals()
+    options = Options(tiny, _arguments(settings), waits=not (tiny or no_wait))
+    click.echo(f"{machine()}\n")
+    problems = []
     for name in names or BENCHMARKS:
-        heading, measure = BENCHMARKS[name]
+        began = time.monotonic()
         try:
-            text, kept = measure()
+            report = measure(name, options)
         except Failed as failure:
-            raise Failed(f"{name}: {failure}") from failure
-        all_kept = all_kept and kept
-        click.echo(f"## {heading}\n\n{text}")
-        if record:
-            PAGE.write_text(recorded(PAGE.read_text(), heading, text))
-    raise SystemExit(0 if all_kept else 1)
+            problems.append(f"{name} failed: {failure.message}")
+            continue
+        click.echo(f"## {name} ({time.monotonic() - began:.0f} s)\n\n{report.text()}\n")
+        if not tiny:
+            problems += [f"{name} missed a limit: {row.label}" for row in report.rows if row.missed]
+    if problems:
+        raise SystemExit("\n".join(problems))
 
 
-def recorded(page: str, heading: str, text: str) -> str:
-    """The page with `text` under the heading, in place of what was there; in the usual order."""
-    fixed, mark, measured = page.partition(MARK)
-    if not mark:
-        raise click.ClickException(f"{PAGE} lacks the line {MARK}; nothing was recorded")
-    parts = {
-        part.partition("\n")[0]: part.partition("\n")[2].strip()
-        for part in measured.split("\n## ")[1:]
-    }
-    parts[heading] = text.strip()
-    order = [heading for heading, _ in BENCHMARKS.values()]
-    shown = "\n\n".join(f"## {name}\n\n{parts[name]}" for name in order if name in parts)
-    return f"{fixed}{MARK}\n\n{shown}\n"
+def _arguments(settings: Sequence[str]) -> dict[str, object]:
+    try:
+        return {name: json.loads(value) for name, value in (s.split("=", 1) for s in settings)}
+    except ValueError as error:
+        raise click.BadParameter(f"expected NAME=JSON: {error}", param_hint="--set") from error
 
 
 if __name__ == "__main__":

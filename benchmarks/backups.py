@@ -1,11 +1,12 @@
 """The speed of a backup and a restore beside restic alone, and the pause of a clone.
 
-python -m benchmarks.backups
+python -m benchmarks backups
 """
 
 import filecmp
 import hashlib
 import json
+import math
 import os
 import re
 import shutil
@@ -21,7 +22,7 @@ from typing import Any
 
 import click
 
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from benchmarks.rig import Failed
 from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.on_agent import FRAMEWORK, REPOSITORY
@@ -34,6 +35,7 @@ MEGABYTES = 1500
 ROUNDS = 10
 """On a virtual machine, two runs of restic alone differ by more than the limit allows."""
 
+TINY = {"megabytes": 1, "rounds": 1, "files": 2}
 FILES = 1000
 LONGER = 1.15
 """So much longer than restic alone may a backup or a restore take."""
@@ -187,15 +189,17 @@ def speeds(megabytes: int, rounds: int = ROUNDS) -> Iterator[Row]:
         pairs = zip(seconds[name], seconds[f"{name} by restic"], strict=True)
         ratios = sorted(ours / theirs for ours, theirs in pairs)
         click.echo(f"{name}, each round: {' '.join(f'{each:.2f}' for each in ratios)}", err=True)
-        yield Row(f"time of a {name}, in times of restic's", median(ratios), "", LONGER)
+        yield Row(
+            f"time of a {name}, in times of restic's", median(ratios), "", LONGER, headline=True
+        )
 
 
-def pause() -> Row:
+def pause(files: int) -> Row:
     """Return for how long a service pauses that writes to many files while they are cloned."""
     with on_xfs() as bench:
-        bench.fill(FILES, 600)
+        bench.fill(files, math.ceil(0.6 * files))
         writer = subprocess.Popen(
-            [sys.executable, "-c", WRITER.format(files=FILES)], cwd=bench.folder
+            [sys.executable, "-c", WRITER.format(files=files)], cwd=bench.folder
         )
         try:
             _, told = bench.holdfast(
@@ -205,25 +209,11 @@ def pause() -> Row:
             writer.kill()
             writer.wait()
     (seconds,) = re.findall(r"service paused for ([0-9.]+) s", told)
-    return Row(f"pause of a clone of {FILES} files", float(seconds), "s", PAUSE_SECONDS)
+    return Row(
+        f"pause of a clone of {files} files", float(seconds), "s", PAUSE_SECONDS, headline=True
+    )
 
 
-def report(megabytes: int = MEGABYTES) -> tuple[str, bool]:
-    """The table, and whether the limits were kept."""
-    about = machine()
-    rows = [*speeds(megabytes), pause()]
-    told = table(HEADINGS, [row.cells() for row in rows])
-    return f"{about}\n\n{told}\n", not any(row.missed for row in rows)
-
-
-@click.command()
-@click.option("--megabytes", default=MEGABYTES, show_default=True, help="Size of the data.")
-def main(megabytes: int) -> None:
-    """Measure backups beside restic alone. Needs root. Ends with 1 when a limit is missed."""
-    text, kept = report(megabytes)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+def report(megabytes: int = MEGABYTES, rounds: int = ROUNDS, files: int = FILES) -> Report:
+    """Measure backups beside restic alone. Needs root."""
+    return Report(f"{megabytes:,} MB, {rounds} rounds", [*speeds(megabytes, rounds), pause(files)])

@@ -1,6 +1,6 @@
 """How long the command line takes to start: `holdfast --help` beside a bare interpreter.
 
-python -m benchmarks.cli_start
+python -m benchmarks cli_start
 """
 
 import resource
@@ -11,10 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from statistics import median
 
-import click
+from benchmarks.report import Report, Row
 
-from benchmarks.report import HEADINGS, Row, machine, table
-
+TINY = {"rounds": 1}
 LIMIT_MS = 150.0
 PROGRAMS: Mapping[str, tuple[str, ...]] = {
     "python -c pass": ("-c", "pass"),
@@ -59,29 +58,14 @@ def rows(took: Mapping[str, Sequence[Start]]) -> list[Row]:
                 median(start.wall for start in starts),
                 "ms",
                 LIMIT_MS if "holdfast" in name else None,
+                headline=name == "holdfast --help",
             ),
             Row(f"{name}: CPU, best", min(start.cpu for start in starts), "ms"),
         )
     ]
 
 
-def report(rounds: int) -> tuple[str, bool]:
-    """The table, and whether every limit was kept."""
+def report(rounds: int = 40) -> Report:
+    """Start each program so many times."""
     measure(1)  # files into the cache of the system
-    found = rows(measure(rounds))
-    text = f"{rounds} starts each, in turns; {machine()}.\n\n"
-    text += table(HEADINGS, [row.cells() for row in found])
-    return f"{text}\n", not any(row.missed for row in found)
-
-
-@click.command()
-@click.option("--rounds", type=click.IntRange(1), default=40, show_default=True)
-def main(rounds: int) -> None:
-    """Measure starts. Ends with 1 when a limit is missed."""
-    text, kept = report(rounds)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+    return Report(f"{rounds} starts each, in turns", rows(measure(rounds)))

@@ -1,6 +1,6 @@
 """What a step of the core costs, in memory: no store, no master, no waiting.
 
-python -m benchmarks.core
+python -m benchmarks core
 """
 
 import dataclasses
@@ -12,11 +12,10 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-import click
 import orjson
 
 from benchmarks import workload
-from benchmarks.report import HEADINGS, Row, machine, shown, table
+from benchmarks.report import Report, Row
 from holdfast.core import events as ev
 from holdfast.core.core import Core
 from holdfast.core.framework.config import framework_of
@@ -50,6 +49,8 @@ MOST_RATIO = 2.0
 
 LEAST_PER_SECOND = 2_000
 """Steps with a status update, at the smallest size."""
+
+TINY = {"sizes": (10, 20)}
 
 RESTART_SECONDS = 5.0
 RESTART_MB = 250.0
@@ -253,32 +254,24 @@ def start() -> None:
     print(orjson.dumps([took, megabytes, len(view.pods)]).decode())
 
 
-def report() -> tuple[str, bool]:
-    """Measure everything: tables as Markdown, and whether all limits were kept."""
-    where = machine()
+def report(sizes: Sequence[int] = SIZES) -> Report:
+    """Measure each event with so many pods."""
     costs = {
-        name: [measure(workload.service(pods)) for pods in SIZES]
+        name: [measure(workload.service(pods)) for pods in sizes]
         for name, measure in EVENTS.items()
     }
-    lines = [
-        (name, *(f"{shown(cost * 1000)} ms" for cost in row), shown(max(row) / row[0]))
-        for name, row in costs.items()
-    ]
-    seconds, memory, _ = restart(SIZES[-1])
+    seconds, memory, _ = restart(sizes[-1])
     rows = [
+        *(Row(name, cost * 1000, "ms", size=pods, headline=name.startswith("status"))
+            for name, row in costs.items() for pods, cost in zip(sizes, row, strict=True)),
         *(Row(f"{name}: ratio", max(row) / row[0], "", MOST_RATIO) for name, row in costs.items()),
-        Row(f"CPU of a step at {SIZES[0]} pods", costs["status, all runs"][0] * 1000, "ms",
+        Row(f"CPU of a step at {sizes[0]} pods", costs["status, all runs"][0] * 1000, "ms",
             1000 / LEAST_PER_SECOND),
         Row("the same in steps a second", 1 / costs["status, all runs"][0]),
-        Row(f"start with {SIZES[-1]:,} records, CPU", seconds, "s", RESTART_SECONDS),
-        Row(f"start with {SIZES[-1]:,} records, memory", memory, "MB", RESTART_MB),
+        Row(f"start with {sizes[-1]:,} records, CPU", seconds, "s", RESTART_SECONDS),
+        Row(f"start with {sizes[-1]:,} records, memory", memory, "MB", RESTART_MB),
     ]  # fmt: skip
-    headings = ("CPU of one event", *(f"{pods:,} pods" for pods in SIZES), "most / first")
-    text = (
-        f"Best of {TRIES} tries; {where}.\n\n{table(headings, lines)}\n\n"
-        f"{table(HEADINGS, [row.cells() for row in rows])}\n"
-    )
-    return text, not any(row.missed for row in rows)
+    return Report(f"CPU of one event by the number of pods, best of {TRIES} tries", rows)
 
 
 def raw_offer(number: int, role: str) -> dict[str, Any]:
@@ -294,15 +287,3 @@ def raw_offer(number: int, role: str) -> dict[str, Any]:
             for name, amount in amounts.items()
         ],
     }
-
-
-@click.command()
-def main() -> None:
-    """Measure what a step of the core costs at several sizes of service."""
-    text, kept = report()
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,5 +1,6 @@
 """Who used the processors: a run itself, or others on the machine who falsify its time."""
 
+import os
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -8,6 +9,8 @@ import psutil
 
 CALM_PERCENT = 20.0
 CALM_WITHIN_SECONDS = 30.0
+NO_WAIT = "BENCHMARK_NO_WAIT"
+"""If this variable is set, nobody waits for an idle machine."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +58,8 @@ def usage(pids: Iterable[int]) -> Usage:
 
 def wait_for_calm() -> None:
     """Let a new cluster settle, and others finish, before the clock starts; not for ever."""
+    if NO_WAIT in os.environ:
+        return
     deadline = time.monotonic() + CALM_WITHIN_SECONDS
     while psutil.cpu_percent(1.0) > CALM_PERCENT and time.monotonic() < deadline:
         pass

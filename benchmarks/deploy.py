@@ -1,6 +1,6 @@
 """Deploys pods with volumes, by Holdfast and by the blind launcher, and compares.
 
-python -m benchmarks.deploy [--pods 100] [--agents 20] [--rounds 1]
+python -m benchmarks deploy
 """
 
 import tempfile
@@ -10,9 +10,9 @@ from pathlib import Path
 import click
 
 from benchmarks.contestants import BlindDeployment, Deployment, Load, blindly, holdfast
-from benchmarks.report import HEADINGS, Row, machine, table
-from benchmarks.rig import end_with_signals
+from benchmarks.report import Report, Row, table
 
+TINY = {"pods": 2, "agents": 1, "rounds": 1}
 RATIO_LIMIT = 1.25
 MEMORY_LIMIT_MB = 120
 TRANSACTIONS_LIMIT = 2
@@ -84,7 +84,7 @@ def rows(load: Load, played: list[Round]) -> list[Row]:
         Row("Holdfast, subscribed to all running", ours.seconds, "s"),
         Row("blind launcher, same tasks and executor", calm.blind.seconds, "s"),
         Row("blind launcher, bare executor", calm.bare.seconds, "s"),
-        Row("Holdfast / blind launcher", calm.ratio, "", RATIO_LIMIT),
+        Row("Holdfast / blind launcher", calm.ratio, "", RATIO_LIMIT, headline=True),
         Row("the same in CPU seconds of all processes", calm.cpu_ratio),
         Row("CPU of the scheduler per pod", ours.cpu / load.pods * 1000, "ms"),
         Row("memory of the scheduler", max(o.memory for o in all_), "MB", MEMORY_LIMIT_MB),
@@ -116,38 +116,17 @@ def warning(played: list[Round]) -> str:
     )
 
 
-def report(load: Load, rounds: int) -> tuple[str, bool]:
-    """Run it: the tables as Markdown, and whether every limit was kept. Raises Failed."""
-    end_with_signals()
-    where = machine()
+def report(pods: int = 100, agents: int = 20, rounds: int = 3) -> Report:
+    """Compare Holdfast with the blind launcher. Raises Failed."""
+    load = Load(pods, agents)
     with tempfile.TemporaryDirectory(prefix="holdfast-bench-") as folder:
         played = play(Path(folder), load, rounds)
-    found = rows(load, played)
     each = table(EACH, [(str(number), *one.cells()) for number, one in enumerate(played, 1)])
-    text = (
-        f"{load.pods} pods with a volume each on {load.agents} agents; {where}.\n\n"
-        f"{warning(played)}"
-        f"{table(HEADINGS, [row.cells() for row in found])}\n\n{each}\n"
-    )
-    return text, not any(row.missed for row in found)
+    about = f"{pods} pods with a volume each on {agents} agents"
+    return Report(about, rows(load, played), warning(played) + each)
 
 
 def _in(folder: Path, name: str) -> Path:
     path = folder / name
     path.mkdir()
     return path
-
-
-@click.command()
-@click.option("--pods", type=click.IntRange(1, 1000), default=100, show_default=True)
-@click.option("--agents", type=click.IntRange(1, 50), default=20, show_default=True)
-@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True)
-def main(pods: int, agents: int, rounds: int) -> None:
-    """Compare Holdfast with the blind launcher. Ends with 1 when a limit is missed."""
-    text, kept = report(Load(pods, agents), rounds)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
 """The throughput of an encrypted volume beside a plain one on the same disk. It needs root.
 
-python -m benchmarks.encryption
+python -m benchmarks encryption
 """
 
 import os
@@ -14,11 +14,8 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from statistics import harmonic_mean, mean
 
-import click
-
-from benchmarks import rig
 from benchmarks.cpu import wait_for_calm
-from benchmarks.report import HEADINGS, Row, machine, shown, table
+from benchmarks.report import Report, Row, shown, table
 from benchmarks.rig import Failed
 from holdfast_executor.contract.encryption import KEY_BYTES
 from holdfast_executor.volumes import fscrypt
@@ -27,14 +24,15 @@ LEAST = 0.85
 TURNS = 10
 SECONDS = 5
 """Of pgbench, in each turn."""
+TINY = {"turns": 1, "seconds": 1}
 SCALE, CLIENTS = 10, 4
 BLOCK, BLOCKS = 4 << 20, 64
 DISK_BYTES = 3 << 30
 USER = "postgres"
 
 
-def report(turns: int = TURNS, seconds: int = SECONDS) -> tuple[str, bool]:
-    """Return the tables, and whether all limits are kept."""
+def report(turns: int = TURNS, seconds: int = SECONDS) -> Report:
+    """Measure both volumes in turns, with so many seconds of pgbench in each."""
     programs = sorted(Path("/usr/lib/postgresql").glob("*/bin/pgbench"))
     if os.geteuid() != 0 or not programs:
         raise Failed("this needs root, and Debian's package postgresql")
@@ -47,7 +45,6 @@ def report(turns: int = TURNS, seconds: int = SECONDS) -> tuple[str, bool]:
             shutil.chown(volume, USER)
         _encrypt(volumes[1])
         wait_for_calm()
-        began = machine()
         writes = _in_turns(volumes, turns, _write)
         reads = _in_turns(volumes, turns, _read)
         for volume in volumes:
@@ -60,13 +57,18 @@ def report(turns: int = TURNS, seconds: int = SECONDS) -> tuple[str, bool]:
         "sequential read, MB/s": [harmonic_mean(each) for each in reads],
     }
     rows = [
-        Row(f"{what.partition(',')[0]}: encrypted / plain", encrypted / plain, "", LEAST, True)
+        Row(
+            f"{what.partition(',')[0]}: encrypted / plain",
+            encrypted / plain,
+            "",
+            LEAST,
+            at_least=True,
+            headline=True,
+        )
         for what, (plain, encrypted) in found.items()
     ]
     speeds = table(("what", "plain", "encrypted"), [(k, *map(shown, v)) for k, v in found.items()])
-    ratios = table(HEADINGS, [row.cells() for row in rows])
-    text = f"{began}; {turns} turns\n\n{ratios}\n\n{speeds}\n"
-    return text, not any(row.missed for row in rows)
+    return Report(f"{turns} turns", rows, speeds)
 
 
 @contextmanager
@@ -164,18 +166,3 @@ def _run(*command: object, user: str | None = None) -> str:
     if done.returncode:
         raise Failed(f"{' '.join(words)} failed: {done.stderr.strip()}")
     return done.stdout
-
-
-@click.command()
-@click.option("--turns", default=TURNS, show_default=True, type=click.IntRange(1))
-@click.option("--seconds", default=SECONDS, show_default=True, type=click.IntRange(1))
-def main(turns: int, seconds: int) -> None:
-    """Measure both volumes in turns, with so many seconds of pgbench in each."""
-    rig.end_with_signals()
-    text, kept = report(turns, seconds)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
 """Measures whether `holdfast logs -f` keeps up with a task that writes 5 MB a second.
 
-python -m benchmarks.logs
+python -m benchmarks logs
 """
 
 import subprocess
@@ -10,22 +10,20 @@ import time
 from functools import partial
 from pathlib import Path
 
-import click
-
 from benchmarks import workload
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from benchmarks.rig import (
     PORT,
     SCHEDULER_COMMAND,
     check_alive,
     cluster_of,
-    end_with_signals,
     process_of,
     wait,
 )
 from holdfast_playground.cluster import ClusterSpec
 
 RATE, SECONDS = 5, 30
+TINY = {"rate": 1, "seconds": 1}
 LIMIT = 1.05
 LINES_IN_MB = 10_000
 
@@ -71,7 +69,12 @@ def measure(folder: Path, rate: int, seconds: int) -> list[Row]:
         numbers = [int(line[5:]) for line in file if line[:5] == b"line " and len(line) == 100]
     return [
         Row("the task wrote", rate * seconds / (ended - began), "MB/s"),
-        Row("time to print / time to write", (arrived - began) / (ended - began), limit=LIMIT),
+        Row(
+            "time to print / time to write",
+            (arrived - began) / (ended - began),
+            limit=LIMIT,
+            headline=True,
+        ),
         Row("missing lines", lines - len(set(numbers)), limit=0),
         Row("repeated lines", len(numbers) - len(set(numbers)), limit=0),
     ]
@@ -83,25 +86,8 @@ def _end(path: Path) -> bytes:
         return file.read()
 
 
-def report(rate: int = RATE, seconds: int = SECONDS) -> tuple[str, bool]:
-    """Return the table, and whether every limit was kept."""
-    end_with_signals()
-    text = f"{rate * seconds} MB in lines of 100 bytes; {machine()}.\n\n"
+def report(rate: int = RATE, seconds: int = SECONDS) -> Report:
+    """Measure `holdfast logs -f` of a task that writes `rate` MB a second."""
     with tempfile.TemporaryDirectory() as folder:
-        found = measure(Path(folder), rate, seconds)
-    text += table(HEADINGS, [row.cells() for row in found])
-    return f"{text}\n", not any(row.missed for row in found)
-
-
-@click.command()
-@click.option("--rate", type=click.IntRange(1), default=RATE, show_default=True, help="MB/s.")
-@click.option("--seconds", type=click.IntRange(1, 100), default=SECONDS, show_default=True)
-def main(rate: int, seconds: int) -> None:
-    """Measure `holdfast logs -f`. Ends with 1 when a limit is missed."""
-    text, kept = report(rate, seconds)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+        rows = measure(Path(folder), rate, seconds)
+    return Report(f"a task writes {rate} MB a second for {seconds} s", rows)

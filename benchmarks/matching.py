@@ -1,18 +1,17 @@
 """Places the instances of large services on the offers of many agents, in memory.
 
-python -m benchmarks.matching
+python -m benchmarks matching
 """
 
 import time
 import tracemalloc
 from collections.abc import Sequence
 from dataclasses import dataclass
-
-import click
+from functools import partial
 
 from benchmarks import workload
 from benchmarks.core import NOW, connected, empty, offers
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from holdfast.core import events as ev
 from holdfast.core.core import Core
 from holdfast.core.effects import Accept, Effect
@@ -28,6 +27,8 @@ LONGEST_STEP = 0.5
 
 MOST_MB = 10.0
 """For the reasons of all instances that wait against all agents, at the larger size."""
+
+TINY = {"sizes": (10, 20)}
 
 UNIQUE = '[["hostname", "UNIQUE"]]'
 
@@ -86,27 +87,25 @@ def reasons_mb(instances: int, agents: int) -> float:
     return used / 2**20
 
 
-def report() -> tuple[str, bool]:
-    """Measure everything: a table as Markdown, and whether all limits were kept."""
-    where = machine()
+def report(sizes: Sequence[int] = SIZES) -> Report:
+    """Measure with so many agents."""
     rows = []
-    for agents in SIZES:
+    for agents in sizes:
         best = _best(agents, agents)
         others_run = _best(agents, agents, running=True)
         some_wait = _best(2 * agents, agents)
         longest = max(each.longest for each in (best, others_run, some_wait))
-        name = f"{agents:,} agents"
+        row = partial(Row, size=agents)
         rows += [
-            Row(f"{name}: CPU of an instance", best.each * 1000, "ms", 1000 / LEAST_PER_SECOND),
-            Row(f"{name}: instances a second", 1 / best.each),
-            Row(f"{name}: the same while those before start", 1 / others_run.each),
-            Row(f"{name}: the same with as many that find no place", 1 / some_wait.each),
-            Row(f"{name}: longest step of all", longest, "s", LONGEST_STEP),
+            row("CPU of an instance", best.each * 1000, "ms", 1000 / LEAST_PER_SECOND),
+            row("instances a second", 1 / best.each, "/s", headline=True),
+            row("the same while those before start", 1 / others_run.each, "/s"),
+            row("the same with as many that find no place", 1 / some_wait.each, "/s"),
+            row("longest step of all", longest, "s", LONGEST_STEP),
         ]
-    most = SIZES[-1]
+    most = sizes[-1]
     rows.append(Row(f"why {most:,} find no place there", reasons_mb(most, most), "MB", MOST_MB))
-    text = f"Best of {TRIES} tries; {where}.\n\n{table(HEADINGS, [row.cells() for row in rows])}\n"
-    return text, not any(row.missed for row in rows)
+    return Report(f"One instance on each agent, by the number of agents, best of {TRIES}", rows)
 
 
 def _best(instances: int, agents: int, *, running: bool = False) -> Run:
@@ -124,15 +123,3 @@ def _launched(effects: Sequence[Effect]) -> list[str]:
 def _runs(task_id: str) -> ev.StatusReceived:
     status = TaskStatus(task_id, TaskState.RUNNING, agent_id="agent", uuid="uuid")
     return ev.StatusReceived(status)
-
-
-@click.command()
-def main() -> None:
-    """Measure how fast instances are placed that need an agent each."""
-    text, kept = report()
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()

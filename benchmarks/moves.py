@@ -1,6 +1,6 @@
 """The time and the pause of a move beside the same by hand, on a real cluster. It needs root.
 
-python -m benchmarks.moves
+python -m benchmarks moves
 """
 
 import json
@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from itertools import pairwise
@@ -17,16 +17,16 @@ from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
-import click
 import requests
 
 from benchmarks import rig
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row, within
 from benchmarks.rig import Failed
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.spec import Agent
 
 ROUNDS = 3
+TINY = {"rounds": 1, "cases": (("a few files", 3, 4096),)}
 LONGER = 1.2
 """So much longer than by hand may a move or its pause take."""
 PAUSE_SECONDS = 5.0
@@ -196,43 +196,24 @@ def measure(case: Case, rounds: int) -> list[Row]:
         times = Times(*map(median, zip(*(bench.round() for _ in range(rounds)), strict=True)))
     by_hand = times.restart + times.last_pass
     whole_job = times.rsync + times.second_pass + by_hand + times.checksums
-    return [
-        Row(f"**{case.name}**: one copy by rsync", times.rsync, "s"),
+    rows = [
+        Row("one copy by rsync", times.rsync, "s"),
         Row("the whole move", times.move, "s"),
-        Row("times as long", times.move / times.rsync, "", LONGER),
+        Row("the move / one copy by rsync", times.move / times.rsync, "", LONGER, headline=True),
         Row("the same ratio for one copy and the pause by hand", 1 + by_hand / times.rsync, ""),
         Row("the whole job by hand: three passes, checksums, stop and start", whole_job, "s"),
         Row("the move, times as long as that", times.move / whole_job, "", LONGER),
         Row("stop, last pass and start by hand", by_hand, "s"),
         Row("the same with a comparison of checksums", by_hand + times.checksums, "s"),
-        Row("the pause of the move, with its proof", times.pause, "s", PAUSE_SECONDS),
+        Row(
+            "the pause of the move, with its proof", times.pause, "s", PAUSE_SECONDS, headline=True
+        ),
         Row("times as long as by hand without checksums", times.pause / by_hand, "", LONGER),
     ]
+    return within(case.name, rows)
 
 
-def report(rounds: int = ROUNDS, cases: tuple[Case, ...] = CASES) -> tuple[str, bool]:
-    """Return the table, and whether all limits are kept."""
-    where = machine()
-    rows = [row for case in cases for row in measure(case, rounds)]
-    text = (
-        f"{where}. Medians of {rounds}. Two agents on this machine, with a link of 1 Gbit/s. The"
-        " server writes 250 kB/s into new files. By hand is rsync's daemon without encryption,"
-        " `sync`, and the pause of `holdfast pod restart`. The whole move lasts from the command"
-        f" until the server writes again.\n\n{table(HEADINGS, [row.cells() for row in rows])}\n"
-    )
-    return text, not any(row.missed for row in rows)
-
-
-@click.command()
-@click.option("--rounds", default=ROUNDS, type=click.IntRange(1), help="Runs of each way.")
-@click.option("--case", type=click.IntRange(1, len(CASES)), help="Measure only this one.")
-def main(rounds: int, case: int | None) -> None:
-    """Measure moves. Ends with 1 when a limit is missed."""
-    rig.end_with_signals()
-    text, kept = report(rounds, CASES[case - 1 : case] if case else CASES)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+def report(rounds: int = ROUNDS, cases: Sequence[tuple[str, int, int]] = CASES) -> Report:
+    """Measure moves of volumes with so many files of that size."""
+    rows = [row for case in cases for row in measure(Case(*case), rounds)]
+    return Report(f"a link of 1 Gbit/s, medians of {rounds}", rows)

@@ -3,7 +3,7 @@
 Another process is asked as often for as many bytes at the same times, and does nothing but send
 them. How late its answers are is what this machine adds.
 
-python -m benchmarks.reads
+python -m benchmarks reads
 """
 
 import http.client
@@ -18,13 +18,12 @@ from dataclasses import dataclass
 from statistics import quantiles
 from typing import Any
 
-import click
 import structlog
 
 from benchmarks import workload
 from benchmarks.core import PODS_PER_AGENT, offers, scheduler_of
 from benchmarks.cpu import Usage, usage
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from holdfast.api.app import create_app
 from holdfast.api.context import Context
 from holdfast.api.server.server import ApiServer
@@ -40,6 +39,7 @@ from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
 
 PODS = 1_000
+TINY = {"pods": 25}
 PODS_PER_SECOND = 50
 """Offered room, several times as fast as Mesos launches on two cores."""
 
@@ -99,13 +99,13 @@ class Master:
         return told
 
 
-def serve() -> None:
+def serve(pods: int) -> None:
     """The scheduler's process: an engine that deploys, and its API.
 
     Writes its port, deploys once a line comes in, and writes seconds and CPU seconds that took.
     """
     structlog.configure(logger_factory=structlog.PrintLoggerFactory(sys.stderr))
-    spec = workload.service(PODS)
+    spec = workload.service(pods)
     ids = itertools.count()
     master = Master()
 
@@ -134,11 +134,12 @@ def serve() -> None:
 
 def _deploy(engine: Engine, master: Master, spec: ServiceSpec) -> None:
     """Offer agents in turn, and tell of tasks, each news as an event of its own, until all run."""
-    waiting = list(offers(-(-PODS // PODS_PER_AGENT), spec.role))
+    pods = spec.pods[0].count
+    waiting = list(offers(-(-pods // PODS_PER_AGENT), spec.role))
     pause = AGENTS_AT_ONCE * PODS_PER_AGENT / PODS_PER_SECOND
     next_offers = time.monotonic()
     running = 0
-    while running < PODS:
+    while running < pods:
         if waiting and time.monotonic() >= next_offers:
             next_offers += pause
             engine.post(ev.OffersReceived(tuple(waiting[:AGENTS_AT_ONCE])))
@@ -240,10 +241,10 @@ def process(*arguments: str) -> Iterator["subprocess.Popen[str]"]:
         started.wait()
 
 
-def deployment(*, read: bool) -> Deployed:
+def deployment(pods: int, *, read: bool) -> Deployed:
     """Deploy once, asking meanwhile or not."""
     with (
-        process("-c", "from benchmarks.reads import serve; serve()") as scheduler,
+        process("-c", f"from benchmarks.reads import serve; serve({pods})") as scheduler,
         process("-m", "benchmarks.bare_server", str(BARE_BYTES)) as bare,
     ):
         assert scheduler.stdin is not None
@@ -273,7 +274,7 @@ def rows(quiet: Deployed, asked: Deployed) -> list[Row]:
     answers = len(asked.latencies)
     return [
         Row("half of the answers within (p50)", parts[49] * 1000, "ms"),
-        Row("99 of 100 within (p99)", parts[98] * 1000, "ms", LIMIT_MS),
+        Row("99 of 100 within (p99)", parts[98] * 1000, "ms", LIMIT_MS, headline=True),
         Row("slowest of all", max(asked.latencies) * 1000, "ms"),
         Row("p50 of a process that only sends", bare[49] * 1000, "ms"),
         Row("p99 of a process that only sends", bare[98] * 1000, "ms"),
@@ -285,28 +286,9 @@ def rows(quiet: Deployed, asked: Deployed) -> list[Row]:
     ]
 
 
-def report() -> tuple[str, bool]:
-    """Measure: a table as Markdown, and whether the limit was kept."""
-    where = machine()
-    quiet, asked = deployment(read=False), deployment(read=True)
-    measured = rows(quiet, asked)
-    text = (
-        f"`{PATH}` of {PODS:,} pods, asked for {READS_PER_SECOND} times a second over {READERS}"
-        f" connections, during a deployment of {asked.seconds:.0f} s; {where}.\n\n"
-        f"**Others used {asked.total.disturbance:.0%} of the CPU.** The more it is, the less the"
-        " times say.\n\n"
-        f"{table(HEADINGS, [row.cells() for row in measured])}\n"
-    )
-    return text, not any(row.missed for row in measured)
-
-
-@click.command()
-def main() -> None:
-    """Measure how soon the API answers while the engine deploys."""
-    text, kept = report()
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+def report(pods: int = PODS) -> Report:
+    """Measure how soon the API answers while the engine deploys so many pods."""
+    quiet, asked = deployment(pods, read=False), deployment(pods, read=True)
+    about = f"`{PATH}` of {pods:,} pods, {READS_PER_SECOND} times a second during a deployment"
+    details = f"Others used {asked.total.disturbance:.0%} of the CPU."
+    return Report(about, rows(quiet, asked), details)

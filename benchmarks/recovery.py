@@ -3,7 +3,7 @@
 Beside it, on the same cluster and at the same times, the blind launcher starts one task: what any
 launch takes here.
 
-python -m benchmarks.recovery [--rounds 6]
+python -m benchmarks recovery
 """
 
 import dataclasses
@@ -26,13 +26,12 @@ from benchmarks import workload
 from benchmarks.contestants import launch_blindly, operations_of_one, orders_of_blind
 from benchmarks.cpu import wait_for_calm
 from benchmarks.master_events import MasterEvents
-from benchmarks.report import HEADINGS, Row, machine, shown, table
+from benchmarks.report import Report, Row, shown, table
 from benchmarks.rig import (
     PORT,
     SCHEDULER_COMMAND,
     check_alive,
     cluster_of,
-    end_with_signals,
     process_of,
     record_node,
     wait,
@@ -45,6 +44,7 @@ AGENTS = 8
 again soon waits on purpose."""
 
 ROUNDS = AGENTS // 2
+TINY = {"rounds": 1}
 PINGS, PING_SECONDS = 3, 1
 """After so many unanswered pings an agent is unreachable."""
 
@@ -66,9 +66,9 @@ class Round:
 class Service:
     """One pod instance on each agent, deployed by a scheduler as users run it."""
 
-    def __init__(self, stack: ExitStack, folder: Path) -> None:
+    def __init__(self, stack: ExitStack, folder: Path, agents: int) -> None:
         spec = ClusterSpec(
-            agents=AGENTS, ping_timeout_seconds=PING_SECONDS, max_ping_timeouts=PINGS
+            agents=agents, ping_timeout_seconds=PING_SECONDS, max_ping_timeouts=PINGS
         )
         self.cluster = stack.enter_context(cluster_of(folder, spec))
         self._address = self.cluster.zookeeper_address
@@ -76,11 +76,11 @@ class Service:
         self._master = self.cluster.leader().removeprefix("http://")
         self._log = folder / "scheduler.log"
         self._seen = MasterEvents(self._master, "bench")
-        svc_yml = workload.write(folder / "svc.yml", AGENTS, self._address, UNIQUE)
+        svc_yml = workload.write(folder / "svc.yml", agents, self._address, UNIQUE)
         command = [*SCHEDULER_COMMAND, str(svc_yml), "--host", self._host, "--port", str(PORT)]
         self._process = stack.enter_context(process_of(command, self._log))
-        self._wait(lambda: len(self._seen.running) == AGENTS, "every task ran")
-        self._wait(lambda: len(self._instances("running")) == AGENTS, "the service is well")
+        self._wait(lambda: len(self._seen.running) == agents, "every task ran")
+        self._wait(lambda: len(self._instances("running")) == agents, "the service is well")
         self._orders = self._orders_of_blind()
 
     def blind(self) -> float:
@@ -160,54 +160,36 @@ class Service:
             connection.close()
 
 
-def play() -> list[Round]:
+def play(rounds: int) -> list[Round]:
     """Let each instance fail once. Raises Failed."""
     with tempfile.TemporaryDirectory(prefix="holdfast-bench-") as name, ExitStack() as stack:
-        service = Service(stack, Path(name))
+        service = Service(stack, Path(name), 2 * rounds)
         played = []
-        for number in range(ROUNDS):
+        for number in range(rounds):
             wait_for_calm()
             blind = service.blind()
             crash = service.crash(f"node-{number}")
-            back = service.reboot(f"node-{ROUNDS + number}")
+            back = service.reboot(f"node-{rounds + number}")
             played.append(Round(blind, crash, back))
             click.echo(f"round {number + 1}: {played[-1]}", err=True)
         return played
 
 
-def report() -> tuple[str, bool]:
-    """The tables as Markdown, and whether every limit was kept. Raises Failed."""
-    end_with_signals()
-    where = machine()
-    played = play()
+def report(rounds: int = ROUNDS) -> Report:
+    """Kill so many tasks, and as many agents. Raises Failed."""
+    played = play(rounds)
     blind = median(one.blind for one in played)
     interval = ClusterSpec().allocation_interval_ms / 1000
     limit = round(interval + LAUNCHES * blind, 2)
+    crash, back = median(one.crash for one in played), median(one.back for one in played)
     rows = [
         Row("one launch of the blind launcher, median", blind, "s"),
-        Row("killed task to RUNNING, median", median(one.crash for one in played), "s", limit),
-        Row("agent back to RUNNING, median", median(one.back for one in played), "s", limit),
+        Row("killed task to RUNNING, median", crash, "s", limit, headline=True),
+        Row("agent back to RUNNING, median", back, "s", limit, headline=True),
     ]
     each = [
         (str(number), *(f"{shown(value)} s" for value in dataclasses.astuple(one)))
         for number, one in enumerate(played, 1)
     ]
-    text = (
-        f"{AGENTS} agents, an allocation interval of {interval:g} s; {where}. The limit is that and"
-        f" {LAUNCHES:g} launches of the blind launcher.\n\n"
-        f"{table(HEADINGS, [row.cells() for row in rows])}\n\n"
-        f"{table(('round', 'blind launch', 'killed task', 'agent back'), each)}\n"
-    )
-    return text, not any(row.missed for row in rows)
-
-
-@click.command()
-def main() -> None:
-    """Kill tasks and agents. Ends with 1 when they run again too late."""
-    text, kept = report()
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+    about = f"{2 * rounds} agents, an allocation interval of {interval:g} s"
+    return Report(about, rows, table(("round", "blind launch", "killed task", "agent back"), each))

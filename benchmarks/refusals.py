@@ -1,6 +1,6 @@
 """What a file beyond a limit costs: the whole command, beside the same with a tiny wrong file.
 
-python -m benchmarks.refusals
+python -m benchmarks refusals
 """
 
 import os
@@ -12,13 +12,14 @@ from pathlib import Path
 
 import click
 
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from holdfast.inputs import limits
 from holdfast_cli.errors import EXIT_INVALID
 
 LIMIT_SECONDS = 1.0
 LIMIT_MB = 200.0
 TRIES = 3
+TINY = {"kinds": ("variables",), "tries": 1}
 HUGE = 3 * 2**30
 PACKAGE = Path(__file__).parents[1] / "universe-package"
 
@@ -52,39 +53,26 @@ def cost(arguments: Sequence[str], file: Path, expected: str) -> tuple[float, fl
     return seconds, kilobytes / 1024
 
 
-def rows_of(name: str, file: Path) -> list[Row]:
+def rows_of(name: str, file: Path, tries: int) -> list[Row]:
     """Return the worst of 3 GB, deep nesting and too many values."""
     arguments, limit = COMMANDS[name]
     file.write_text("?")
-    least = min(cost(arguments, file, "") for _ in range(TRIES))[0]
+    least = min(cost(arguments, file, "") for _ in range(tries))[0]
     costs = []
     for text in ("", "[" * 100_000, f"[{'1,' * limit.values}1]") if limit.values else ("",):
         file.write_text(text)
         os.truncate(file, len(text) or HUGE)
-        costs.append(min(cost(arguments, file, "at most") for _ in range(TRIES)))
+        costs.append(min(cost(arguments, file, "at most") for _ in range(tries)))
     seconds, memory = map(max, zip(*costs, strict=True))
     return [
-        Row(f"{name}: time", seconds, "s", LIMIT_SECONDS),
+        Row(f"{name}: time", seconds, "s", LIMIT_SECONDS, headline=name == "svc.yml"),
         Row(f"{name}: beside a file of one wrong byte", seconds / least, "times"),
         Row(f"{name}: memory", memory, "MB", LIMIT_MB),
     ]
 
 
-def report() -> tuple[str, bool]:
-    """Return the table, and whether the limits were kept."""
+def report(kinds: Sequence[str] = tuple(COMMANDS), tries: int = TRIES) -> Report:
+    """Measure how these kinds of files are refused."""
     with tempfile.TemporaryDirectory() as folder:
-        rows = [row for name in COMMANDS for row in rows_of(name, Path(folder) / "file")]
-    shown = table(HEADINGS, [row.cells() for row in rows])
-    return f"{machine()}\n\n{shown}\n", not any(row.missed for row in rows)
-
-
-@click.command()
-def main() -> None:
-    """Measure refusals. Ends with 1 when one takes too much time or memory."""
-    text, kept = report()
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+        rows = [row for name in kinds for row in rows_of(name, Path(folder) / "file", tries)]
+    return Report("refusing a file of 3 GB, deep nesting or too many values: the worst", rows)

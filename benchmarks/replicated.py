@@ -1,6 +1,6 @@
 """A failover and the speed of a replicated volume beside the same by hand. It needs root and Ceph.
 
-python -m benchmarks.replicated
+python -m benchmarks replicated
 """
 
 import json
@@ -17,13 +17,12 @@ from pathlib import Path
 from statistics import harmonic_mean, median, stdev
 from typing import Any, NamedTuple
 
-import click
 import requests
 
 from benchmarks import disk_speed, rbd_by_hand, rig
 from benchmarks.disk_speed import Speed
 from benchmarks.rbd_by_hand import ByHand
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row, within
 from benchmarks.rig import Failed
 from holdfast.core.replicated.near_copy import UNFIT_SECONDS
 from holdfast_playground import leftovers
@@ -34,6 +33,7 @@ from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.spec import Agent
 
 ROUNDS = 7
+TINY = {"rounds": 1, "turns": 2}
 TURNS = 10
 """Measurements of throughput for each round."""
 LONGER = 1.3
@@ -283,15 +283,15 @@ def failover_rows(case: str, rounds: Sequence[Times]) -> list[Row]:
     times = Times(*map(median, zip(*rounds, strict=True)))
     by_hand = median(each.by_hand for each in rounds)
     unconfirmed = median(each.by_hand - each.confirm for each in rounds)
-    return [
-        Row(f"**failover, {case}.** By hand: block the former client", times.block, "s"),
+    rows = [
+        Row("by hand: block the former client", times.block, "s"),
         Row("read the blocklist back", times.confirm, "s"),
         Row("attach", times.attach, "s"),
         Row("start of a bare process, until the first write", times.start, "s"),
         Row("all by hand", by_hand, "s"),
         Row("by Holdfast, from the decision to the first write", times.failover, "s"),
         Row("of that, fence and attach by the driver", times.driver, "s"),
-        Row("times as long as by hand", times.failover / by_hand, "", LONGER),
+        Row("times as long as by hand", times.failover / by_hand, "", LONGER, headline=True),
         Row(
             "times as long as by hand without reading back",
             times.failover / unconfirmed,
@@ -299,6 +299,7 @@ def failover_rows(case: str, rounds: Sequence[Times]) -> list[Row]:
             LONGER,
         ),
     ]
+    return within(f"failover, {case}", rows)
 
 
 def speed_rows(ours: Speed, by_hand: Speed, local: Speed) -> list[Row]:
@@ -308,53 +309,34 @@ def speed_rows(ours: Speed, by_hand: Speed, local: Speed) -> list[Row]:
         turns = [getattr(each, what) for each in (ours, by_hand, local)]
         own, other, disk = map(harmonic_mean, turns)
         ratios = [log(one / two) for one, two in zip(turns[0], turns[1], strict=True)]
-        rows += [
-            Row(f"**{what}**: replicated volume", own, "MB/s"),
-            Row("times the image by hand", own / other, "", SHARE, at_least=True),
+        found = [
+            Row("replicated volume", own, "MB/s"),
+            Row("times the image by hand", own / other, "", SHARE, at_least=True, headline=True),
             Row("two standard errors of that", 2 * own / other * stdev(ratios) / sqrt(len(ratios))),
             Row("local volume", disk, "MB/s"),
             Row("replicated, times the local volume", own / disk),
         ]
+        rows += within(what, found)
     own, other, disk = (median(each.commit) for each in (ours, by_hand, local))
-    return [
-        *rows,
-        Row("**a commit**: replicated volume", 1000 * own, "ms"),
+    found = [
+        Row("replicated volume", 1000 * own, "ms"),
         Row("times as long as on the image by hand", own / other),
         Row("local volume", 1000 * disk, "ms"),
         Row("replicated, times as long as on the local volume", own / disk),
     ]
+    return [*rows, *within("a commit", found)]
 
 
-def report(rounds: int = ROUNDS) -> tuple[str, bool]:
-    """Return the table, and whether all limits are kept."""
+def report(rounds: int = ROUNDS, turns: int = TURNS) -> Report:
+    """Measure replicated volumes beside the same by hand."""
     if why := obstacle():
         raise Failed(f"replicated volumes do not work here: {why}")
-    where = machine()
     with tempfile.TemporaryDirectory() as folder, bench_in(Path(folder)) as bench:
         failovers = [(bench.failover(False), bench.failover(True)) for _ in range(rounds)]
         rows = failover_rows("one file changes", [quiet for quiet, _ in failovers])
         rows += failover_rows("other files change too", [busy for _, busy in failovers])
         start = median(bench.starts(Path(folder), rounds))
-        rows.append(Row("**a start through Mesos** on a local volume", start, "s"))
-        rows += speed_rows(*bench.speeds(TURNS * rounds))
+        rows.append(Row("a start through Mesos on a local volume", start, "s"))
+        rows += speed_rows(*bench.speeds(turns * rounds))
         rows += bench.read_shares()
-    text = (
-        f"{where}. Medians of {rounds}; throughput of {TURNS * rounds} turns. Five agents and three"
-        f" OSDs share this machine and its disk, and images are attached in user space.\n\n"
-        f"{table(HEADINGS, [row.cells() for row in rows])}\n"
-    )
-    return text, not any(row.missed for row in rows)
-
-
-@click.command()
-@click.option("--rounds", default=ROUNDS, type=click.IntRange(1), help="Runs of each way.")
-def main(rounds: int) -> None:
-    """Measure replicated volumes. Ends with 1 when a limit is missed."""
-    rig.end_with_signals()
-    text, kept = report(rounds)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+    return Report(f"Ceph on this machine; medians of {rounds}, {turns * rounds} turns", rows)

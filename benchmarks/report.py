@@ -3,7 +3,7 @@
 import os
 import platform
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 
 import psutil
 
@@ -16,10 +16,21 @@ class Row:
     information."""
 
     name: str
+    """Other commits are compared by this name and `size`, so keep it while it means the same."""
     value: float
     unit: str = ""
     limit: float | None = None
     at_least: bool = False
+    _: KW_ONLY
+    headline: bool = False
+    """Whether docs/benchmarks.md has it. Then its name must be clear without the other rows."""
+    size: int | None = None
+    """The number of pods or agents, if the same name is measured at several. Headlines with a
+    size are plotted: give them a unit of time, or "/s" for a rate."""
+
+    @property
+    def label(self) -> str:
+        return self.name if self.size is None else f"{self.name}, at {self.size:,}"
 
     @property
     def missed(self) -> bool:
@@ -31,10 +42,33 @@ class Row:
         bound = "at least " if self.at_least else ""
         limit = "" if self.limit is None else f"{bound}{self.limit:g} {self.unit}".strip()
         verdict = "" if self.limit is None else "MISSED" if self.missed else "ok"
-        return self.name, f"{shown(self.value)} {self.unit}".strip(), limit, verdict
+        return self.label, f"{shown(self.value)} {self.unit}".strip(), limit, verdict
 
 
 HEADINGS = ("what", "measured", "limit", "")
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """The result of a benchmark. `about` gives its sizes in a few words; `details` is Markdown."""
+
+    about: str
+    rows: Sequence[Row]
+    details: str = ""
+
+    def __post_init__(self) -> None:
+        labels = [row.label for row in self.rows]
+        if repeated := {label for label in labels if labels.count(label) > 1}:
+            raise ValueError(f"several rows have the same name and size: {sorted(repeated)}")
+
+    def text(self) -> str:
+        rows = table(HEADINGS, [row.cells() for row in self.rows])
+        return f"{self.about}\n\n{rows}\n\n{self.details}".rstrip()
+
+
+def within(case: str, rows: Sequence[Row]) -> list[Row]:
+    """Return the rows with the name of their case in front."""
+    return [replace(row, name=f"{case}: {row.name}") for row in rows]
 
 
 def shown(value: float) -> str:

@@ -1,6 +1,6 @@
 """A scheduler that is started again with ten thousand pod records in real ZooKeeper.
 
-python -m benchmarks.restart [--pods 10000] [--rounds 3]
+python -m benchmarks restart
 """
 
 import tempfile
@@ -16,13 +16,12 @@ from benchmarks import workload
 from benchmarks.core import raw_offer
 from benchmarks.cpu import wait_for_calm
 from benchmarks.known_tasks import Master, serving
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from benchmarks.rig import (
     PORT,
     SCHEDULER_COMMAND,
     check_alive,
     cpu_of,
-    end_with_signals,
     peak_mb,
     process_of,
     record_node,
@@ -33,6 +32,7 @@ from benchmarks.rig import (
 from benchmarks.stored import store_running
 
 PODS = 10_000
+TINY = {"pods": 10, "rounds": 1}
 LIMIT_SECONDS = 5.0
 LIMIT_MB = 250.0
 
@@ -85,32 +85,26 @@ def _start(zookeeper: str, master: Master, svc_yml: Path, log: Path) -> Restart:
     return result
 
 
-def report(pods: int, rounds: int) -> tuple[str, bool]:
-    """The table as Markdown, and whether every limit was kept. Raises Failed."""
-    end_with_signals()
-    where = machine()
+def report(pods: int = PODS, rounds: int = 3) -> Report:
+    """Start a scheduler with many records so many times. Raises Failed."""
     played = play(pods, rounds)
     rows = [
-        Row("CPU of the scheduler, median", median(o.cpu for o in played), "s", LIMIT_SECONDS),
+        Row(
+            "CPU of the scheduler, median",
+            median(o.cpu for o in played),
+            "s",
+            LIMIT_SECONDS,
+            headline=True,
+        ),
         Row("the same, worst round", max(o.cpu for o in played), "s"),
-        Row("most memory it had, worst round", max(o.memory for o in played), "MB", LIMIT_MB),
+        Row(
+            "most memory it had, worst round",
+            max(o.memory for o in played),
+            "MB",
+            LIMIT_MB,
+            headline=True,
+        ),
         Row("from its start to the launch, median", median(o.seconds for o in played), "s"),
         Row("the same, worst round", max(o.seconds for o in played), "s"),
     ]
-    text = f"{pods:,} pod records in ZooKeeper, {rounds} rounds; {where}.\n\n"
-    text += table(HEADINGS, [row.cells() for row in rows])
-    return f"{text}\n", not any(row.missed for row in rows)
-
-
-@click.command()
-@click.option("--pods", type=click.IntRange(1), default=PODS, show_default=True)
-@click.option("--rounds", type=click.IntRange(1), default=3, show_default=True)
-def main(pods: int, rounds: int) -> None:
-    """Start a scheduler with many records. Ends with 1 when a limit is missed."""
-    text, kept = report(pods, rounds)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+    return Report(f"{pods:,} pod records in ZooKeeper, {rounds} rounds", rows)

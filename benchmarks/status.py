@@ -1,6 +1,6 @@
 """How long `holdfast status` takes beside `holdfast pod status`, with 1,000 running instances.
 
-python -m benchmarks.status
+python -m benchmarks status
 """
 
 import subprocess
@@ -8,15 +8,14 @@ import sys
 import time
 from statistics import median
 
-import click
-
 from benchmarks.reads import PODS, process
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from benchmarks.rig import Failed
 from holdfast_cli.errors import EXIT_ATTENTION
 
 LIMIT = 1.5
 ROUNDS = 11
+TINY = {"pods": 5, "rounds": 1}
 PAIRS = (
     ("status", "pod status"),
     ("status --all", "pod status"),
@@ -24,10 +23,10 @@ PAIRS = (
 )
 
 
-def measure(rounds: int) -> dict[str, float]:
+def measure(pods: int, rounds: int) -> dict[str, float]:
     """Return the median seconds of each command. They take turns, so that all see the same load."""
     took: dict[str, list[float]] = {command: [] for pair in PAIRS for command in pair}
-    with process("-c", "from benchmarks.reads import serve; serve()") as scheduler:
+    with process("-c", f"from benchmarks.reads import serve; serve({pods})") as scheduler:
         assert scheduler.stdin is not None
         assert scheduler.stdout is not None
         url = f"http://127.0.0.1:{int(scheduler.stdout.readline())}"
@@ -49,25 +48,12 @@ def _seconds(url: str, command: str) -> float:
     return seconds
 
 
-def report() -> tuple[str, bool]:
-    """Measure: a table as Markdown, and whether the limit was kept."""
-    where, took = machine(), measure(ROUNDS)
-    rows = [Row(f"`{command}`", seconds * 1000, "ms") for command, seconds in took.items()]
-    rows += (Row(f"`{a}`, in times of `{b}`", took[a] / took[b], limit=LIMIT) for a, b in PAIRS)
-    text = (
-        f"{PODS:,} instances, the median of {ROUNDS} rounds; {where}.\n\n"
-        f"{table(HEADINGS, [row.cells() for row in rows])}\n"
-    )
-    return text, not any(row.missed for row in rows)
-
-
-@click.command()
-def main() -> None:
+def report(pods: int = PODS, rounds: int = ROUNDS) -> Report:
     """Measure `holdfast status` beside `holdfast pod status`."""
-    text, kept = report()
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+    took = measure(pods, rounds)
+    rows = [
+        Row(f"`{command}`", seconds * 1000, "ms", headline=command == "status")
+        for command, seconds in took.items()
+    ]
+    rows += (Row(f"`{a}`, in times of `{b}`", took[a] / took[b], limit=LIMIT) for a, b in PAIRS)
+    return Report(f"{pods:,} instances, the median of {rounds} rounds", rows)

@@ -1,6 +1,6 @@
 """The leading scheduler is killed: how soon the standby has an offer accepted.
 
-python -m benchmarks.takeover [--pods 1000] [--rounds 5]
+python -m benchmarks takeover
 """
 
 import tempfile
@@ -18,14 +18,13 @@ from kazoo.client import KazooClient
 from benchmarks import workload
 from benchmarks.cpu import wait_for_calm
 from benchmarks.master_events import MasterEvents
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from benchmarks.rig import (
     PORT,
     SCHEDULER_COMMAND,
     check_alive,
     cluster_of,
     cpu_of,
-    end_with_signals,
     process_of,
     record_node,
     wait,
@@ -36,6 +35,7 @@ from holdfast.state.zookeeper import service_root
 from holdfast_playground.cluster import Cluster, ClusterSpec
 
 PODS = 1_000
+TINY = {"pods": 10, "rounds": 1}
 SESSION_SECONDS = 10.0
 """The default of `holdfast-scheduler`."""
 
@@ -145,37 +145,18 @@ def _kill(
     )
 
 
-def report(pods: int, rounds: int) -> tuple[str, bool]:
-    """The table as Markdown, and whether the limit was kept. Raises Failed."""
-    end_with_signals()
-    where = machine()
+def report(pods: int = PODS, rounds: int = 5) -> Report:
+    """Kill the leading scheduler so many times. Raises Failed."""
     played = play(pods, rounds)
     limit = SESSION_SECONDS + LIMIT_SECONDS
     left = LIMIT_SECONDS - TICK_SECONDS  # whatever part of its session the dead one had used up
     rows = [
-        Row("kill to first launch, median", median(o.seconds for o in played), "s"),
+        Row("kill to first launch, median", median(o.seconds for o in played), "s", headline=True),
         Row("the same, worst round", max(o.seconds for o in played), "s", limit),
         Row("until ZooKeeper ended the session, median", median(o.freed for o in played), "s"),
         Row("from then on, median", median(o.seconds - o.freed for o in played), "s"),
         Row("the same, worst round", max(o.seconds - o.freed for o in played), "s", left),
         Row("CPU of the standby for it, median", median(o.cpu for o in played), "s"),
     ]
-    text = (
-        f"{pods:,} pod records, a ZooKeeper session of {SESSION_SECONDS:g} s, {rounds} rounds;"
-        f" {where}.\n\n{table(HEADINGS, [row.cells() for row in rows])}\n"
-    )
-    return text, not any(row.missed for row in rows)
-
-
-@click.command()
-@click.option("--pods", type=click.IntRange(1), default=PODS, show_default=True)
-@click.option("--rounds", type=click.IntRange(1), default=5, show_default=True)
-def main(pods: int, rounds: int) -> None:
-    """Kill the leading scheduler. Ends with 1 when the standby takes over too late."""
-    text, kept = report(pods, rounds)
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+    about = f"{pods:,} pod records, a ZooKeeper session of {SESSION_SECONDS:g} s, {rounds} rounds"
+    return Report(about, rows)

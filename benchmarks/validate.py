@@ -1,6 +1,6 @@
 """What reading a long svc.yml costs: rendering, YAML, every rule, the model.
 
-python -m benchmarks.validate
+python -m benchmarks validate
 """
 
 import re
@@ -10,9 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-import click
-
-from benchmarks.report import HEADINGS, Row, machine, table
+from benchmarks.report import Report, Row
 from holdfast.service.advice import advice
 from holdfast.service.encode import config_id
 from holdfast.service.load import Definition, read_definition
@@ -22,6 +20,7 @@ LINES = 600
 LIMIT_MS = 150.0
 TRIES = 5
 POD_TYPES = 20
+TINY = {"lines": 1, "pod_types": 1}
 LIMIT_GROWTH = 12.0
 
 _POD = """\
@@ -132,37 +131,25 @@ def milliseconds(run: Callable[[], object]) -> float:
     return min(times) * 1000
 
 
-def report() -> tuple[str, bool]:
-    """The table, and whether the limit was kept."""
-    text = definition(LINES)
+def report(lines: int = LINES, pod_types: int = POD_TYPES) -> Report:
+    """Measure reading a long svc.yml."""
+    text = definition(lines)
     found = read(text)
     with tempfile.TemporaryDirectory() as folder:
         few, many = (
             milliseconds(partial(validate, with_pod_types(number, Path(folder))))
-            for number in (POD_TYPES, 10 * POD_TYPES)
+            for number in (pod_types, 10 * pod_types)
         )
     rows = [
-        Row(f"{10 * POD_TYPES} pod types, beside {POD_TYPES}", many / few, "times", LIMIT_GROWTH),
+        Row(f"{10 * pod_types} pod types, beside {pod_types}", many / few, "times", LIMIT_GROWTH),
         Row(
             f"reading {text.count(chr(10))} lines, {len(found.spec.pods)} pods",
             milliseconds(lambda: read(text)),
             "ms",
             LIMIT_MS,
+            headline=True,
         ),
         Row("advice", milliseconds(lambda: advice(found.spec, found.locate)), "ms"),
         Row("identity", milliseconds(lambda: config_id(found.spec)), "ms"),
     ]
-    told = table(HEADINGS, [row.cells() for row in rows])
-    return f"{machine()}\n\n{told}\n", not any(row.missed for row in rows)
-
-
-@click.command()
-def main() -> None:
-    """Measure reading a long svc.yml. Ends with 1 when it takes too long."""
-    text, kept = report()
-    click.echo(text)
-    raise SystemExit(0 if kept else 1)
-
-
-if __name__ == "__main__":
-    main()
+    return Report(f"svc.yml, best of {TRIES} tries", rows)

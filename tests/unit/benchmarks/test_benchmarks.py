@@ -9,7 +9,6 @@ import uuid
 import pytest
 
 from benchmarks import bare_executor, core, matching, workload
-from benchmarks.__main__ import MARK, recorded
 from benchmarks.backups import Bench, Failed
 from benchmarks.contestants import BlindDeployment, Deployment, Load, operations_of_one
 from benchmarks.cpu import Usage, usage
@@ -154,13 +153,3 @@ def test_the_backups_that_are_measured_bring_all_data_back(tmp_path, monkeypatch
         bench.by_holdfast()
     ((saved, restored),) = compared
     assert saved == restored != b""
-
-
-def test_a_result_takes_the_place_of_the_former_one_of_its_benchmark() -> None:
-    page = (
-        f"# Benchmarks\n\ntext\n\n{MARK}\n\n## The core in memory\n\nold\n\n## Deployment\n\nkept\n"
-    )
-    assert recorded(page, "The core in memory", "| new |\n") == (
-        f"# Benchmarks\n\ntext\n\n{MARK}\n\n## Deployment\n\nkept\n\n"
-        "## The core in memory\n\n| new |\n"
-    )
