@@ -77,7 +77,8 @@ def zookeeper_alone(folder: Path) -> Iterator[str]:
     """The "ip:port" of a ZooKeeper on a loopback address of its own, without Mesos."""
     ip = _free_address()
     log = folder / "zookeeper.log"
-    with process_of(zookeeper.command(ip, folder / "zookeeper"), log) as process:
+    command = zookeeper.command(ip, folder / "zookeeper", java=zookeeper.LARGE)
+    with process_of(command, log) as process:
         wait(lambda: zookeeper.answers(ip), "ZooKeeper answers", partial(check_alive, process, log))
         yield f"{ip}:{ZOOKEEPER_PORT}"
 

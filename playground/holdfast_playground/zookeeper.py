@@ -26,6 +26,10 @@ CLASS_PATH: Final = (
     "commons-io",
 )
 MAIN_CLASS: Final = "org.apache.zookeeper.server.ZooKeeperServerMain"
+SMALL: Final = ("-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
+"""Java's options for a small server on a shared machine: a quick start, and few threads."""
+LARGE: Final = ("-Xmx1000m", "-XX:+UseG1GC")
+"""Those for tens of thousands of records: the heap that `zkServer.sh` gives, and short pauses."""
 
 
 def answers(ip: str) -> bool:
@@ -39,7 +43,11 @@ def answers(ip: str) -> bool:
 
 
 def command(
-    ip: str, directory: Path, settings: Mapping[str, str] | None = None, jars: Sequence[Path] = ()
+    ip: str,
+    directory: Path,
+    settings: Mapping[str, str] | None = None,
+    jars: Sequence[Path] = (),
+    java: Sequence[str] = SMALL,
 ) -> list[str]:
     """Write the server's configuration into `directory`; return the command that runs it.
 
@@ -69,11 +77,9 @@ def command(
     jars = jars or [JARS / f"{name}.jar" for name in CLASS_PATH]
     return [
         "java",
-        "-Xmx128m",
-        # A small server on a shared machine: quick start, few threads, no files in /tmp.
-        "-XX:+UseSerialGC",
-        "-XX:TieredStopAtLevel=1",
-        "-XX:-UsePerfData",
+        *java,
+        "-XX:+ExitOnOutOfMemoryError",  # or it would keep its clients waiting for ever
+        "-XX:-UsePerfData",  # no files in /tmp
         "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
         "-Dorg.slf4j.simpleLogger.showDateTime=true",
         "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
