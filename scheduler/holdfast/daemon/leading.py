@@ -73,9 +73,10 @@ from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.leader import LeaderDetector
 from holdfast.mesos.machines import ask_machines
 from holdfast.netloc import netloc
-from holdfast.notify.notifier import Notifier
+from holdfast.notify.notifier import PACE, Notifier
 from holdfast.notify.routes import Routes
 from holdfast.notify.sender import Sender
+from holdfast.pace import PacedWorker
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.key_mirror import KeyMirror
 from holdfast.secrets.settings import SettingsError
@@ -343,7 +344,7 @@ class Leader:
         vitals = self.monitor.vitals
         routes, send = self.sender.routes, self.sender.send
         notifier = self.monitor.notifier = Notifier(
-            routes, stored, new_id, send, vitals, self._post
+            routes, stored, new_id, send, vitals, self._post, PacedWorker(PACE, "notifier")
         )
         self.sender.start(notifier.sent, notifier.dropped)
         return notifier

@@ -14,6 +14,10 @@ import structlog
 from holdfast.api.dcos.codahale import MetricsBody
 from holdfast.daemon.settings import StatsdTarget
 from holdfast.netloc import netloc
+from holdfast.pace import Pace
+
+PACE = Pace(share=0.02, longest=60.0)
+"""The status of a plan depends on all its instances: a large service is reported less often."""
 
 log = structlog.get_logger("holdfast.daemon.statsd")
 
@@ -55,8 +59,9 @@ class Reporter:
         self._thread.join(5.0)
 
     def _run(self) -> None:
-        while not self._stop.wait(self._target.interval):
-            self._report()
+        rest = 0.0
+        while not self._stop.wait(max(self._target.interval, rest)):
+            rest = PACE.run(self._report)
 
     def _report(self) -> None:
         """Send all metrics once. Log when an error begins and when it ends."""

@@ -12,16 +12,19 @@ import structlog
 
 from holdfast.core.conditions.vitals import Failing
 from holdfast.core.view import View
+from holdfast.discovery.basis import Basis, basis_of
 from holdfast.discovery.instances import serving
 from holdfast.discovery.leader_watch import Leaders, Undecided
 from holdfast.engine import command
 from holdfast.mesos.backoff import Backoff
+from holdfast.pace import Pace
 from holdfast.service.admission.commands import Key, SchedulerCommand
 from holdfast.service.admission.policy import Policy
 from holdfast.service.extra_model import EndpointSpec
 from holdfast.service.redact import without_logins
 
 EVERY_SECONDS = 1.0
+PACE = Pace(share=0.05, longest=5.0)
 ANSWER_SECONDS = 30.0
 RETRY_SECONDS = 2.0
 MOST_RETRY_SECONDS = 60.0
@@ -34,10 +37,11 @@ log = structlog.get_logger("holdfast.discovery")
 @dataclass
 class _Told:
     """The state of one command. `addresses` was told last, with success; None at first.
-    `failing` is by the steady clock."""
+    They were last listed from `basis`. `failing` is by the steady clock."""
 
     patience: Backoff
     addresses: Mapping[str, str] | None = None
+    basis: Basis | None = None
     running: bool = False
     not_before: float = 0.0
     failing: Failing | None = None
@@ -75,8 +79,9 @@ class Announcer:
         }
 
     def _run(self) -> None:
-        while not self._stopped.wait(EVERY_SECONDS):
-            self.look()
+        rest = 0.0
+        while not self._stopped.wait(max(EVERY_SECONDS, rest)):
+            rest = PACE.run(self.look)
 
     def look(self) -> None:
         """Run the commands of endpoints whose list has changed."""
@@ -90,10 +95,14 @@ class Announcer:
                 kept[key] = told
                 if told.running or time.monotonic() < told.not_before:
                     continue
+                basis = basis_of([view], self._leaders)
+                if basis == told.basis and not told.failing:
+                    continue
                 try:
-                    found = serving(view, spec.name, self._leaders)
+                    found = serving(view, spec.name, basis)
                 except Undecided:
                     continue
+                told.basis = basis
                 addresses = {each.instance: each.address for each in found if each.address}
                 if (addresses != told.addresses or told.failing) and not self._stopped.is_set():
                     told.running = True

@@ -3,7 +3,9 @@
 import ssl
 import subprocess
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from bisect import bisect_left, bisect_right
+from collections import ChainMap
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from string import Template
@@ -25,8 +27,9 @@ from holdfast.netloc import url_host
 from holdfast.service.admission.commands import Key, SchedulerCommand
 from holdfast.service.admission.policy import Policy
 from holdfast.service.disruption_section import POD_INSTANCE
-from holdfast.service.extra_model import EndpointSpec, RoleCheck
+from holdfast.service.extra_model import RoleCheck
 from holdfast.service.extra_section import POD
+from holdfast.service.task_env import env_name
 
 EVERY_SECONDS = 1.0
 ANSWER_SECONDS = 3.0
@@ -100,6 +103,8 @@ class LeaderWatch:
         self._views = views
         self._post: Callable[[RoleAnswered], None] | None = None
         self._asked: set[tuple[str, str, str]] = set()
+        self._questions: dict[str, tuple[object, list[Question]]] = {}
+        """By service, with all that they were made from."""
         self._lock = threading.Lock()
         self._stopped = threading.Event()
         self._threads = ThreadPoolExecutor(AT_ONCE, thread_name_prefix="leaders")
@@ -136,21 +141,23 @@ class LeaderWatch:
         post = self._post
         if post is None:
             return
+        known, self._questions = self._questions, {}
         for service, view in self._views().items():
-            facts: dict[str, str] | None = None
-            for spec in view.service.endpoints:
-                if spec.role is None or waits_for_permission(view, spec.role):
-                    continue
-                if facts is None:
-                    self._trust(self._trusted())
-                facts = facts or values(view.service, view.pods, view.domains)
-                self._ask_all(_questions(service, view, spec, facts), post)
+            if not any(spec.role for spec in view.service.endpoints):
+                continue
+            basis = (view.service, view.configs, view.settings, view.policy, view.pods)
+            before = known.get(service)
+            asked = before[1] if before and before[0] == basis else _questions(service, view)
+            self._questions[service] = basis, asked
+        if questions := [each for _, asked in self._questions.values() for each in asked]:
+            self._trust(self._trusted())
+            self._ask_all(questions, post)
 
     def _trust(self, roots: str) -> None:
         if roots != self._roots:  # the scheduler replaces its own authority from time to time
             self._roots, self._session = roots, open_session(adapter=_Trusting(roots))
 
-    def _ask_all(self, questions: Iterator[Question], post: Callable[[RoleAnswered], None]) -> None:
+    def _ask_all(self, questions: Iterable[Question], post: Callable[[RoleAnswered], None]) -> None:
         keys = {(each.service, each.endpoint, each.instance): each for each in questions}
         with self._lock:
             fresh = keys.keys() - self._asked
@@ -177,10 +184,12 @@ class LeaderWatch:
         """Return whether the instance leads; None if it does not answer."""
         if question.check.command:
             return self._run_command(question)
-        url = Template(question.check.url).safe_substitute(
+        template, known = Template(question.check.url), question.variables
+        url = template.safe_substitute(
             {
-                name: url_host(value) if name.endswith("_IP") else value
-                for name, value in question.variables.items()
+                name: url_host(known[name]) if name.endswith("_IP") else known[name]
+                for name in template.get_identifiers()
+                if name in known
             }
         )
         try:
@@ -211,14 +220,25 @@ def waits_for_permission(view: View, role: RoleCheck) -> bool:
     return bool(role.command) and not view.policy.allows(SchedulerCommand(Key.ROLE, role.command))
 
 
-def _questions(
-    service: str, view: View, spec: EndpointSpec, facts: Mapping[str, str]
-) -> Iterator[Question]:
-    assert spec.role is not None
-    for name, task in listening_tasks(view.service, view.pods, spec).items():
-        variables = {**facts, **values_of_one(facts, name, POD), POD_INSTANCE: name}
-        ready = _ready(view, name, task)
-        yield Question(service, spec.name, name, task.id, ready, spec.role, variables, view.policy)
+def _questions(service: str, view: View) -> list[Question]:
+    """Return a question for each instance of each endpoint whose `role` may be asked."""
+    facts = values(view.service, view.pods, view.domains)
+    names, found = sorted(facts), []
+    for spec in view.service.endpoints:
+        if spec.role is None or waits_for_permission(view, spec.role):
+            continue
+        for name, task in listening_tasks(view.service, view.pods, spec).items():
+            its = {each: facts[each] for each in _beginning_with(f"{env_name(name)}_", names)}
+            variables = ChainMap({**values_of_one(its, name, POD), POD_INSTANCE: name}, facts)
+            about = (service, spec.name, name, task.id, _ready(view, name, task))
+            found.append(Question(*about, spec.role, variables, view.policy))
+    return found
+
+
+def _beginning_with(prefix: str, sorted_names: Sequence[str]) -> Sequence[str]:
+    first = bisect_left(sorted_names, prefix)
+    end = bisect_right(sorted_names, prefix, key=lambda name: name[: len(prefix)])
+    return sorted_names[first:end]
 
 
 def _ready(view: View, instance: str, task: Task) -> bool | None:

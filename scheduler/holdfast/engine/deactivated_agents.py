@@ -1,7 +1,6 @@
 """Asks the master which agents an operator has deactivated: Mesos tells no scheduler of that."""
 
 import threading
-import time
 from collections.abc import Callable, Iterable, Mapping
 
 import structlog
@@ -9,9 +8,10 @@ import structlog
 from holdfast.core.events import AgentsDeactivated
 from holdfast.mesos.inventory import NoInventory
 from holdfast.mesos.machines import AgentState, Machine
+from holdfast.pace import Pace
 
 EVERY_SECONDS = 20.0
-SHARE = 0.01
+PACE = Pace(share=0.01)
 """The list of a large cluster is long: it is asked for at most this share of the time."""
 
 KEPT_SECONDS = 300.0
@@ -35,11 +35,9 @@ class DeactivatedAgents:
 
     def run(self, stop: threading.Event) -> None:
         """Look again and again, until `stop`."""
-        took = 0.0
-        while not stop.wait(max(EVERY_SECONDS, took / SHARE)):
-            began = time.thread_time()
-            self.look()
-            took = time.thread_time() - began
+        rest = 0.0
+        while not stop.wait(max(EVERY_SECONDS, rest)):
+            rest = PACE.run(self.look)
 
     def look(self) -> None:
         """Ask once."""

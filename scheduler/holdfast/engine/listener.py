@@ -60,16 +60,18 @@ class Listener(EventListener):
         self._post(ev.OperationStatusReceived(status))
 
     def message(self, executor_id: str, data: str) -> None:
-        if reported := progress.decode(data):
-            self._post(ev.ProgressReported(*reported))
-            return
-        if of_drill := drill.decode_report(data):
-            self._post(ev.DrillReported(executor_id, of_drill))
-            return
         try:
-            self._reported(decode(data))
+            report = decode(data)  # first, because every executor sends one each minute
         except ValueError as error:
-            log.warning("ignored the message of an executor", executor=executor_id, why=str(error))
+            if reported := progress.decode(data):
+                self._post(ev.ProgressReported(*reported))
+            elif of_drill := drill.decode_report(data):
+                self._post(ev.DrillReported(executor_id, of_drill))
+            else:
+                why = str(error)
+                log.warning("ignored the message of an executor", executor=executor_id, why=why)
+        else:
+            self._reported(report)
 
     def agent_failed(self, agent_id: str, executor_id: str | None, destroyed: bool | None) -> None:
         self._post(ev.AgentFailed(agent_id, executor_id, destroyed))

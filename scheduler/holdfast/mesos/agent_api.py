@@ -44,16 +44,16 @@ def agent_urls(access: Access, master_url: str | None) -> dict[str, str]:
     """Return where each agent is reached, by its id, as the master knows it. Raises NoAnswer."""
     if master_url is None:
         raise NoAnswer("no master is connected at the moment")
+    scheme = urlsplit(master_url).scheme  # agents speak TLS where masters do
+
+    def url(agent: Json) -> tuple[str, str]:
+        return agent["agent_info"]["id"]["value"], f"{scheme}://{agent['pid'].rpartition('@')[2]}"
+
     try:
         with access.session() as session:
-            agents = ask_operator(session, master_url, "GET_AGENTS").get("agents", [])
+            return dict(ask_operator(session, master_url, "GET_AGENTS", url).get("agents", []))
     except NoInventory as problem:
         raise NoAnswer(str(problem)) from problem
-    scheme = urlsplit(master_url).scheme  # agents speak TLS where masters do
-    return {
-        each["agent_info"]["id"]["value"]: f"{scheme}://{each['pid'].rpartition('@')[2]}"
-        for each in agents
-    }
 
 
 class AgentApi:

@@ -3,7 +3,7 @@
 https://mesos.apache.org/documentation/latest/operator-http-api/#get_state
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit, urlunsplit
@@ -76,8 +76,21 @@ def ask_master(access: Access, master_url: str | None, roles: Collection[str]) -
         raise NoInventory(f"cannot parse the answer of {master_url}: {error!r}") from error
 
 
-def ask_operator(session: requests.Session, master_url: str, kind: str) -> Json:
-    """Return the master's answer to an operator API call without parameters. Raises NoInventory."""
+def ask_operator(
+    session: requests.Session,
+    master_url: str,
+    kind: str,
+    of_agent: Callable[[Json], object] = lambda agent: agent,
+) -> Json:
+    """Return the master's answer to an operator API call without parameters. Raises NoInventory.
+
+    The answer of a large cluster is huge. Each agent in it is replaced with the result of
+    `of_agent` as soon as it is read, and other threads run between these calls.
+    """
+
+    def read(found: Json) -> object:
+        return of_agent(found) if "agent_info" in found else found
+
     url = f"{master_url}/api/v1"
     try:
         answer = _post(session, url, kind)
@@ -90,7 +103,7 @@ def ask_operator(session: requests.Session, master_url: str, kind: str) -> Json:
             text = answer.text.strip()[:MOST_OF_A_REASON] or answer.reason
             why = f"{master_url} refused the request: HTTP {answer.status_code}, {text}"
             raise NoInventory(why, answer.status_code)
-        body: Json = answer.json()[kind.lower()]
+        body: Json = answer.json(object_hook=read)[kind.lower()]
         return body
     except LoginRefused as error:
         raise NoInventory(str(error), 401) from error

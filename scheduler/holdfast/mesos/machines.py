@@ -38,19 +38,22 @@ def ask_machines(access: Access, master_url: str | None) -> tuple[Machine, ...]:
     if master_url is None:
         raise NoInventory("not connected to a Mesos master at the moment")
     with access.session() as session:
-        known = ask_operator(session, master_url, "GET_AGENTS")
+        known = ask_operator(session, master_url, "GET_AGENTS", _machine)
     try:
-        return tuple(parse_machines(known))
+        return (*known.pop("agents", ()), *parse_machines(known))
     except (KeyError, TypeError, ValueError) as error:
         raise NoInventory(f"cannot parse the answer of {master_url}: {error!r}") from error
 
 
 def parse_machines(known: Json) -> Iterator[Machine]:
     """Parse `get_agents`. Raises KeyError, TypeError or ValueError."""
-    for agent in known.get("agents", []):
-        yield Machine(_state(agent), free_of(agent))
+    yield from map(_machine, known.get("agents", []))
     for info in known.get("recovered_agents", []):
         yield Machine(AgentState.RECOVERING, free_of({"agent_info": info}))
+
+
+def _machine(agent: Json) -> Machine:
+    return Machine(_state(agent), free_of(agent))
 
 
 def _state(agent: Json) -> AgentState:

@@ -4,7 +4,7 @@ A function of what was known before, of what is wrong now, and of the time. Each
 of its own, since each is told of other things.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Annotated, NamedTuple
 
@@ -12,6 +12,7 @@ from pydantic import PlainSerializer
 
 from holdfast.codec import OMIT_EMPTY, Codec
 from holdfast.notify.alerts import Level
+from holdfast.notify.lengths import size
 from holdfast.notify.message import Kind, Status
 from holdfast.notify.subjects import Subject
 
@@ -21,6 +22,13 @@ SOON_SECONDS = 60.0
 JOINS = 0.5
 """What fails for this part of the time joins an incident: machines of a rack are not lost in the
 same second, and still are one message."""
+
+MOST_BYTES = 400_000
+"""For the subjects of one incident, some thousands. Its record has them twice, and must fit into
+one node of ZooKeeper."""
+
+_SUBJECT_BYTES = 50
+"""The keys and quotes of a stored subject."""
 
 _Subjects = Annotated[
     frozenset[Subject], PlainSerializer(lambda subjects: [s._asdict() for s in sorted(subjects)])
@@ -103,7 +111,7 @@ def follow(
             changes.append(Change(incident, status))
         if incident.left:
             incidents.append(incident)
-    if fresh := _began(failing, levels, reported, after, soon, now):
+    for fresh in _storable(_began(failing, levels, reported, after, soon, now)):
         worst = max(levels[subject] for subject in fresh)
         since = min(failing[subject] for subject in fresh)
         incident = Incident(new_id(), route, _kind(worst), since, fresh, left=fresh)
@@ -168,6 +176,21 @@ def _began(
     if not any(seconds >= patience for seconds in lasts.values()):
         return frozenset()
     return frozenset(s for s, seconds in lasts.items() if seconds >= patience * JOINS)
+
+
+def _storable(subjects: frozenset[Subject]) -> Iterator[frozenset[Subject]]:
+    """Yield the subjects in as few parts as the size of a record allows."""
+    part: list[Subject] = []
+    filled = 0
+    for subject in sorted(subjects):
+        needed = _SUBJECT_BYTES + size("".join(subject))
+        if part and filled + needed > MOST_BYTES:
+            yield frozenset(part)
+            part, filled = [], 0
+        part.append(subject)
+        filled += needed
+    if part:
+        yield frozenset(part)
 
 
 def _kind(level: Level) -> Kind:

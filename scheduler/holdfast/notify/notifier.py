@@ -2,33 +2,37 @@
 
 The engine asks it in each step and stores the answer in the same transaction as all else; only
 then anything is sent. So a scheduler that takes over goes on where the last one was, and a message
-may come twice, with the same id, but is not lost.
+may come twice, with the same id, but is not lost. Another thread looks at the services, so that no
+step has to read every instance.
 """
 
 import queue
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 from typing import TypeVar
 
 import structlog
 
 from holdfast.core import effects as ef
 from holdfast.core.conditions.vitals import Failing, Vitals
-from holdfast.core.events import DrillTold
+from holdfast.core.events import DrillTold, Tick
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.load import Record
 from holdfast.notify import drills, words
-from holdfast.notify.alerts import Alerts, Level, by_subject, is_unknown, levels
-from holdfast.notify.incidents import INCIDENT, Change, Incident, Watch, follow, follow_drill
+from holdfast.notify.incidents import INCIDENT, Incident
+from holdfast.notify.looks import Findings, Looks
 from holdfast.notify.message import NOTIFICATION, Kind, Notification, Status
-from holdfast.notify.routes import PROBLEMS, Route, Routes
-from holdfast.notify.subjects import SCHEDULER, Subject
+from holdfast.notify.routes import Routes
+from holdfast.pace import Pace, PacedWorker
 from holdfast.state.store import Writes
 
 INCIDENTS = "incidents/"
 NOTIFICATIONS = "notifications/"
 
 LOOK_SECONDS = 5.0
-"""How often the services are looked at: with thousands of instances down that takes a while."""
+PACE = Pace(share=0.02, longest=30.0)
+"""How often the services are looked at: less often if that takes long."""
 
 DRILL_LOOK_SECONDS = 0.25
 
@@ -50,15 +54,19 @@ class Notifier:
         new_id: Callable[[], str],
         send: Callable[[Sequence[Notification]], None],
         vitals: Callable[[], Vitals] = Vitals,
-        post: Callable[[DrillTold], None] = lambda _: None,
+        post: Callable[[DrillTold | Tick], None] = lambda _: None,
+        worker: PacedWorker | None = None,
     ) -> None:
         """Go on from these records. `send` is handed all notifications that wait, in order,
-        whenever there are others, and returns at once. `post` queues an event for the engine."""
+        whenever there are others, and returns at once. `post` queues an event for the engine.
+        The `worker` looks at the services; without one, `step` does."""
         self._routes = routes
         self._new_id = new_id
         self._send = send
         self._vitals = vitals
         self._post = post
+        self._worker = worker
+        self._found: queue.SimpleQueue[Findings | Exception] = queue.SimpleQueue()
         self.broken: Failing | None = None
         """Why nobody is told any more."""
         self._sent: queue.SimpleQueue[str] = queue.SimpleQueue()
@@ -73,12 +81,7 @@ class Notifier:
         self._number = waiting[-1].number if waiting else 0
         incidents = self._read(stored, INCIDENTS, INCIDENT.from_json)
         self._forget_others(incidents)
-        self._watches: dict[str, Watch] = {}
-        self._of_drills: dict[str, tuple[Incident, ...]] = {}
-        for route in routes.routes:
-            own = [each for each in incidents if each.route == route.name]
-            self._watches[route.name] = Watch(tuple(each for each in own if not each.drill))
-            self._of_drills[route.name] = tuple(each for each in own if each.drill)
+        self._looks = Looks(routes, incidents, new_id)
         self._changed = True
 
     def _read(
@@ -147,15 +150,37 @@ class Notifier:
         # However short the failure is that a drill has noticed, it is seen here, too.
         seen = (drill[1].id, drill[1].noticed_at) if drill else None
         pause = DRILL_LOOK_SECONDS if drill else LOOK_SECONDS
-        if now - self._looked >= pause or seen != self._drill_seen:
+        is_due = now - self._looked >= pause and (self._worker is None or self._worker.is_rested)
+        if is_due or seen != self._drill_seen:
             self._looked, self._drill_seen = now, seen
-            found = by_subject(view, self._vitals())
-            caused, real = drills.split(found, *drill) if drill else ({}, found)
-            for route in self._routes.routes:
-                self._look_at_drill(route, seen[0] if seen else "", caused, real, view, now)
-                self._look(route, real, SCHEDULER in found, view, now)
+            look = partial(self._look, view, self._vitals(), now)
+            if self._worker is None:
+                look()
+            else:
+                self._worker.submit(look)
+        while not self._found.empty():
+            self._take(self._found.get())
         writes, self._writes = self._writes, {}
         return tuple(writes.items())
+
+    def _look(self, view: FrameworkView, vitals: Vitals, now: float) -> None:
+        """Queue the findings for the engine's next step, and wake it if it has to store any."""
+        try:
+            found = self._looks.look(view, vitals, now)
+        except Exception as error:  # noqa: BLE001 (the engine's step raises it)
+            self._found.put(error)
+            return
+        if found.incidents or found.notifications:
+            self._found.put(found)
+            if self._worker is not None:
+                self._post(Tick())
+
+    def _take(self, found: Findings | Exception) -> None:
+        if isinstance(found, Exception):
+            raise found
+        self._writes |= {INCIDENTS + id_: record for id_, record in found.incidents.items()}
+        for message in found.notifications:
+            self._add(replace(message, number=self._number + 1))
 
     def _drop_sent(self) -> None:
         heard, self._told = self._told, []
@@ -175,62 +200,6 @@ class Notifier:
             self._send(tuple(self._waiting.values()))
 
     # -- what is told -------------------------------------------------------------------------
-
-    def _look(
-        self, route: Route, found: Alerts, is_blind: bool, view: FrameworkView, now: float
-    ) -> None:
-        before = self._watches[route.name]
-        unknown = (each for each in before.reported if is_unknown(view, each))
-        told = {**dict.fromkeys(unknown, Level.UNSETTLED), **levels(found)}
-        if is_blind:  # without a master, nobody knows what became of the others
-            others = (*before.failing, *before.reported)
-            told = {**dict.fromkeys(others, Level.UNSETTLED), **told}
-        told = _for_route(route, told)
-        watch, changes = follow(before, told, route.name, self._routes.after, now, self._new_id)
-        self._watches[route.name] = watch
-        self._store(before.incidents, watch.incidents)
-        for change in changes:
-            title, text = words.title(change, found), words.text(change, found, view, now)
-            self._note_change(before.incidents, change, title, text, now)
-
-    def _look_at_drill(
-        self, route: Route, id_: str, caused: Alerts, real: Alerts, view: FrameworkView, now: float
-    ) -> None:
-        before, told = self._of_drills[route.name], _for_route(route, levels(caused))
-        incidents, changes = follow_drill(before, told, route.name, id_, now, self._new_id)
-        self._of_drills[route.name] = incidents
-        self._store(before, incidents)
-        for change in changes:
-            found = caused if change.status is Status.FIRING else real
-            self._note_change(before, change, *drills.marked(change, found, view, now), now)
-
-    def _store(self, before: Sequence[Incident], after: Sequence[Incident]) -> None:
-        for incident in set(before) - set(after):
-            self._writes[INCIDENTS + incident.id] = None
-        for incident in set(after) - set(before):
-            self._writes[INCIDENTS + incident.id] = INCIDENT.to_json(incident)
-
-    def _note_change(
-        self, before: Sequence[Incident], change: Change, title: str, text: str, now: float
-    ) -> None:
-        incident, status = change
-        is_known = any(each.id == incident.id for each in before)
-        self._add(
-            Notification(
-                id=self._new_id() if is_known else incident.id,
-                number=self._number + 1,
-                route=incident.route,
-                key=incident.id,
-                kind=incident.kind,
-                status=status,
-                at=now,
-                title=title,
-                text=text,
-                services=tuple(sorted({each.service for each in incident.subjects} - {""})),
-                instances=words.instances(incident),
-                drill=incident.drill,
-            )
-        )
 
     def _note_command(self, command: ef.Journalled) -> None:
         for route in self._routes.routes:
@@ -271,19 +240,6 @@ class Notifier:
         if self._waiting.pop(id_, None) is not None:
             self._writes[NOTIFICATIONS + id_] = None
             self._changed = True
-
-
-_KINDS = {Level.FAILURE: Kind.FAILURE, Level.ACTION_REQUIRED: Kind.ACTION_REQUIRED}
-
-
-def _for_route(route: Route, told: dict[Subject, Level]) -> dict[Subject, Level]:
-    if not route.services and route.events >= PROBLEMS:
-        return told
-    return {
-        subject: level if _KINDS.get(level) in route.events else min(level, Level.UNSETTLED)
-        for subject, level in told.items()
-        if route.concerns(subject.service)
-    }
 
 
 def _tells_of_drill(message: Notification) -> bool:

@@ -21,6 +21,9 @@ from holdfast.printable import printable
 from holdfast.service.model import ServiceSpec, backup_task, trial_plan
 
 NAMED = 3
+MOST_LEFT = 100
+"""So many volumes that instances have left are named at the end of an incident."""
+
 ANOTHER = "warns of another problem"
 
 _OTHER_DATA = {
@@ -57,7 +60,12 @@ def text(change: Change, found: Alerts, view: FrameworkView, now: float) -> str:
     incident, status = change
     if status is Status.RESOLVED:
         lasted = f"It lasted {duration(now - incident.since)}."
-        return "\n".join([lasted, *_left_behind(incident, view), *_removed(incident, view)])
+        left = list(_left_behind(incident, view))
+        if len(left) > MOST_LEFT:
+            left[MOST_LEFT:] = [
+                f"and {len(left) - MOST_LEFT} more: `holdfast volumes list` shows all."
+            ]
+        return "\n".join([lasted, *left, *_removed(incident, view)])
     parted = {each.whole for each in incident.left if each != each.whole and each in found}
     subjects = _sorted(incident.left - parted)
     told = [(subject, each) for subject in subjects[:SHOWN] for each in found.get(subject, ())]

@@ -113,3 +113,19 @@ def test_the_log_says_that_a_process_in_the_background_was_killed(command, world
     with capture_logs() as logs:
         world.until(lambda: "told the addresses" in str(logs))
     assert ("was killed" in str(logs)) == command.endswith("&")
+
+
+def test_instances_are_listed_only_after_a_change(
+    worlds: list[World], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    listed: list[object] = []
+    monkeypatch.setattr(announcer, "serving", lambda *asked: listed.append(asked) or ())
+    worlds.append(world := World("true"))
+    with capture_logs() as logs:
+        world.until(lambda: bool(logs))
+    for at in range(3):
+        world.view = replace(world.view, at=float(at))
+        world.announcer.look()
+    assert len(listed) == 1
+    world.now(etcd_0=pod(0))
+    world.until(lambda: len(listed) == 2)

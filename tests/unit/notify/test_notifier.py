@@ -17,6 +17,7 @@ from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.recovery.decision import Choice, RecoveryDecision
 from holdfast.core.recovery.failure import FailureCause
 from holdfast.core.view import Upkeep, View
+from holdfast.notify import looks
 from holdfast.notify import notifier as module
 from holdfast.notify import sender as sending
 from holdfast.notify.message import Kind, Notification, Status
@@ -178,7 +179,7 @@ def test_a_fault_of_its_own_ends_notifications_and_nothing_else(
         raise RuntimeError("a fault")
 
     process = Process(MemoryStore())
-    monkeypatch.setattr(module, "by_subject", fail)
+    monkeypatch.setattr(looks, "by_subject", fail)
     assert process.run(lost("etcd-0"), 100, 200) == ()
 
 
