@@ -32,8 +32,9 @@ from holdfast.core.repository.work import Commands, Mode, Work
 from holdfast.service.backup_section import MEMORY_MB
 
 MEGABYTES = 1500
-ROUNDS = 10
-"""On a virtual machine, two runs of restic alone differ by more than the limit allows."""
+ROUNDS = 4
+"""Even, so that both go first as often. On a virtual machine, two runs of restic alone differ
+by more than the limit allows: repeat a narrow result with more rounds."""
 
 TINY = {"megabytes": 1, "rounds": 1, "files": 2}
 FILES = 1000

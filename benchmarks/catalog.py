@@ -8,10 +8,13 @@ from dataclasses import dataclass
 class Benchmark:
     minutes: float
     """The deadline: several times as long as it takes on two slow cores."""
+    from_outside: bool = False
+    """Whether it reaches what it measures only through `rig.PRODUCT_PYTHON`. Then it can measure
+    other commits. If it imports that, or writes records, each commit runs its own benchmark."""
 
 
 BENCHMARKS: Mapping[str, Benchmark] = {
-    "scale": Benchmark(30),
+    "scale": Benchmark(30, from_outside=True),
     "matching": Benchmark(10),
     "core": Benchmark(15),
     "deploy": Benchmark(20),
@@ -20,13 +23,13 @@ BENCHMARKS: Mapping[str, Benchmark] = {
     "restart": Benchmark(10),
     "reads": Benchmark(10),
     "status": Benchmark(5),
-    "cli_start": Benchmark(5),
-    "logs": Benchmark(5),
+    "cli_start": Benchmark(5, from_outside=True),
+    "logs": Benchmark(5, from_outside=True),
     "validate": Benchmark(5),
     "refusals": Benchmark(5),
     "backups": Benchmark(30),
-    "moves": Benchmark(45),
-    "replicated": Benchmark(45),
+    "moves": Benchmark(45, from_outside=True),
+    "replicated": Benchmark(45, from_outside=True),
     "encryption": Benchmark(15),
 }
 """By the name of the module."""

@@ -5,13 +5,13 @@ python -m benchmarks cli_start
 
 import resource
 import subprocess
-import sys
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from statistics import median
 
 from benchmarks.report import Report, Row
+from benchmarks.rig import PRODUCT_PYTHON
 
 TINY = {"rounds": 1}
 LIMIT_MS = 150.0
@@ -41,7 +41,7 @@ def measure(rounds: int) -> dict[str, list[Start]]:
 
 def _start(arguments: Sequence[str]) -> Start:
     before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.perf_counter()
-    subprocess.run([sys.executable, *arguments], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([PRODUCT_PYTHON, *arguments], check=True, stdout=subprocess.DEVNULL)
     wall, after = time.perf_counter() - begun, resource.getrusage(resource.RUSAGE_CHILDREN)
     cpu = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
     return Start(wall * 1000, cpu * 1000)

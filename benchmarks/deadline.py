@@ -7,6 +7,7 @@ import sys
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from typing import IO
 
 import psutil
 
@@ -22,9 +23,9 @@ def run(
     seconds: float,
     folder: Path,
     environment: Mapping[str, str],
-    cleanup_seconds: float = CLEANUP_SECONDS,
-) -> None:
-    """Raise Failed unless the command succeeds in time. Its output goes to standard error.
+    output: IO[bytes] | None = None,
+) -> int:
+    """Return the exit code, or raise Failed at the deadline. Output goes to stderr by default.
 
     This process adopts the command's orphans, so it finds daemons too. It ends all of its
     descendants, so it must have no other children.
@@ -36,7 +37,7 @@ def run(
         cwd=folder,
         env=environment,
         stdin=subprocess.DEVNULL,
-        stdout=sys.stderr,
+        stdout=output or sys.stderr,
         start_new_session=True,
     )
     try:
@@ -45,11 +46,10 @@ def run(
     finally:
         try:
             child.terminate()
-            _ends(child, cleanup_seconds)
+            _ends(child, CLEANUP_SECONDS)
         finally:
             _kill_descendants()
-    if child.returncode:
-        raise Failed(f"it ended with exit code {child.returncode}; its output is above")
+    return child.returncode
 
 
 def _ends(child: "subprocess.Popen[bytes]", seconds: float) -> bool:

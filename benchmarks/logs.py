@@ -14,6 +14,7 @@ from benchmarks import workload
 from benchmarks.report import Report, Row
 from benchmarks.rig import (
     PORT,
+    PRODUCT_PYTHON,
     SCHEDULER_COMMAND,
     check_alive,
     cluster_of,
@@ -51,7 +52,7 @@ def measure(folder: Path, rate: int, seconds: int) -> list[Row]:
         command = f"exec {sys.executable} {writer}"
         svc_yml = workload.write(folder / "svc.yml", 1, cluster.zookeeper_address, command=command)
         start = [*SCHEDULER_COMMAND, str(svc_yml), "--host", host, "--port", str(PORT)]
-        logs = [sys.executable, "-m", "holdfast_cli.main", "--url", f"http://{host}:{PORT}", "logs"]
+        logs = [PRODUCT_PYTHON, "-m", "holdfast_cli.main", "--url", f"http://{host}:{PORT}", "logs"]
         with process_of(start, log) as scheduler:
             wait(
                 lambda: b"ready" in subprocess.run(logs, capture_output=True, check=False).stdout,

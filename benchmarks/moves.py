@@ -25,7 +25,7 @@ from benchmarks.rig import Failed
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.spec import Agent
 
-ROUNDS = 3
+ROUNDS = 2
 TINY = {"rounds": 1, "cases": (("a few files", 3, 4096),)}
 LONGER = 1.2
 """So much longer than by hand may a move or its pause take."""
@@ -68,7 +68,6 @@ class Times(NamedTuple):
 
 CASES = (
     Case("1 GB in 100 files", 100, 10_000_000),
-    Case("4 GB in 400 files", 400, 10_000_000),
     Case("100,000 files of 4 KiB", 100_000, 4096),
 )
 

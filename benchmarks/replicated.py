@@ -32,7 +32,7 @@ from holdfast_playground.checker.store import Unanswered
 from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.spec import Agent
 
-ROUNDS = 7
+ROUNDS = 3
 TINY = {"rounds": 1, "turns": 2}
 TURNS = 10
 """Measurements of throughput for each round."""

@@ -2,8 +2,9 @@
 
 import os
 import platform
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
+from typing import Any
 
 import psutil
 
@@ -33,16 +34,24 @@ class Row:
         return self.name if self.size is None else f"{self.name}, at {self.size:,}"
 
     @property
+    def measured(self) -> str:
+        return f"{shown(self.value)} {self.unit}".strip()
+
+    @property
     def missed(self) -> bool:
         if self.limit is None:
             return False
         return self.value < self.limit if self.at_least else self.value > self.limit
 
+    @property
+    def bound(self) -> str:
+        if self.limit is None:
+            return ""
+        return f"{'at least ' if self.at_least else ''}{self.limit:g} {self.unit}".strip()
+
     def cells(self) -> tuple[str, ...]:
-        bound = "at least " if self.at_least else ""
-        limit = "" if self.limit is None else f"{bound}{self.limit:g} {self.unit}".strip()
         verdict = "" if self.limit is None else "MISSED" if self.missed else "ok"
-        return self.label, f"{shown(self.value)} {self.unit}".strip(), limit, verdict
+        return self.label, self.measured, self.bound, verdict
 
 
 HEADINGS = ("what", "measured", "limit", "")
@@ -60,6 +69,10 @@ class Report:
         labels = [row.label for row in self.rows]
         if repeated := {label for label in labels if labels.count(label) > 1}:
             raise ValueError(f"several rows have the same name and size: {sorted(repeated)}")
+
+    @classmethod
+    def from_json(cls, found: Mapping[str, Any]) -> "Report":
+        return cls(found["about"], [Row(**row) for row in found["rows"]], found.get("details", ""))
 
     def text(self) -> str:
         rows = table(HEADINGS, [row.cells() for row in self.rows])
@@ -93,13 +106,11 @@ def table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
 
 
 def machine() -> str:
-    """Return the version of Holdfast, the hardware, the kernel, Python and the load."""
+    """Return the version of Holdfast, the hardware, the kernel and Python."""
     memory = psutil.virtual_memory().total / 2**30
-    load = os.getloadavg()[0]
     return (
-        f"Holdfast {__version__}, {os.cpu_count()} cores "
-        f"({_processor()}), {memory:.0f} GB of memory, Linux {platform.release()}, "
-        f"Python {platform.python_version()}, load {load:.1f} at the start"
+        f"Holdfast {__version__}, {os.cpu_count()} cores ({_processor()}), {memory:.0f} GB of"
+        f" memory, Linux {platform.release()}, Python {platform.python_version()}"
     )
 
 

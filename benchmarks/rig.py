@@ -1,6 +1,7 @@
 """What a benchmark on real parts stands on: clusters, processes, ZooKeeper, waiting."""
 
 import contextlib
+import os
 import signal
 import socket
 import subprocess
@@ -22,10 +23,15 @@ from holdfast_playground import zookeeper
 from holdfast_playground.addresses import ZOOKEEPER_PORT
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 
-SCHEDULER_COMMAND: Sequence[str] = (sys.executable, "-m", "holdfast.daemon.main")
+OTHER_PYTHON = "BENCHMARK_PYTHON"
+PRODUCT_PYTHON = os.environ.get(OTHER_PYTHON, sys.executable)
+"""Runs the programs that are measured. With `--against` it may have another commit installed."""
+
+SCHEDULER_COMMAND: Sequence[str] = (PRODUCT_PYTHON, "-m", "holdfast.daemon.main")
 """What `holdfast-scheduler` starts."""
 
 PORT = 8080
+_CLAIM_PORT = 18079
 DEADLINE_SECONDS = 120.0
 POLL_SECONDS = 0.02
 
@@ -75,22 +81,31 @@ def process_of(command: Sequence[str], log: Path) -> Iterator[psutil.Popen]:
 @contextlib.contextmanager
 def zookeeper_alone(folder: Path) -> Iterator[str]:
     """The "ip:port" of a ZooKeeper on a loopback address of its own, without Mesos."""
-    ip = _free_address()
     log = folder / "zookeeper.log"
-    command = zookeeper.command(ip, folder / "zookeeper", java=zookeeper.LARGE)
-    with process_of(command, log) as process:
+    with (
+        own_address() as ip,
+        process_of(zookeeper.command(ip, folder / "zookeeper"), log) as process,
+    ):
         wait(lambda: zookeeper.answers(ip), "ZooKeeper answers", partial(check_alive, process, log))
         yield f"{ip}:{ZOOKEEPER_PORT}"
 
 
-def _free_address() -> str:
+@contextlib.contextmanager
+def own_address() -> Iterator[str]:
+    """Yield a loopback address that no other benchmark has meanwhile."""
     for number in range(1, 255):
         ip = f"127.67.{number}.1"
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            probe.bind((ip, ZOOKEEPER_PORT))
-            return ip
-    raise Failed("no loopback address is free for ZooKeeper")
+        with socket.socket() as claim:
+            try:
+                claim.bind((ip, _CLAIM_PORT))
+                with socket.socket() as probe:  # a killed benchmark may have left its ZooKeeper
+                    probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                    probe.bind((ip, ZOOKEEPER_PORT))
+            except OSError:
+                continue
+            yield ip
+            return
+    raise Failed("no loopback address is free")
 
 
 @contextlib.contextmanager

@@ -1,6 +1,6 @@
 """Installs a release from this repository's history into the user's cache, once.
 
-`python -m tests.releases.install 0.2.0` prints the folder of its programs.
+`python -m tests.releases.install 0.2.0` prints the folder of its programs. It also takes a commit.
 """
 
 import fcntl
@@ -100,10 +100,22 @@ def _run(*command, given=b""):
     return done.stdout
 
 
+def _named(name):
+    """Return the release with that version, or else any commit as if it were one."""
+    if name in BY_VERSION:
+        return BY_VERSION[name]
+    asked = ["git", "-C", ROOT, "rev-parse", "--verify", "--quiet", f"{name}^{{commit}}"]
+    commit = subprocess.run(asked, stdout=subprocess.PIPE, text=True).stdout.strip()
+    if not commit:
+        raise NoHistoryError(f"{name} is neither a release nor a commit of this clone")
+    released = (release for release in BY_VERSION.values() if release.commit == commit)
+    return next(released, Release("commit", commit, format=0))
+
+
 if __name__ == "__main__":
-    if len(sys.argv) != 2 or sys.argv[1] not in BY_VERSION:
-        sys.exit(f"usage: python -m tests.releases.install {' | '.join(BY_VERSION)}")
+    if len(sys.argv) != 2:
+        sys.exit(f"usage: python -m tests.releases.install COMMIT | {' | '.join(BY_VERSION)}")
     try:
-        print(install(BY_VERSION[sys.argv[1]], cache_directory().parent / "tests").bin)
+        print(install(_named(sys.argv[1]), cache_directory().parent / "tests").bin)
     except NoHistoryError as error:
         sys.exit(str(error))

@@ -13,7 +13,7 @@ from benchmarks.backups import Bench, Failed
 from benchmarks.contestants import BlindDeployment, Deployment, Load, operations_of_one
 from benchmarks.cpu import Usage, usage
 from benchmarks.deploy import Round, rows, warning
-from benchmarks.report import Row, shown, table
+from benchmarks.report import Report, Row, shown, table
 from holdfast.core.effects import Decline, Write
 
 
@@ -32,6 +32,11 @@ def test_a_value_below_its_least_is_missed() -> None:
         ("at least 0.95", "MISSED"),
         ("at least 0.95", "ok"),
     ]
+
+
+def test_rows_need_names_of_their_own() -> None:
+    with pytest.raises(ValueError, match="step, at 10"):
+        Report("", [Row("step", 1, size=size) for size in (10, 20, 10)])
 
 
 def test_numbers_keep_their_digits() -> None:
