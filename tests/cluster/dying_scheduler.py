@@ -102,6 +102,7 @@ def main() -> None:
 
     class DyingEngine(product.Engine):
         def __init__(self, core: Any, store: Store, link: Calls, *rest: Any, **more: Any) -> None:
+            del more["call_all"]  # each call is sent by itself, between its boundaries
             super().__init__(
                 core, DyingStore(store, boundary), DyingLink(link, boundary), *rest, **more
             )

@@ -107,7 +107,7 @@ def test_the_use_of_volumes_is_told_with_the_next_cycle_and_causes_none() -> Non
     one, two = {"a": VolumeUse(1.0, 3.0, 2.0)}, {"b": VolumeUse(2.0, 3.0, 1.0)}
     running.reported(Report(one))
     running.reported(Report(two))
-    assert running._queue.empty()
+    assert running._inbox.take(0) == []
     running.cycle([ev.Tick()])
     running.cycle([ev.Tick()])
     assert core.told == [ev.VolumesMeasured(one | two), ev.Tick(), ev.Tick()]

@@ -405,7 +405,7 @@ class Leader:
             info,
             self.detector,
             Listener(
-                lambda event: engine.post(event),
+                lambda event: engine.from_master(event),
                 lambda report: engine.reported(report),
                 *(ending, lambda: core.deregisters),
             ),
@@ -456,7 +456,10 @@ class Leader:
                     faults.ask(question)
 
         engine = ending.engine = Engine(
-            *(core, self.records, connection, new_id, ask), delivery=delivery, follower=notifier
+            *(core, self.records, connection, new_id, ask),
+            delivery=delivery,
+            follower=notifier,
+            call_all=connection.call_all,
         )
         self.monitor.clock = engine.now
         self.prepared.awaited.came(engine, connection)

@@ -4,8 +4,6 @@ One thread and one queue keep the order. A crash between any two of these steps 
 next start finds what was stored but not sent, and asks Mesos about it.
 """
 
-import queue
-import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
@@ -22,6 +20,7 @@ from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
 from holdfast.core.records.drills import DRILLS
 from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
+from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
 from holdfast.engine.timer import Timer
 from holdfast.mesos import calls
@@ -37,6 +36,8 @@ from holdfast_executor.contract.report import Report
 TICK_SECONDS = 1.0
 RETRY_SECONDS = 0.2
 MOST_RETRY_SECONDS = 5.0
+SLOW_SECONDS = 0.1
+"""A cycle that takes so long is logged, even if it has done nothing."""
 
 log = structlog.get_logger("holdfast.engine.loop")
 
@@ -70,6 +71,9 @@ class Calls(Protocol):
         ...
 
 
+CallAll = Callable[[Sequence[Mapping[str, Any]]], Iterable[CallResult]]
+
+
 class Follower(Protocol):
     """Who tells people what happens. It is asked in each cycle, and must not keep it waiting."""
 
@@ -97,8 +101,10 @@ class Engine:
         steady: Callable[[], float] = time.monotonic,
         delivery: Delivery | None = None,
         follower: Follower | None = None,
+        call_all: CallAll | None = None,
     ) -> None:
-        """`ask` sends a question without waiting; its answer is posted as an event.
+        """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
+        what `link.call` does for each message, in less time.
 
         `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
         starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
@@ -107,6 +113,7 @@ class Engine:
         self._core = core
         self._store = store
         self._link = link
+        self._call_all = call_all or partial(map, link.call)
         self._new_id = new_id
         self._ask = ask
         self._delivery = delivery or Delivery(None, None)
@@ -115,14 +122,12 @@ class Engine:
         self._steady = steady
         self._began = clock() - steady()
         self._pause = pause
-        self._queue: queue.SimpleQueue[ev.Event | None] = queue.SimpleQueue()
-        self._reports: queue.SimpleQueue[Report] = queue.SimpleQueue()
+        self._inbox = Inbox()
         self._failed: list[ev.Event] = []
         self._patience = Backoff(RETRY_SECONDS, MOST_RETRY_SECONDS)
         self._answers: dict[str, Future[ef.Reply]] = {}
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
-        self._stopping = threading.Event()
         self._now = clock()
         self.offers_timer = Timer()
         self.events = EventLog()
@@ -136,13 +141,15 @@ class Engine:
 
     def post(self, event: ev.Event) -> None:
         """Queue an event. Thread-safe."""
-        self._queue.put(event)
+        self._inbox.post(event)
+
+    def from_master(self, event: ev.Event) -> None:
+        """Queue an event of the master's stream. Waits while the next step has enough of them."""
+        self._inbox.from_master(event)
 
     def reported(self, report: Report) -> None:
-        """Note an executor's report for the next cycle: thousands of them report, and it is not
-        urgent. Thread-safe.
-        """
-        self._reports.put(report)
+        """The same for an executor's report, which begins no step by itself."""
+        self._inbox.reported(report)
 
     def command(self, command: ev.Command) -> "Future[ef.Reply]":
         """Queue an operator's command. The future gets its answer after its records are stored."""
@@ -164,8 +171,7 @@ class Engine:
 
     def stop(self) -> None:
         """Let `run` return after the current cycle; tasks keep running."""
-        self._stopping.set()
-        self._queue.put(None)
+        self._inbox.close()
 
     # -- the loop -----------------------------------------------------------------------------
 
@@ -180,7 +186,8 @@ class Engine:
                     return
                 self.cycle(batch)
         finally:
-            for id_, future in self._answers.items():
+            self._inbox.close()
+            for id_, future in list(self._answers.items()):
                 if id_ not in self._stepping:  # the command was not taken up, and never will be
                     future.cancel()
 
@@ -191,17 +198,9 @@ class Engine:
         which grows while no other call succeeds: a master that accepts no calls must not be
         flooded.
         """
-        batch: list[ev.Event] = []
-        try:
-            wait = 0.0 if self._core.unfinished else TICK_SECONDS
-            wait = self._patience.next() if self._failed else wait
-            first = self._queue.get(timeout=wait)
-            while first is not None:
-                batch.append(first)
-                first = self._queue.get_nowait()
-            return None
-        except queue.Empty:
-            return batch or [ev.Tick()]
+        wait = 0.0 if self._core.unfinished else TICK_SECONDS
+        batch = self._inbox.take(self._patience.next() if self._failed else wait)
+        return None if self._inbox.closed else batch or [ev.Tick()]
 
     def _viewed(self) -> FrameworkView:
         view = self._core.view(self._now)
@@ -210,6 +209,7 @@ class Engine:
 
     def cycle(self, events: Iterable[ev.Event]) -> None:
         """Run one step of the core, store its records, then send its calls and acknowledgements."""
+        started = time.perf_counter()
         taken = [*self._failed, *self._look_for_secrets()]
         told = (*self._take_reports(), *events)
         taken += (without_secrets(event, self._delivery.masked) for event in told)
@@ -217,7 +217,6 @@ class Engine:
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
-        started = time.perf_counter()
         effects = self._core.step(taken, self._now)
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
@@ -254,7 +253,7 @@ class Engine:
 
     def _take_reports(self) -> Iterable[ev.Event]:
         """Yield all that executors have reported since the last cycle."""
-        reports = [self._reports.get() for _ in range(self._reports.qsize())]
+        reports = self._inbox.take_reports()
         use = {id_: each for report in reports for id_, each in report.use.items()}
         states = {id_: each for report in reports for id_, each in report.volumes.items()}
         if use or states:
@@ -273,7 +272,7 @@ class Engine:
             try:
                 change()
             except StoreUnavailable as error:
-                if self._stopping.is_set():
+                if self._inbox.closed:
                     raise  # nothing of this cycle was stored or sent
                 if not told:
                     log.warning(
@@ -304,10 +303,13 @@ class Engine:
                 pass
 
     def _send(self, effects: Sequence[ef.Effect]) -> int:
-        sent = 0
+        """Carry the effects out in their order, acknowledgements last; return how many calls."""
+        waiting: list[ef.Worded | ef.Ack] = []
         acks: list[ef.Ack] = []
         for effect in effects:
             match effect:
+                case ef.Acknowledge() | ef.AcknowledgeOperation():
+                    acks.append(effect)
                 case (
                     ef.Write()
                     | ef.Wipe()
@@ -317,54 +319,55 @@ class Engine:
                     | ef.DropKey()
                 ):
                     pass
-                case ef.Acknowledge() | ef.AcknowledgeOperation():
-                    acks.append(effect)
-                case ef.RotateAuthority(signer):
-                    self._delivery.rotate(
-                        signer, lambda record: self._commit([(AUTHORITY_PATH, record)])
-                    )
-                case ef.Reply():
-                    future = self._answers.pop(effect.id, None)
-                    if future is not None:
-                        future.set_result(effect)
-                case (
-                    ef.InspectAgent()
-                    | ef.AskDisruption()
-                    | ef.AskStorage()
-                    | ef.AskQuotas()
-                    | ef.ReadFetchError()
-                    | ef.RunSwitchover()
-                    | ef.BeginFault()
-                    | ef.UndoFault()
-                    | ef.EndScheduler()
-                ):
-                    self._ask(effect)
+                case _ if isinstance(effect, ef.Worded) and not isinstance(effect, ef.Teardown):
+                    waiting.append(effect)
                 case _:
-                    self._call(effect)
-                    sent += 1
-        for ack in acks:
-            # A lost acknowledgement is harmless: the agent sends the status again.
-            self._link.call(message_of(ack))
-        return sent
+                    self._call(waiting)
+                    waiting = []
+                    self._carry_out(effect)
+        self._call([*waiting, *acks])
+        return sum(isinstance(effect, ef.CALL_TYPES) for effect in effects)
 
-    def _call(self, call: ef.Call) -> None:
-        if isinstance(call, ef.Accept):
-            try:
-                # From here on the message contains secrets: send it, but never store or show it.
-                operations = self._delivery.filled(call.operations)
-            except Unavailable as error:
-                self._failed.append(ev.CallFailed(call, str(error), sent=False))
-                return
-            message = calls.accept(call.offer_ids, operations, call.refuse_seconds)
-            result = self._link.call(message)
-        elif isinstance(call, ef.Teardown):
-            result = self._link.teardown()
-            if result.outcome is CallOutcome.SENT:
-                self._failed.append(ev.FrameworkRemoved())
-        elif isinstance(call, ef.UpdateFramework):
-            result = self._link.update_framework()
-        else:
-            result = self._link.call(message_of(call))
+    def _carry_out(self, effect: ef.Effect) -> None:
+        match effect:
+            case ef.RotateAuthority(signer):
+                self._delivery.rotate(
+                    signer, lambda record: self._commit([(AUTHORITY_PATH, record)])
+                )
+            case ef.Reply():
+                future = self._answers.pop(effect.id, None)
+                if future is not None:
+                    future.set_result(effect)
+            case ef.Teardown():
+                result = self._link.teardown()
+                if result.outcome is CallOutcome.SENT:
+                    self._failed.append(ev.FrameworkRemoved())
+                self._note(effect, result)
+            case ef.UpdateFramework():
+                self._note(effect, self._link.update_framework())
+            case _:
+                assert isinstance(effect, ef.Question)
+                self._ask(effect)
+
+    def _call(self, effects: Sequence[ef.Worded | ef.Ack]) -> None:
+        sendable, messages = [], []
+        for effect in effects:
+            filled = effect
+            if isinstance(effect, ef.Accept):
+                try:
+                    # From here on it contains secrets: send it, but never store or show it.
+                    filled = replace(effect, operations=self._delivery.filled(effect.operations))
+                except Unavailable as error:
+                    self._failed.append(ev.CallFailed(effect, str(error), sent=False))
+                    continue
+            sendable.append(effect)
+            messages.append(message_of(filled))
+        for effect, result in zip(sendable, self._call_all(messages), strict=True):
+            # A lost acknowledgement is harmless: the agent sends the status again.
+            if not isinstance(effect, ef.Ack):
+                self._note(effect, result)
+
+    def _note(self, call: ef.Call, result: CallResult) -> None:
         if result.outcome is CallOutcome.SENT:
             self._patience.reset()
         else:
@@ -390,10 +393,11 @@ class Engine:
             log.warning(_told_of(warning.service, warning.text))
         decisions = [_told_of(each.service, each.text) for each in made if not each.warning]
         calls_made = [type(e).__name__.lower() for e in effects if isinstance(e, ef.CALL_TYPES)]
-        if not decisions and writes + sent <= sum(map(_is_routine, effects)):
+        is_routine = not decisions and writes + sent <= sum(map(_is_routine, effects))
+        if is_routine and seconds < SLOW_SECONDS:
             return
         log.info(
-            "; ".join(decisions or calls_made) or "noted",
+            "; ".join(decisions or calls_made) or ("a slow step" if is_routine else "noted"),
             events=len(events),
             writes=writes,
             calls=sent,

@@ -1,6 +1,6 @@
 """Sends calls to the master, on other connections than the event stream."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
@@ -11,6 +11,7 @@ from urllib3.exceptions import NewConnectionError
 
 from holdfast.http_session import CONNECT_SECONDS
 from holdfast.mesos.access import Access
+from holdfast.mesos.pipeline import NotConnected, Pipeline
 from holdfast.mesos.service_account import LoginFailed
 from holdfast.mesos.stream import connection_problem, read_reason
 
@@ -74,6 +75,7 @@ class CallChannel:
     def __init__(self, access: Access, answer_timeout: float = ANSWER_TIMEOUT_SECONDS) -> None:
         self._session = access.session()
         self._timeout = (CONNECT_SECONDS, answer_timeout)
+        self._pipeline = Pipeline(self._session, answer_timeout)
 
     def send(self, url: str, stream_id: str, message: Mapping[str, Any]) -> CallResult:
         """POST one call and classify the answer; never raises for network errors.
@@ -99,18 +101,39 @@ class CallChannel:
         except requests.RequestException as error:
             return unknown(connection_problem(error))
 
+    def send_all(
+        self, url: str, stream_id: str, messages: Sequence[Mapping[str, Any]]
+    ) -> list[CallResult]:
+        """POST calls at once, and return the results of the first ones: the others had no effect.
+        For one thread at a time."""
+        bodies = [orjson.dumps(message) for message in messages]
+        try:
+            sent = self._pipeline.post(url, _headers(stream_id), bodies)
+        except NotConnected:
+            return []
+        results = [
+            SENT if status in (200, 202) else _refused(status, text)
+            for status, text in sent.answers
+        ]
+        if sent.failed is not None:
+            return results + [unknown(connection_problem(sent.failed))] * len(
+                bodies[len(results) :]
+            )
+        for status, _ in reversed(sent.answers):
+            if status != 401:
+                break
+            results.pop()  # `send` logs in again
+        return results
+
     def close(self) -> None:
+        self._pipeline.close()
         self._session.close()
 
     def _post(self, url: str, stream_id: str, body: bytes) -> CallResult:
         response = self._session.post(
             url,
             data=body,
-            headers={
-                "Content-Type": "application/json",
-                "Accept": "application/json",
-                "Mesos-Stream-Id": stream_id,
-            },
+            headers=_headers(stream_id),
             timeout=self._timeout,
             allow_redirects=False,
             stream=True,
@@ -119,6 +142,14 @@ class CallChannel:
             if response.status_code in (200, 202):
                 return _taken(response)
             return _refused(response.status_code, read_reason(response))
+
+
+def _headers(stream_id: str) -> dict[str, str]:
+    return {
+        "Content-Type": "application/json",
+        "Accept": "application/json",
+        "Mesos-Stream-Id": stream_id,
+    }
 
 
 def _taken(response: requests.Response) -> CallResult:

@@ -12,15 +12,15 @@ from functools import partial
 from typing import Any, NoReturn, Protocol
 from urllib.parse import urlsplit
 
-import orjson
-
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import SENT, CallChannel, CallOutcome, CallResult, rejected
+from holdfast.mesos.large_event import parse_event
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
 from holdfast.mesos.messages import Json, MasterInfo
 from holdfast.mesos.parse import ParseError, parse_master
+from holdfast.mesos.pipeline import MOST_CALLS
 from holdfast.mesos.service_account import LoginRefused
 from holdfast.mesos.stream import Answer, EventStream, StreamEnded
 
@@ -28,6 +28,9 @@ SCHEDULER_PATH = "/api/v1/scheduler"
 MISSED_HEARTBEATS = 5
 MASTER_HEARTBEAT_SECONDS = 15.0
 """The default of Mesos masters; used until SUBSCRIBED reports the interval."""
+
+LEAST_AT_ONCE = 8
+"""Fewer calls are sent one by one: a lost connection then leaves only one of them in doubt."""
 
 _LEADER_WAIT_SECONDS = 5.0
 _MOST_REDIRECTS = 3
@@ -76,6 +79,9 @@ class _Subscription:
     url: str
     stream_id: str
     framework_id: str
+
+    def addressed(self, message: Mapping[str, Any]) -> Json:
+        return {**message, "framework_id": {"value": self.framework_id}}
 
 
 class SchedulerConnection:
@@ -162,10 +168,23 @@ class SchedulerConnection:
         if subscription is None:
             return rejected(self._final or "not subscribed to a master")
         result = self._channel.send(
-            subscription.url,
-            subscription.stream_id,
-            {**message, "framework_id": {"value": subscription.framework_id}},
+            subscription.url, subscription.stream_id, subscription.addressed(message)
         )
+        return self._noted(subscription, result)
+
+    def call_all(self, messages: Sequence[Mapping[str, Any]]) -> list[CallResult]:
+        """Send calls in their order, many of them without waiting for each answer. For one thread
+        at a time."""
+        results: list[CallResult] = []
+        while len(messages) - len(results) >= LEAST_AT_ONCE and (known := self._subscription):
+            some = [known.addressed(each) for each in messages[len(results) :][:MOST_CALLS]]
+            sent = self._channel.send_all(known.url, known.stream_id, some)
+            results += [self._noted(known, result) for result in sent]
+            if not sent or sent[-1].outcome is not CallOutcome.SENT:
+                break
+        return [*results, *map(self.call, messages[len(results) :])]
+
+    def _noted(self, subscription: _Subscription, result: CallResult) -> CallResult:
         if result.stale and self._subscription is subscription:
             self._interrupt(f"the master no longer knows the subscription ({result.reason})")
         return result
@@ -192,9 +211,7 @@ class SchedulerConnection:
             return SENT if subscription else rejected("not subscribed to a master")
         message = calls.update_framework(info, subscription.framework_id, self._suppressed_roles())
         result = self._channel.send(
-            subscription.url,
-            subscription.stream_id,
-            {**message, "framework_id": {"value": subscription.framework_id}},
+            subscription.url, subscription.stream_id, subscription.addressed(message)
         )
         if result.outcome is CallOutcome.UNKNOWN:
             self._told = None  # It may still arrive after later calls, so the roles are unknown.
@@ -303,7 +320,7 @@ class SchedulerConnection:
         assert self._stream is not None
         for record in self._stream.records():
             try:
-                event = orjson.loads(record)
+                event = parse_event(record)
                 deliver = self._understand(event, url, answer)
             except (ParseError, KeyError, TypeError, ValueError) as error:
                 if self._subscription is None:
