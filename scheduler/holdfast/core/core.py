@@ -121,8 +121,7 @@ class Core:
     def take_deferred(self) -> Sequence[ev.Event]:
         """Return the offers and commands that nobody answered yet, for the core that replaces this
         one."""
-        offers = tuple(self._parts.offers.values())
-        self._parts.offers.clear()
+        offers = self._parts.offers.take_all()
         commands, self._deferred = self._deferred, []
         return [ev.OffersReceived(offers), *commands] if offers else commands
 
@@ -153,6 +152,7 @@ class Core:
     def _learn(self, events: Iterable[ev.Event], now: float) -> None:
         parts = self._parts
         parts.readiness.step(now)
+        parts.offers.advance(parts.coordinator.wanted.values())
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
         for event in taken:
@@ -189,11 +189,11 @@ class Core:
                     parts.out.log(f"disconnected from Mesos: {reason}; tasks keep running")
             case ev.OffersReceived(offers):
                 parts.out.count("offers.received", len(offers))
-                parts.offers.update((offer.id, offer) for offer in offers)
+                parts.offers.add(offers)
                 parts.unreachable.offered(offers, now)
                 parts.inverse_offers.seen(offers, now)
             case ev.OfferRescinded(offer_id):
-                parts.offers.pop(offer_id, None)
+                parts.offers.drop([offer_id])
             case ev.InverseOffersReceived(offers):
                 parts.inverse_offers.asked(offers, now)
             case ev.InverseOfferRescinded(offer_id):
@@ -382,15 +382,15 @@ class Core:
     def _match(self, wanted: Collection[Requirement], closing: Iterable[str], now: float) -> None:
         """Use the offers for what is wanted. Those of `closing` agents are soon wanted again."""
         parts = self._parts
-        if not parts.offers:
+        if not (offers := tuple(parts.offers.values())):
+            self.unfinished |= parts.offers.more
             return
         parts.demand.offered(now)
-        offers = tuple(parts.offers.values())
         may_move = bool(self.ledger.moves) and self.ledger.unrecorded.settled(now)
         moves = parts.move_offers.use if may_move else None
-        result = parts.evaluator.use(offers, wanted, self._session.home_region, now, closing, moves)
-        for id_ in result.answered:
-            del parts.offers[id_]
+        region, more = self._session.home_region, parts.offers.more
+        result = parts.evaluator.use(offers, wanted, region, now, closing, moves, more=more)
+        parts.offers.drop(result.answered)
         self.unfinished = bool(parts.offers)
         parts.out.count("offers.processed", len(result.answered))
         parts.unreachable.seen(offers)

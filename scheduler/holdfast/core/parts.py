@@ -23,6 +23,7 @@ from holdfast.core.moves.runner import MoveRunner
 from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.evaluator import OfferEvaluator
 from holdfast.core.offers.headroom import Headroom
+from holdfast.core.offers.held import HeldOffers
 from holdfast.core.offers.quotas import Quotas
 from holdfast.core.offers.revive import Demand
 from holdfast.core.offers.unmounts import Unmounts
@@ -47,7 +48,6 @@ from holdfast.core.tasks.tracker import TaskTracker
 from holdfast.core.triggers.runner import TriggerRunner
 from holdfast.core.uninstall import Uninstall
 from holdfast.core.volumes.rule import GrowthRules
-from holdfast.mesos.messages import Offer
 
 
 @dataclass(slots=True)
@@ -67,7 +67,7 @@ class Session:
 
 
 class Parts:
-    """All that decides for one ledger. `Core` calls them in order. `offers` are those at hand."""
+    """All that decides for one ledger. `Core` calls them in order."""
 
     def __init__(
         self,
@@ -81,7 +81,7 @@ class Parts:
         self.out = Outbox()
         self.settings = settings
         self.errors = tuple(errors)
-        self.offers: dict[str, Offer] = {}
+        self.offers = HeldOffers(ledger)
         self.reconciler = Reconciler(conduct.reconciliation)
         self.failed_calls = FailedCalls()
         self.reports = Reports(ledger)

@@ -7,6 +7,7 @@ from types import MappingProxyType
 from typing import Any
 
 from holdfast.core.backups.faults import repository_fault
+from holdfast.core.launch.complete import Complete
 from holdfast.core.launch.secrets import Needs
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.inputs.text import encoding_of
@@ -190,6 +191,8 @@ class Delivery:
         )
 
     def _filled(self, info: Mapping[str, Any]) -> Mapping[str, Any]:
+        if isinstance(info["data"], Complete):
+            return info
         launch = TaskLaunch.decode(info["data"])
         if launch.encryption:
             launch = launch._replace(encryption=tuple(map(self.keyring.filled, launch.encryption)))

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 
 from holdfast.core.launch import secrets as confidential
 from holdfast.core.launch.backup import CLEAN_UP_SECONDS, NO_FACTS, BackupFacts, as_backup
+from holdfast.core.launch.complete import encoded
 from holdfast.core.launch.containers import executor_container, task_container
 from holdfast.core.launch.encryption import as_mounted, mounted_keys, volume_keys
 from holdfast.core.launch.executor_release import (
@@ -125,7 +126,7 @@ class Launch:
 
 def task_infos(launch: Launch, settings: LaunchSettings) -> list[Json]:
     """Return the TaskInfo messages of a LAUNCH, all with the executor of the record."""
-    return [{**info, "data": data.encode()} for info, data in described(launch, settings)]
+    return [{**info, "data": encoded(data)} for info, data in described(launch, settings)]
 
 
 def described(launch: Launch, settings: LaunchSettings) -> Iterator[tuple[Json, TaskLaunch]]:

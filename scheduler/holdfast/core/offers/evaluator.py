@@ -19,6 +19,7 @@ from holdfast.core.offers.homes import Homes
 from holdfast.core.offers.near import NearFirst
 from holdfast.core.offers.offered_agents import OfferedAgents
 from holdfast.core.offers.spreading import Spreading
+from holdfast.core.offers.turns import Round, Turns
 from holdfast.core.offers.unexpected_resources import UnexpectedResources, UnknownResource
 from holdfast.core.offers.unused import give_up, give_up_unused, is_outdated, refused_by
 from holdfast.core.placement.constraints import Refusal, preferences
@@ -48,11 +49,15 @@ before these are taken to be given back. Mesos may offer what an executor had in
 PARTS_SECONDS = 3.0
 """For so long an instance that is to grow waits for an offer with all that its agent has free."""
 
-MOST_LAUNCHES = 200
-MOST_ASKED = 3_000
-"""How many instances are launched at once, and how often agents are asked for a place meanwhile:
-statuses and operators wait for the end of it."""
+MOST_WORK = 72
+"""Statuses and operators wait for the end of a step. So it ends with this much work: one for each
+instance that it launches and one for each task, and one for every TRIES_AS_ONE of the instances
+tried and the agents asked."""
+TRIES_AS_ONE = 10
 
+MOST_LAUNCHES = 200
+MOST_TRIES = 3_000
+"""The limits with few agents. One that a step has used offers again only a second later."""
 
 GROW_SECONDS = 10.0
 """The longest that an instance waits for its volumes to grow; then it starts as they are."""
@@ -92,22 +97,6 @@ class Evaluation:
         self.refusals[name] = {**self.refusals.get(name, {}), hostname: why}
 
 
-@dataclass(frozen=True, slots=True)
-class _Round:
-    """A set of offers that takes more than one step to use.
-
-    `tried` are the requirements that have had their turn, by instance. An agent that has more than
-    `most` instances waits: those that were used have room again as soon as they make offers.
-    """
-
-    pools: Mapping[PoolKey, AgentPool]
-    tried: dict[str, Requirement] = field(default_factory=dict)
-    most: int | None = None
-
-    def has_tried(self, wanted: Requirement) -> bool:
-        return self.tried.get(wanted.name) == wanted
-
-
 class OfferEvaluator:
     """Uses offers for the pods of one ledger, which it updates."""
 
@@ -128,7 +117,8 @@ class OfferEvaluator:
         self._in_parts: dict[str, float] = {}
         self._growing: dict[str, float] = {}
         """Since when the volumes of an instance are to grow."""
-        self._round: _Round | None = None
+        self._round: Round | None = None
+        self._turns = Turns(ledger)
         self._shrinking = Shrinking(ledger)
         self._homes = Homes(ledger)
         self._near = NearFirst(ledger, inspections)
@@ -144,13 +134,15 @@ class OfferEvaluator:
         now: float,
         closing: Iterable[str] = (),
         others: Others | None = None,
+        *,
+        more: bool = False,
     ) -> Evaluation:
         """Use the offers for the wanted pod instances in their order, as many as one step may take.
 
-        Those of the agents `closing` are wanted again soon.
+        Those of the agents `closing` are wanted again soon. `more` says that other offers wait.
         """
         result = Evaluation()
-        round_ = self._continued(offers)
+        round_ = self._continued(offers) or self._turns.begin(pools(offers), len(wanted), more, now)
         self._spreading.offered(round_.pools.values())
         agents = OfferedAgents(round_.pools, self._ledger.index, round_.most)
         todo: dict[PoolKey, list[Json]] = defaultdict(list)
@@ -164,8 +156,9 @@ class OfferEvaluator:
         kept = {}
         if waits and not agents.too_full:
             kept = {key: pool for key, pool in round_.pools.items() if key not in todo}
-        self._round = replace(round_, pools=kept, most=agents.fullest) if kept else None
         answered = {key: pool for key, pool in round_.pools.items() if key not in kept}
+        round_.pools, round_.most = kept, agents.fullest
+        self._round = round_ if kept else None
         result.answered = frozenset(id_ for pool in answered.values() for id_ in pool.offer_ids)
         for key, pool in answered.items():
             result.ask += in_use.get(key, ())
@@ -176,8 +169,8 @@ class OfferEvaluator:
 
     def _start(
         self,
-        wanted: Iterable[Requirement],
-        round_: _Round,
+        wanted: Collection[Requirement],
+        round_: Round,
         agents: OfferedAgents,
         home_region: str | None,
         todo: dict[PoolKey, list[Json]],
@@ -188,18 +181,22 @@ class OfferEvaluator:
         or must wait for agents with more room."""
         ledger, owner = self._ledger, self._owner()
         result.unrecorded = self.unexpected.unrecorded(round_.pools.values()) if wanted else {}
-        for some in wanted:
-            if round_.has_tried(some):
-                continue
-            if len(result.started) >= MOST_LAUNCHES or agents.asked >= MOST_ASKED:
+        region, work = ledger.service.region or home_region, 0
+        for tried, some in enumerate(self._turns.due(round_, wanted)):
+            tries = tried + agents.asked
+            if len(result.started) >= MOST_LAUNCHES or tries >= MOST_TRIES:
                 return True
-            region = ledger.service.region or home_region
+            if round_.is_large and work + tries // TRIES_AS_ONE >= MOST_WORK:
+                return True
             launch = self._launch(owner, some, agents, region, result, now)
             round_.tried[some.name] = some
             if launch is not None:
                 key, operations = launch
                 agents.taken(key)
                 todo[key] += operations
+                work += 1 + len(some.tasks)
+            elif (said := result.refusals.get(some.name)) is not None and agents.have_said(said):
+                result.refusals[some.name] = self._turns.refused(round_, some, said)
         return agents.too_full
 
     def _owner(self) -> Owner:
@@ -214,16 +211,13 @@ class OfferEvaluator:
             guardrails=ledger.guardrails,
         )
 
-    def _continued(self, offers: Sequence[Offer]) -> _Round:
-        """What is left of the round under way; if there is none, one begins with all offers."""
-        if self._round is not None:
-            ids = {offer.id for offer in offers}
-            left = {
-                k: pool for k, pool in self._round.pools.items() if ids.issuperset(pool.offer_ids)
-            }
-            if left:
-                return replace(self._round, pools=left)
-        return _Round(pools(offers))
+    def _continued(self, offers: Sequence[Offer]) -> Round | None:
+        """Return the round under way, if any of its offers are left."""
+        if (round_ := self._round) is None:
+            return None
+        ids = {offer.id for offer in offers}
+        round_.pools = {k: p for k, p in round_.pools.items() if ids.issuperset(p.offer_ids)}
+        return round_ if round_.pools else None
 
     def _launch(
         self,

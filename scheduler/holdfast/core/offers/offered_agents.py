@@ -65,6 +65,10 @@ class OfferedAgents:
         for choice in self._choices.values():
             choice.reopen(self._on_host.get(held.hostname, ()))
 
+    def have_said(self, refusals: Mapping[str, str]) -> bool:
+        """Return whether these are the refusals that `place` gives to all instances of a spec."""
+        return any(choice.refusals is refusals for choice in self._choices.values())
+
     def place(
         self, spec: PodSpec, role: str, peers: Peers, ask: Ask, without: Collection[str] | None
     ) -> Placement | Mapping[str, str] | None:
