@@ -15,6 +15,7 @@ class Benchmark:
 
 BENCHMARKS: Mapping[str, Benchmark] = {
     "scale": Benchmark(30, from_outside=True),
+    "kubernetes": Benchmark(30, from_outside=True),
     "matching": Benchmark(10),
     "core": Benchmark(15),
     "deploy": Benchmark(20),

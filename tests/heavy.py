@@ -44,6 +44,12 @@ def service(name, main, minutes, main_minutes, files=None):
     return Group(name, tests, own + shared, main, minutes, main_minutes)
 
 
+def benchmark(name, covers, minutes):
+    """Return the group of a benchmark that is too heavy for every run, even at its tiny size."""
+    files = (f"tests/benchmarks/heavy/test_{name}.py",)
+    return Group(f"benchmark-{name}", files, covers, "test_it_works", minutes, minutes)
+
+
 GROUPS = (
     service("cassandra", "test_ready_nodes_replicate", 20, 2.5, ["cassandra", "cassandra_upgrade"]),
     service(
@@ -147,6 +153,12 @@ GROUPS = (
         "test_what_pip_installs_is_whole_and_runs_a_service",
         2,
         2,
+    ),
+    benchmark("kubernetes", ("benchmarks/kubernetes/",), 1),
+    benchmark(
+        "replicated",
+        ("benchmarks/replicated.py", "benchmarks/rbd_by_hand.py", "benchmarks/disk_speed.py"),
+        2.5,
     ),
 )
 

@@ -7,12 +7,13 @@ import zlib
 
 TURNS = 3
 ALWAYS = (
+    "tests/benchmarks/test_tiny.py",
     "tests/cluster/test_demo.py",
     "tests/cluster/test_upgrades.py",
     "tests/unit/test_stored_records.py",
     "tests/unit/test_surface.py",
 )
-"""The demo, and the promises to users of earlier releases."""
+"""The benchmarks, the demo, and the promises to users of earlier releases."""
 
 
 def is_due(path, changed, turn):

@@ -1,0 +1,11 @@
+"""The benchmark `replicated` still works."""
+
+import pytest
+
+from tests.benchmarks import tiny
+
+pytestmark = pytest.mark.slow
+
+
+def test_it_works():
+    tiny.check("replicated")

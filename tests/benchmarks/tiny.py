@@ -1,0 +1,18 @@
+"""Runs a benchmark at its tiny size, as a user would."""
+
+import subprocess
+import sys
+
+from benchmarks.runner import PRESENT
+
+HEAVY = ("kubernetes", "replicated")
+"""Each has a file of its own in heavy/, and a group in tests/heavy.py."""
+
+
+def check(name):
+    """A benchmark fails by itself if its work was not done. No limit is judged."""
+    command = [sys.executable, "-m", "benchmarks", "--tiny", name]
+    done = subprocess.run(command, cwd=PRESENT.source, stdout=subprocess.PIPE, text=True)
+    assert done.returncode == 0, done.stdout
+    assert f"## {name} (" in done.stdout
+    assert "| measured" in done.stdout
