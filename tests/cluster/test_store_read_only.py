@@ -54,6 +54,12 @@ class Ensemble:
             with (home / "log").open("ab") as log:
                 self._processes[number] = subprocess.Popen(command, stdout=log, stderr=log)
 
+    def address_of(self, number: int) -> str:
+        return f"{self._ips[number]}:{ZOOKEEPER_PORT}"
+
+    def send_signal(self, number: int, signal: int) -> None:
+        self._processes[number].send_signal(signal)
+
     def kill(self, *numbers: int) -> None:
         for number in numbers:
             process = self._processes.pop(number)
@@ -65,13 +71,16 @@ class Ensemble:
 
     def reads_only(self) -> bool:
         """Whether the first says that it lets clients read, and no more."""
+        return self.has_mode(1, "read-only")
+
+    def has_mode(self, number: int, mode: str) -> bool:
         try:
-            with socket.create_connection((self._ips[1], ZOOKEEPER_PORT), 1.0) as connection:
+            with socket.create_connection((self._ips[number], ZOOKEEPER_PORT), 1.0) as connection:
                 connection.sendall(b"srvr")
                 answer = b"".join(iter(lambda: connection.recv(4096), b""))
         except OSError:
             return False
-        return b"Mode: read-only" in answer
+        return f"Mode: {mode}".encode() in answer
 
 
 def _free_network() -> str:

@@ -17,6 +17,7 @@ from holdfast.api.auth.settings import ApiSettings
 from holdfast.api.server.server import ApiServer
 from holdfast.backup.repositories import BadRepositories, read_repositories
 from holdfast.core.framework.config import Framework, framework_of
+from holdfast.core.records.load import decoded_ahead
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.daemon import credentials_dir, gc_tuning
 from holdfast.daemon.exposed import close_memory, refuse_password, warnings
@@ -62,8 +63,9 @@ from holdfast.service.policy.read import BadPolicy, read_policy
 from holdfast.service.problems import ServiceError
 from holdfast.service.redact import rendered, without_login
 from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
+from holdfast.state.process_lock import ProcessLock, lock_folder
 from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
-from holdfast.state.zookeeper import ZooKeeperStore
+from holdfast.state.zookeeper import ZooKeeperStore, service_root
 from holdfast.storage.catalog import Catalog
 from holdfast.storage.classes import BadClasses
 from holdfast.zookeeper.client import ZkAddress, ZkAddressError, parse_zk_address
@@ -314,6 +316,7 @@ def _run(options: Options) -> None:
         )
     address = netloc(options.host, options.port)
     scheduler = f"Marathon app {settings.app}" if settings.app else address
+    lock = _process_lock(f"{records.hosts}{service_root(framework.name, records.path)}")
     store = ZooKeeperStore(
         records.hosts,
         framework.name,
@@ -323,6 +326,8 @@ def _run(options: Options) -> None:
         session_timeout=options.session_timeout,
         auth=zk_auth,
         tls=zk_tls,
+        lock=lock,
+        prepare=decoded_ahead,
     )
     account = access.account if isinstance(access.account, ServiceAccount) else None
     monitor = Monitor(
@@ -357,6 +362,8 @@ def _run(options: Options) -> None:
                 store.peek, _announce(options, own, scheduler, store, check_images), _tell
             ),
         ):
+            if lock is not None:
+                lock.sweep()
             Leader(
                 options,
                 settings,
@@ -386,6 +393,20 @@ def _run(options: Options) -> None:
         store.close()
     if ending.fatal:
         raise ending.fatal
+
+
+def _process_lock(group: str) -> ProcessLock | None:
+    """Return a lock that this process holds until the command ends."""
+    try:
+        lock = ProcessLock(lock_folder(os.environ), group)
+    except OSError as error:
+        log.warning(
+            f"This scheduler cannot lock a file: {error}. If it crashes, the next one on this"
+            " machine waits for its ZooKeeper session. Set TMPDIR to a folder that it may write"
+        )
+        return None
+    click.get_current_context().call_on_close(lock.close)
+    return lock
 
 
 def _framework(options: Options, settings: Settings, service: ServiceSpec | None) -> Framework:

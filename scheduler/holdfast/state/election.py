@@ -2,7 +2,8 @@
 
 Each scheduler has an ephemeral sequential node with its address and its start, so the leader knows
 the standbys. The first one may take the epoch; the epoch, not this queue, prevents writes of a
-former leader.
+former leader. A scheduler deletes the node of another one if it can prove that its process has
+ended.
 """
 
 import contextlib
@@ -13,10 +14,12 @@ from threading import Event
 from typing import Any
 
 import orjson
-from kazoo.exceptions import ConnectionLoss, NoNodeError, NotEmptyError
+import structlog
+from kazoo.exceptions import ConnectionLoss, NoAuthError, NoNodeError, NotEmptyError
 from kazoo.protocol.states import ZnodeStat
 
 from holdfast import __version__
+from holdfast.state.process_lock import ProcessLock, has_ended
 from holdfast.zookeeper.client import DISCONNECTED, FailFastClient
 
 MOST_BYTES = 900_000
@@ -24,6 +27,9 @@ MOST_BYTES = 900_000
 
 _RECHECK_SECONDS = 5.0
 _STOP_POLL_SECONDS = 0.2
+_LOCK_POLL_SECONDS = 0.05
+
+log = structlog.get_logger("holdfast")
 
 
 class Election:
@@ -31,10 +37,16 @@ class Election:
     creation was lost.
     """
 
-    def __init__(self, client: FailFastClient, root: str, address: str) -> None:
+    def __init__(
+        self, client: FailFastClient, root: str, address: str, lock: ProcessLock | None = None
+    ) -> None:
         self._client = client
         self._folder = f"{root}/election"
-        self._known = {"address": address, "version": __version__}
+        self._lock = lock
+        self._known: dict[str, Any] = {"address": address, "version": __version__}
+        if lock is not None:
+            self._known["lock"] = lock.claim
+        self._undeletable: set[str] = set()
         self._told = self._leads = orjson.dumps({**self._known, "start": None})
         self._name = uuid.uuid4().hex
         self._changed = Event()
@@ -49,10 +61,13 @@ class Election:
         # One that is too large cannot be stored as a record either; the leader reports that.
         self._told = told if len(told) <= MOST_BYTES else self._leads
 
-    def campaign(self, stop: Event, standby: Callable[[str], None]) -> str | None:
+    def campaign(
+        self, stop: Event, standby: Callable[[str], None], meanwhile: Callable[[], None]
+    ) -> str | None:
         """Wait to be first and return the path of our node; None if `stop` is set before.
 
-        While another scheduler leads, `standby` is called with its address.
+        While another scheduler leads, `standby` is called with its address, and `meanwhile` several
+        times a second.
         """
         told = None
         while not stop.is_set():
@@ -63,18 +78,21 @@ class Election:
                     with contextlib.suppress(NoNodeError):  # then the epoch cannot be taken
                         self._client.set(f"{self._folder}/{mine}", self._leads)
                     return f"{self._folder}/{mine}"
+                neighbours = self._neighbours(ahead)
+                if self._remove_ended(neighbours):
+                    continue
                 leader = self._read_address(ahead[0])
                 if leader is not None and leader != told:
                     standby(leader)
                     told = leader
-                self._wait_for_change(ahead[-1], stop)
+                self._wait_for_change(ahead[-1], neighbours, stop, meanwhile)
             except DISCONNECTED:
                 stop.wait(_STOP_POLL_SECONDS)
         return None
 
     def follow(self, stop: Event, tell: Callable[[float, Any], None]) -> None:
         """Report every other scheduler in the queue once: since when it waits, and its node:
-        `address`, `start`, and from 0.3.0 on `version`.
+        `address`, `start`, from 0.3.0 on `version`, and from 0.16.0 on perhaps `lock`.
 
         Returns when `stop` is set or the queue is deleted.
         """
@@ -163,12 +181,63 @@ class Election:
             return _seconds(stat), {"address": raw.decode(errors="replace"), "start": None}
         return _seconds(stat), orjson.loads(raw)
 
-    def _wait_for_change(self, predecessor: str, stop: Event) -> None:
-        """Wait until the candidate before us leaves; check regularly, too."""
+    def _neighbours(self, names: list[str]) -> dict[str, Mapping[str, Any]]:
+        """Return the nodes whose lock file is on this machine, by name."""
+        if self._lock is None:
+            return {}
+        nodes = {name: self._read(name) for name in names if name not in self._undeletable}
+        return {
+            name: found[1]
+            for name, found in nodes.items()
+            if found is not None and self._lock.look(found[1].get("lock")) is not None
+        }
+
+    def _ended(self, neighbours: Mapping[str, Mapping[str, Any]]) -> list[str]:
+        return [
+            name
+            for name, node in neighbours.items()
+            if self._lock is not None and has_ended(node["lock"], self._lock.look(node["lock"]))
+        ]
+
+    def _remove_ended(self, neighbours: Mapping[str, Mapping[str, Any]]) -> bool:
+        """Delete the nodes of processes that have ended; return True if there was any."""
+        ended = self._ended(neighbours)
+        for name in ended:
+            address = neighbours[name]["address"]
+            try:
+                self._client.delete(f"{self._folder}/{name}")
+            except NoNodeError:  # its session has ended, or another scheduler was faster
+                continue
+            except NoAuthError:
+                self._undeletable.add(name)
+                log.warning(
+                    f"The scheduler {address} on this machine has ended, but ZooKeeper does not"
+                    f" allow deleting its node in {self._folder}. This one waits for its session"
+                )
+            else:
+                log.info(
+                    f"The scheduler {address} on this machine has ended. The next one takes over"
+                    " without waiting for its ZooKeeper session"
+                )
+        return bool(ended)
+
+    def _wait_for_change(
+        self,
+        predecessor: str,
+        neighbours: Mapping[str, Mapping[str, Any]],
+        stop: Event,
+        meanwhile: Callable[[], None],
+    ) -> None:
+        """Wait until the candidate before us leaves or a neighbour ends; check regularly, too."""
         self._changed.clear()
         if self._client.exists(f"{self._folder}/{predecessor}", watch=self._note_change) is None:
             return
-        self._wait(stop)
+        deadline = time.monotonic() + _RECHECK_SECONDS
+        poll = _LOCK_POLL_SECONDS if neighbours else _STOP_POLL_SECONDS
+        while not stop.is_set() and time.monotonic() < deadline:
+            meanwhile()
+            if self._changed.wait(poll) or self._ended(neighbours):
+                return
 
     def _note_change(self, _event: object) -> None:
         """The only watch function: kazoo keeps every watch until it fires, which can take

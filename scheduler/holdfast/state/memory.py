@@ -1,6 +1,6 @@
 """A store in memory for the simulation and tests. It can fail on demand."""
 
-from holdfast.state.store import Record, Writes, decode, latest, with_shared_parts
+from holdfast.state.store import Record, Writes, decode, latest, share_parts
 
 
 class MemoryStore:
@@ -19,8 +19,11 @@ class MemoryStore:
         self._failure = (error, applied)
 
     def load(self) -> dict[str, Record]:
-        nodes = sorted(self.records.items())
-        return with_shared_parts((path, decode(path, raw)) for path, raw in nodes)
+        found: dict[str, Record] = {}
+        previous = None
+        for path, raw in sorted(self.records.items()):
+            found[path] = previous = share_parts(decode(path, raw), previous)
+        return found
 
     def commit(self, writes: Writes) -> None:
         changes = latest(writes)

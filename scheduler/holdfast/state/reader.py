@@ -1,18 +1,17 @@
 """Reads the nodes of one framework from ZooKeeper, and copies damaged records to `backup/`."""
 
 import hashlib
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Iterator, Mapping
 
 from kazoo.exceptions import KazooException, NodeExistsError, NoNodeError
+from kazoo.protocol.states import ZnodeStat
 
-from holdfast.state.store import RESERVED_PATHS, CorruptRecord, Record, decode, with_shared_parts
+from holdfast.state.store import RESERVED_PATHS, CorruptRecord, Record, decode, share_parts
+from holdfast.state.warm import Kept, kept_record
 from holdfast.zookeeper.client import DISCONNECTED, FailFastClient
 
 FOLDER = b"-"
 """The data of a folder's node; an emptied record looks different."""
-
-_READS_IN_FLIGHT = 500
 
 
 class NodeReader:
@@ -22,23 +21,47 @@ class NodeReader:
         self._client = client
         self._root = root
 
-    def records(self) -> dict[str, Record | None]:
-        """Return path -> record for every node up to two levels below the root, except our own
-        nodes.
-
-        None for a folder. Records are decoded one by one, so that they are not in memory twice.
+    def nodes(self) -> Iterator[tuple[str, bytes]]:
+        """Yield the path and the content of every node up to two levels below the root, except our
+        own nodes. The server first catches up with its ensemble.
         """
         self._client.sync(self._root)
         try:
             children = self._client.get_children(self._root)
         except NoNodeError:
-            return {}
-        top = sorted(set(children) - RESERVED_PATHS)
-        paths = list(top)
-        for folder, below in self._many(self._client.get_children_async, top):
-            paths += [f"{folder}/{name}" for name in sorted(below)]
-        nodes = self._many(self._client.get_async, paths)
-        return with_shared_parts((path, self._decoded(path, bytes(n[0]))) for path, n in nodes)
+            return
+        folders = []
+        for path, raw, stat in self._read(sorted(set(children) - RESERVED_PATHS)):
+            yield path, raw
+            if stat.numChildren:
+                folders.append(self._at(path))
+        below = [
+            f"{folder.removeprefix(self._at(''))}/{name}"
+            for folder, names in self._client.get_children_of_each(folders)
+            for name in sorted(names)
+        ]
+        for path, raw, _ in self._read(below):
+            yield path, raw
+
+    def records(self, kept: Mapping[str, Kept] | None = None) -> dict[str, Record | None]:
+        """Return path -> record for the `nodes`; None for a folder.
+
+        Records are decoded one by one, so that they are not in memory twice. A `kept` one is not
+        decoded again if its node has the same content.
+        """
+        found: dict[str, Record | None] = {}
+        previous = None
+        for path, raw in self.nodes():
+            record = kept_record(kept, path, raw) if kept else None
+            if record is None and (record := self._decoded(path, raw)) is not None:
+                share_parts(record, previous)
+            found[path] = previous = record
+        return found
+
+    def last_write(self) -> int | None:
+        """Return a number that each transaction of a leader changes; None before the first."""
+        stat = self._client.exists(self._at("epoch"))
+        return None if stat is None else int(stat.mzxid)
 
     def kept(self) -> dict[str, bytes] | None:
         """Return the nodes in `backup/` by path; None without that folder."""
@@ -46,8 +69,8 @@ class NodeReader:
             names = self._client.get_children(self._at("backup"))
         except NoNodeError:
             return None
-        found = self._many(self._client.get_async, [f"backup/{name}" for name in sorted(names)])
-        return {path: bytes(node[0]) for path, node in found}
+        found = self._read([f"backup/{name}" for name in sorted(names)])
+        return {path: raw for path, raw, _ in found}
 
     def keep_copy(self, path: str) -> str:
         """Copy a record that is valid JSON but has wrong content to `backup/`; return where that
@@ -61,17 +84,11 @@ class NodeReader:
             return f"Cannot copy {self._at(path)}: {error!r}"
         return self._back_up(path, bytes(raw))
 
-    def _many(self, read: Callable[[str], Any], paths: list[str]) -> Iterator[tuple[str, Any]]:
-        """Send many reads without waiting for each; return the answers, without missing nodes."""
-        for start in range(0, len(paths), _READS_IN_FLIGHT):
-            some = paths[start : start + _READS_IN_FLIGHT]
-            pending = [read(self._at(path)) for path in some]
-            for path, request in zip(some, pending, strict=True):
-                try:
-                    answer = request.get()
-                except NoNodeError:
-                    continue
-                yield path, answer
+    def _read(self, paths: list[str]) -> Iterator[tuple[str, bytes, ZnodeStat]]:
+        """Yield the nodes that exist."""
+        root = self._at("")
+        for path, (raw, stat) in self._client.get_each([root + path for path in paths]):
+            yield path.removeprefix(root), raw or b"", stat
 
     def _decoded(self, path: str, raw: bytes) -> Record | None:
         if raw == FOLDER and "/" not in path:

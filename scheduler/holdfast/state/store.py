@@ -4,8 +4,8 @@ A path has one or two parts, as `framework` or `pods/hello-0`.
 """
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Protocol, TypeVar
+from collections.abc import Mapping, Sequence
+from typing import Any, Protocol
 
 import orjson
 
@@ -13,7 +13,6 @@ Record = dict[str, Any]
 Writes = Sequence[tuple[str, Mapping[str, Any] | None]]
 Nodes = Mapping[str, bytes | None]
 """The content of nodes by path, also of reserved ones; None deletes a node."""
-R = TypeVar("R", Record, Record | None)
 
 LAST_RECORD = "uninstalling"
 """The record that is deleted last, because it says that the others are being deleted."""
@@ -118,19 +117,15 @@ def decode(path: str, raw: bytes) -> Record:
     return record
 
 
-def with_shared_parts(records: Iterable[tuple[str, R]]) -> dict[str, R]:
-    """Return the records by path. Each shares its equal parts with the one before it, so none may
-    be changed in place.
+def share_parts(record: Record, previous: Record | None) -> Record:
+    """Return the record, which shares its equal parts with the `previous` one from now on. So
+    neither may be changed in place.
 
     Thousands of pod instances have the same long command and labels of their executor.
     """
-    found: dict[str, R] = {}
-    previous = None
-    for path, record in records:
-        if record is not None and previous is not None:
-            _share(record, previous)
-        found[path] = previous = record
-    return found
+    if previous is not None:
+        _share(record, previous)
+    return record
 
 
 def _share(record: Record, previous: Record) -> None:

@@ -9,12 +9,13 @@ from collections.abc import Callable, Mapping, Sequence
 from threading import Event, Lock
 from typing import Any
 
-from kazoo.exceptions import NoNodeError, NotEmptyError
+from kazoo.exceptions import NoAuthError, NoNodeError, NotEmptyError
 
 from holdfast.releases import BASE_FORMAT
 from holdfast.state.election import Election
 from holdfast.state.format import SCHEMA_PATH, OldestReader, Schema, check_features, read_schema
 from holdfast.state.ownership import protect
+from holdfast.state.process_lock import ProcessLock
 from holdfast.state.reader import NodeReader
 from holdfast.state.session import POLL_SECONDS, Session
 from holdfast.state.store import (
@@ -27,6 +28,7 @@ from holdfast.state.store import (
     decode,
     latest,
 )
+from holdfast.state.warm import Prepare, WarmRecords
 from holdfast.state.writer import FencedWriter
 from holdfast.zookeeper.client import DISCONNECTED, ZkTls, connect_problem, new_client
 
@@ -46,7 +48,8 @@ class ZooKeeperStore:
 
     `hosts` is "a:2181,b:2181", `path` the parent of all records. `address` ("host:port") of the
     leader's API is shown to other schedulers. `on_lost` is called once, in a separate thread, when
-    the leader's session ends.
+    the leader's session ends. With a `lock`, schedulers on one machine do not wait for the session
+    of one that has ended. A standby passes each record that it reads to `prepare`.
     """
 
     def __init__(
@@ -60,16 +63,21 @@ class ZooKeeperStore:
         session_timeout: float = 10.0,
         auth: str | None = None,
         tls: ZkTls | None = None,
+        lock: ProcessLock | None = None,
+        prepare: Prepare = lambda path, record: record,
     ) -> None:
         self.hosts = hosts
         self.where = f"{hosts}{path.rstrip('/')}"
         self._tls = tls
         self._service = service
         self._root = service_root(service, path)
-        self._client = new_client(hosts, session_timeout=session_timeout, auth=auth, tls=tls)
+        self._client = new_client(
+            hosts, session_timeout=session_timeout, auth=auth, tls=tls, reads_many=True
+        )
         user = auth.partition(":")[0] if auth else None
         self._session = Session(self._client, self._root, hosts=hosts, user=user, on_lost=on_lost)
-        self._election = Election(self._client, self._root, address)
+        self._election = Election(self._client, self._root, address, lock)
+        self._warm = WarmRecords(prepare)
         self._reader = NodeReader(self._client, self._root)
         self._writer = FencedWriter(self._session, service, address)
         self._closing = Lock()
@@ -114,12 +122,14 @@ class ZooKeeperStore:
         """Tell the leader's `follow` how this scheduler was started. Call it before `elect`."""
         self._election.announce(start)
 
-    def elect(self, stop: Event, tell: Callable[[str], None]) -> bool:
+    def elect(
+        self, stop: Event, tell: Callable[[str], None], meanwhile: Callable[[], None] = lambda: None
+    ) -> bool:
         """Wait to lead the service and take its epoch; return False if `stop` is set before.
 
-        `tell` gets a line when another scheduler leads. Raises SchemaMismatch, AccessDenied,
-        CorruptRecord if the epoch is damaged, and Uninstalled if the service was uninstalled
-        meanwhile.
+        `tell` gets a line when another scheduler leads, and `meanwhile` is called again and again
+        while it does. Raises SchemaMismatch, AccessDenied, CorruptRecord if the epoch is damaged,
+        and Uninstalled if the service was uninstalled meanwhile.
         """
 
         def standby(leader: str) -> None:
@@ -129,6 +139,11 @@ class ZooKeeperStore:
                 "waits as a standby."
             )
 
+        def stand_by() -> None:
+            meanwhile()
+            with contextlib.suppress(NoAuthError):  # `load` reports it, if it lasts
+                self._warm.refresh(self._reader.last_write, self._reader.nodes)
+
         with self._session.explained():
             while not stop.is_set():
                 expirations = self._session.expirations
@@ -136,7 +151,7 @@ class ZooKeeperStore:
                     return False
                 with contextlib.suppress(*DISCONNECTED):  # it is read again before the epoch
                     self._check_schema()  # a standby that can never lead must not seem to be one
-                node = self._election.campaign(stop, standby)
+                node = self._election.campaign(stop, standby, stand_by)
                 if node is None:
                     return False
                 if self._take_epoch(node, stop) and self._session.lead(expirations):
@@ -185,10 +200,11 @@ class ZooKeeperStore:
         They have the format that `schema` names. Before it raises CorruptRecord, it copies the
         record to `backup/`.
         """
+        kept = self._warm.take()
 
         def read() -> dict[str, Record | None]:
             self._check_schema()
-            return self._reader.records()
+            return self._reader.records(kept if self.schema.is_current else None)
 
         self._session.raise_if_lost()
         nodes = self._session.retried(read) if self._session.leading else self._session.once(read)

@@ -6,7 +6,8 @@ import re
 import selectors
 import socket
 import ssl
-from collections.abc import Sequence
+from collections import deque
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any
@@ -15,23 +16,32 @@ from urllib.parse import urlsplit
 from kazoo.client import KazooClient
 from kazoo.exceptions import (
     ConnectionClosedError,
+    ConnectionDropped,
     ConnectionLoss,
     NoAuthError,
     NodeExistsError,
+    NoNodeError,
     OperationTimeoutError,
     SessionExpiredError,
     SessionMovedError,
+    ZookeeperError,
 )
 from kazoo.handlers.threading import SequentialThreadingHandler
 from kazoo.handlers.utils import selector_select
 from kazoo.protocol.connection import ConnectionHandler
+from kazoo.protocol.serialization import Connect, GetChildren, GetData
 from kazoo.protocol.states import KeeperState
 from kazoo.retry import KazooRetry
 from kazoo.security import ACL, make_digest_acl
 
 from holdfast.netloc import netloc
+from holdfast.zookeeper.multi_read import MultiRead
 
 DEFAULT_PORT = 2181
+
+_READS_IN_FLIGHT = 500
+_READS_IN_REQUEST = 100
+_MOST_PROBES = 2
 
 _quiet = logging.getLogger("holdfast.kazoo")
 _quiet.setLevel(logging.ERROR)  # kazoo logs every attempt; our callers report a problem once
@@ -95,8 +105,11 @@ class FailFastClient(KazooClient):  # type: ignore[misc]
     the caller expects, and perhaps after another scheduler took over.
     """
 
-    def __init__(self, *, patience: float, **options: Any) -> None:
+    def __init__(self, *, patience: float, reads_many: bool = False, **options: Any) -> None:
+        """With `reads_many`, each new connection asks its server whether it knows `multiRead`."""
         super().__init__(handler=_ImpatientHandler(patience), **options)
+        self.probes_left = _MOST_PROBES if reads_many else 0
+        self.has_multi_read = False
         self._connection = _ImpatientConnection(
             self, self._conn_retry.copy(), logger=self.logger, patience=patience
         )
@@ -117,11 +130,46 @@ class FailFastClient(KazooClient):  # type: ignore[misc]
         with contextlib.suppress(NodeExistsError):  # another client created it just now
             self.create(path, acl=acl)
 
+    def get_each(self, paths: Sequence[str]) -> Iterator[tuple[str, Any]]:
+        """Yield each path that exists with the result of `get`, in their order."""
+        return self._each([GetData(path, None) for path in paths])
+
+    def get_children_of_each(self, paths: Sequence[str]) -> Iterator[tuple[str, Any]]:
+        """Yield each path that exists with the result of `get_children`, in their order."""
+        return self._each([GetChildren(path, None) for path in paths])
+
+    def _each(self, reads: Sequence[Any]) -> Iterator[tuple[str, Any]]:
+        """Send many reads without waiting for each. Raises kazoo's exceptions."""
+        together = self.has_multi_read
+        size = _READS_IN_REQUEST if together else 1
+        pending: deque[tuple[Sequence[Any], Any]] = deque()
+        for start in range(0, len(reads), size):
+            some, request = reads[start : start + size], self.handler.async_result()
+            self._call(MultiRead(some) if together else some[0], request)
+            pending.append((some, request))
+            if len(pending) * size >= _READS_IN_FLIGHT:
+                yield from _answers(*pending.popleft(), together)
+        while pending:
+            yield from _answers(*pending.popleft(), together)
+
     def _call(self, request: Any, async_object: Any) -> Any:
         if self._state == KeeperState.CONNECTING:
             async_object.set_exception(NotSent("not connected to ZooKeeper"))
             return False
         return super()._call(request, async_object)
+
+
+def _answers(reads: Sequence[Any], request: Any, together: bool) -> Iterator[tuple[str, Any]]:
+    if together:
+        results = request.get()
+    else:
+        request.wait()
+        results = [request.exception or request.value]
+    for read, result in zip(reads, results, strict=True):
+        if not isinstance(result, Exception):
+            yield read.path, result
+        elif not isinstance(result, NoNodeError):
+            raise result
 
 
 _POLL = SimpleNamespace(
@@ -163,8 +211,28 @@ class _ImpatientConnection(ConnectionHandler):  # type: ignore[misc]
         super().__init__(*args, **options)
         self._patience = patience
 
-    def _invoke(self, timeout: float, *args: Any, **options: Any) -> Any:
-        return super()._invoke(min(timeout, self._patience), *args, **options)
+    def _invoke(self, timeout: float, request: Any, *args: Any, **options: Any) -> Any:
+        answer = super()._invoke(min(timeout, self._patience), request, *args, **options)
+        if isinstance(request, Connect) and answer[0].time_out > 0:  # else the session has expired
+            self._probe()
+        return answer
+
+    def _probe(self) -> None:
+        """Ask whether this server knows `multiRead`, before anything else uses the connection.
+
+        A server before 3.6 refuses it and closes the connection, or does not answer. After two such
+        failures in a row, the client stops asking and sends single reads.
+        """
+        client = self.client
+        client.has_multi_read = False
+        if not client.probes_left:
+            return
+        client.probes_left -= 1
+        try:
+            super()._invoke(self._patience, MultiRead(()), xid=1)
+        except ZookeeperError as error:
+            raise ConnectionDropped(f"the server refuses multiRead: {error!r}") from error
+        client.has_multi_read, client.probes_left = True, _MOST_PROBES
 
 
 def parse_zk_address(text: str) -> ZkAddress:
@@ -199,6 +267,7 @@ def new_client(
     session_timeout: float = 10.0,
     auth: str | None = None,
     tls: ZkTls | None = None,
+    reads_many: bool = False,
 ) -> FailFastClient:
     """Return a client that always reconnects; the caller starts and stops it.
 
@@ -210,6 +279,7 @@ def new_client(
         timeout=session_timeout,
         read_only=False,
         patience=max(1.0, session_timeout / 4),
+        reads_many=reads_many,
         connection_retry=KazooRetry(max_tries=-1, delay=0.1, max_delay=1.0),
         auth_data=[("digest", auth)] if auth else None,
         default_acl=[make_digest_acl(*auth.split(":", 1), all=True)] if auth else None,

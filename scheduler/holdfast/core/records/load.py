@@ -26,6 +26,7 @@ from holdfast.core.records.ledger import (
 from holdfast.core.records.maintenance import CORDON, WINDOW
 from holdfast.core.records.moves import EVACUATION, EVACUATIONS, MOVES, move_from_json
 from holdfast.core.records.overrides import OVERRIDES
+from holdfast.core.records.pods import Pod
 from holdfast.core.records.replacements import HISTORY
 from holdfast.core.records.replicated import REPLICATED, VOLUME
 from holdfast.core.records.runs import INSTANCE_RESULTS, RESULTS, RUN_LOG, RUNS
@@ -35,6 +36,7 @@ from holdfast.core.records.triggers import TRIGGER_RECORD, TRIGGERS
 from holdfast.core.records.uninstall import HOLDING, HOLDINGS, UNINSTALLING, UNINSTALLING_PATH
 from holdfast.core.records.unrecorded import newest
 from holdfast.service.encode import config_id, from_json
+from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
 
 Record = Mapping[str, Any]
@@ -53,6 +55,33 @@ class BadRecord(Exception):
         )
         self.path = path
         self.error = error
+
+
+class _PodRecord(dict[str, Any]):
+    """The record of a pod instance, with what `pod_from_json` has made from it."""
+
+    __slots__ = ("pod",)
+    pod: Pod
+
+
+def decoded_ahead(path: str, record: dict[str, Any]) -> dict[str, Any]:
+    """Return an equal record that `open_ledger` needs less time for. It must not be changed.
+
+    `path` is its path in the store that all services share.
+    """
+    if not split_path(path)[1].startswith("pods/"):
+        return record
+    ahead = _PodRecord(record)
+    try:
+        ahead.pod = pod_from_json(record)
+    except (AttributeError, LookupError, TypeError, ValueError):
+        # `open_ledger` reports it, if the record is still damaged then.
+        return record
+    return ahead
+
+
+def _pod(record: Record) -> Pod:
+    return record.pod if isinstance(record, _PodRecord) else pod_from_json(record)
 
 
 def open_ledger(
@@ -84,7 +113,7 @@ def _fill(ledger: Ledger, stored: Stored) -> None:
     def each(prefix: str, read: Callable[[Record], T]) -> Iterable[T]:
         return read_folder(stored, prefix, read).values()
 
-    ledger.load_pods(each("pods/", pod_from_json), each("retired/", retired_from_json))
+    ledger.load_pods(each("pods/", _pod), each("retired/", retired_from_json))
     ledger.load_moves(each(MOVES, move_from_json))
     ledger.replicated.load(each(REPLICATED, VOLUME.from_json))
     ledger.evacuations = read_folder(stored, EVACUATIONS, EVACUATION.from_json)
