@@ -54,8 +54,8 @@ QUEUE = f"{service_root('bench')}/election"
 
 @dataclass(frozen=True, slots=True)
 class Takeover:
-    """Seconds from the kill to the first launch by the standby; `freed` is when ZooKeeper had ended
-    the session of the dead one. `cpu` is what the standby used for it.
+    """Seconds from the kill to the first launch by the standby; `freed` is when the node of the
+    dead one had left the queue. `cpu` is what the standby used for it.
     """
 
     seconds: float
@@ -73,12 +73,16 @@ class Candidates:
         self._number = 0
 
     @contextmanager
-    def next(self) -> Iterator["Candidate"]:
+    def next(self, machine: int) -> Iterator["Candidate"]:
+        """Those of one `machine` see each other's lock files."""
         address = self._cluster.zookeeper_address
         here = self._folder / f"scheduler-{self._number}"
         here.mkdir()
         svc_yml = workload.write(here / "svc.yml", self._pods, address)
+        locks = self._folder / f"machine-{machine}"
+        locks.mkdir(exist_ok=True)
         command = [
+            *("env", f"RUNTIME_DIRECTORY={locks}"),
             *(*SCHEDULER_COMMAND, str(svc_yml), "--host", address.partition(":")[0]),
             *("--port", str(PORT + self._number), "--session-timeout", f"{SESSION_SECONDS:g}"),
         ]
@@ -99,8 +103,10 @@ class Candidate:
         check_alive(self.process, self.log)
 
 
-def play(pods: int, rounds: int) -> list[Takeover]:
-    """So many times the leader is killed while another one stands by. Raises Failed."""
+def play(pods: int, rounds: int) -> tuple[list[Takeover], list[Takeover]]:
+    """Kill the leader so many times with a standby on another machine, and as often with one on its
+    own. Raises Failed.
+    """
     with tempfile.TemporaryDirectory(prefix="holdfast-bench-") as name, ExitStack() as stack:
         folder = Path(name)
         cluster = stack.enter_context(cluster_of(folder, ClusterSpec(agents=2)))
@@ -108,33 +114,34 @@ def play(pods: int, rounds: int) -> list[Takeover]:
         records = stack.enter_context(zookeeper_client(cluster.zookeeper_address))
         seen = MasterEvents(cluster.leader().removeprefix("http://"), "bench")
         candidates = Candidates(cluster, folder, pods)
-        leader = stack.enter_context(candidates.next())
+        leader = stack.enter_context(candidates.next(0))
         wait(lambda: seen.came, "the first scheduler subscribed", leader.check)
         played = []
-        for number in range(rounds):
-            standby = stack.enter_context(candidates.next())
+        for number in range(2 * rounds):
+            standby = stack.enter_context(candidates.next(min(number + 1, rounds)))
             wait(lambda: len(records.get_children(QUEUE)) == 2, "another stands by", standby.check)
             wait_for_calm()
             # Heartbeats come every third of a session: what of one is left differs.
-            time.sleep(SESSION_SECONDS / 3 * number / rounds)
+            time.sleep(SESSION_SECONDS / 3 * (number % rounds) / rounds)
             leader.check()
             played.append(_kill(records, seen, leader, standby, f"node-{number}"))
             click.echo(f"round {number + 1}: {played[-1]}", err=True)
             leader = standby
-        return played
+        return played[:rounds], played[rounds:]
 
 
 def _kill(
     records: KazooClient, seen: MasterEvents, leader: Candidate, standby: Candidate, pod: str
 ) -> Takeover:
-    """Kill the leader, and take `pod` off the records: the standby launches it once it leads."""
+    """Take `pod` off the records, and kill the leader: the standby launches it once it leads."""
     launched = len(seen.launched)
+    leader.process.suspend()  # or it could write the record again
+    records.delete(record_node(pod))
     cpu = cpu_of(standby.process)
     killed = time.time()
     leader.process.kill()
     leader.process.wait()
-    records.delete(record_node(pod))
-    wait(lambda: len(records.get_children(QUEUE)) == 1, "its session ended", standby.check)
+    wait(lambda: len(records.get_children(QUEUE)) == 1, "it left the queue", standby.check)
     freed = time.time()
     wait(lambda: len(seen.launched) > launched, "the standby launched", standby.check)
     used = cpu_of(standby.process) - cpu
@@ -147,16 +154,20 @@ def _kill(
 
 def report(pods: int = PODS, rounds: int = 5) -> Report:
     """Kill the leading scheduler so many times. Raises Failed."""
-    played = play(pods, rounds)
+    played, beside = play(pods, rounds)
     limit = SESSION_SECONDS + LIMIT_SECONDS
     left = LIMIT_SECONDS - TICK_SECONDS  # whatever part of its session the dead one had used up
+    whole, after = [o.seconds for o in played], [o.seconds - o.freed for o in played]
+    at_once = [o.seconds for o in beside]
     rows = [
-        Row("kill to first launch, median", median(o.seconds for o in played), "s", headline=True),
-        Row("the same, worst round", max(o.seconds for o in played), "s", limit),
+        Row("kill to first launch, median", median(whole), "s", headline=True),
+        Row("kill to first launch, worst round", max(whole), "s", limit),
         Row("until ZooKeeper ended the session, median", median(o.freed for o in played), "s"),
-        Row("from then on, median", median(o.seconds - o.freed for o in played), "s"),
-        Row("the same, worst round", max(o.seconds - o.freed for o in played), "s", left),
+        Row("end of the session to first launch, median", median(after), "s", headline=True),
+        Row("end of the session to first launch, worst round", max(after), "s", left),
         Row("CPU of the standby for it, median", median(o.cpu for o in played), "s"),
+        Row("kill to first launch on one machine, median", median(at_once), "s", headline=True),
+        Row("kill to first launch on one machine, worst round", max(at_once), "s", LIMIT_SECONDS),
     ]
     about = f"{pods:,} pod records, a ZooKeeper session of {SESSION_SECONDS:g} s, {rounds} rounds"
     return Report(about, rows)
