@@ -12,6 +12,8 @@ from fastapi import APIRouter, Request, Response
 from starlette.exceptions import HTTPException
 from typing_extensions import TypedDict  # pydantic needs this one before Python 3.12
 
+from holdfast.api.lazy_route import LazyRoute
+
 T = TypeVar("T")
 
 MESSAGE_SCHEMA = "#/components/schemas/MessageBody"
@@ -206,5 +208,9 @@ def commanded(description: str, message: str, *errors: int) -> Responses:
 def new_router(*tags: str, prefix: str = "/v1") -> APIRouter:
     """Return a router whose routes also document the answers that every route can give."""
     return APIRouter(
-        prefix=prefix, tags=[*tags], responses=ANYTHING_ELSE, default_response_class=Response
+        prefix=prefix,
+        tags=[*tags],
+        responses=ANYTHING_ELSE,
+        default_response_class=Response,
+        route_class=LazyRoute,
     )

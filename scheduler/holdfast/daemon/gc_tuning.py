@@ -1,6 +1,8 @@
 """Reduces the work of Python's garbage collector."""
 
 import gc
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from holdfast import collector
 
@@ -8,6 +10,21 @@ NEW_OBJECTS = 10_000
 """Collect less often: a step that launches many tasks creates thousands of objects, and most are
 freed without the collector.
 """
+
+
+@contextmanager
+def importing() -> Iterator[None]:
+    """Collect nothing inside the block, and exclude all objects until its end from collections.
+
+    Classes and functions stay, so looking for garbage among them only delays the start.
+    """
+    was_on = gc.isenabled()
+    fill()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        collector.switch(on=was_on)
 
 
 def settle() -> None:

@@ -16,7 +16,6 @@ from holdfast.api.routes.version import version_body
 from holdfast.api.server.server import AddressError, ApiServer
 from holdfast.api.server.switchover_command import SwitchoverCommands
 from holdfast.backup.key_copies import KeyCopies
-from holdfast.backup.program import program_text
 from holdfast.backup.records import RecordsArchive, keep_copies, replacing
 from holdfast.backup.repositories import NONE
 from holdfast.core import effects as ef
@@ -309,7 +308,7 @@ class Leader:
             pause_command=settings.pause_command,
             executor=settings.executor,
             domains=settings.domains,
-            backup_program=program_text(),
+            backup_program=self.prepared.backup_program,
         )
 
     def _delivery(self, core: FrameworkScheduler, stored: Mapping[str, Record]) -> Delivery | None:

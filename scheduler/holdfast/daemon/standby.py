@@ -13,6 +13,7 @@ from holdfast.api.app import create_app
 from holdfast.api.auth.credentials_file import CredentialsFile
 from holdfast.api.context import Context, Read
 from holdfast.api.server.sessions import Executors
+from holdfast.backup.program import program_text
 from holdfast.backup.repositories import NONE, Repositories
 from holdfast.backup.store import BackupStore
 from holdfast.core.conditions.vitals import Vitals
@@ -85,6 +86,8 @@ class Prepared:
         self.executor_sha256, content = _executor()
         # Agents cache the archive by name, so the name contains a hash.
         self.executor = f"holdfast-executor-{self.executor_sha256}.pyz"
+        # Without a repository, no task of a backup or a restore is sent to an agent.
+        self.backup_program = program_text() if repositories is not None else ""
         self.awaited = Awaited()
         self.images = images or ImageChecker()
         self.repositories = repositories

@@ -7,7 +7,7 @@ import sys
 import pytest
 from click.testing import CliRunner
 
-from holdfast.daemon.main import _uninstalls
+from holdfast.daemon.command import _uninstalls
 from holdfast.engine.exit import Fatal
 from holdfast.inputs.arguments import given_twice
 from holdfast_cli.main import main

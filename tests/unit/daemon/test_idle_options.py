@@ -3,7 +3,7 @@
 import pytest
 
 from holdfast.core.framework.config import Framework
-from holdfast.daemon import main
+from holdfast.daemon import command
 from holdfast.daemon.idle_options import idle_options, refuse_incomplete
 from holdfast.engine.exit import EXIT_BAD_INPUT, Fatal
 
@@ -16,10 +16,10 @@ def options(monkeypatch):
 
     def read(line):
         found = []
-        monkeypatch.setattr(main, "_run", found.append)
-        monkeypatch.setattr(main, "close_memory", lambda: None)
-        monkeypatch.setattr(main, "log_to_stderr", lambda: None)
-        main.main([*line.split(), "--zookeeper=zk:2181"], standalone_mode=False)
+        monkeypatch.setattr(command, "_run", found.append)
+        monkeypatch.setattr(command, "close_memory", lambda: None)
+        monkeypatch.setattr(command, "log_to_stderr", lambda: None)
+        command.main([*line.split(), "--zookeeper=zk:2181"], standalone_mode=False)
         return found[0]
 
     return read

@@ -1,0 +1,534 @@
+"""`holdfast-scheduler`: the command that runs a scheduler."""
+
+import os
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import fields
+from functools import partial
+from pathlib import Path
+from typing import Any, TypeVar
+
+import click
+import structlog
+
+from holdfast import __version__, local_clusters
+from holdfast.api.auth.credentials_file import BadCredentials
+from holdfast.api.auth.settings import ApiSettings
+from holdfast.api.server.server import ApiServer
+from holdfast.backup.repositories import BadRepositories, read_repositories
+from holdfast.core.framework.config import Framework, framework_of
+from holdfast.core.records.load import decoded_ahead
+from holdfast.core.records.starts import SchedulerStart
+from holdfast.daemon import credentials_dir, gc_tuning
+from holdfast.daemon.exposed import close_memory, refuse_password, warnings
+from holdfast.daemon.leading import Leader
+from holdfast.daemon.options import Options, multi_options
+from holdfast.daemon.own_definition import OwnDefinition
+from holdfast.daemon.settings import BadSettings, Settings, ignored, read_settings
+from holdfast.daemon.standby import Prepared
+from holdfast.daemon.start_images import for_update
+from holdfast.daemon.starting import StandbyLines, announced
+from holdfast.daemon.upgrading import UpgradingStore, roll_back
+from holdfast.daemon.vitals import Monitor
+from holdfast.engine.exit import (
+    EXIT_BAD_INPUT,
+    EXIT_LEADERSHIP_LOST,
+    EXIT_RECORDS,
+    EXIT_UNINSTALLING,
+    Ending,
+    Fatal,
+)
+from holdfast.images.checker import ImageChecker
+from holdfast.inputs.arguments import Amount, given_twice
+from holdfast.inputs.env_file import read_env_file
+from holdfast.inputs.pem import check_pem
+from holdfast.inputs.problems import InputError, Problem
+from holdfast.inputs.spelling import means_off
+from holdfast.inputs.units import SECONDS
+from holdfast.logs import log_to_stderr
+from holdfast.mesos.detector import detector_for
+from holdfast.mesos.leader import MasterAddressError
+from holdfast.mesos.service_account import ServiceAccount
+from holdfast.mesos.settings import MesosSettings, MesosSettingsError
+from holdfast.netloc import netloc
+from holdfast.notify.routes import BadRoutes
+from holdfast.notify.sender import Sender
+from holdfast.notify.targets import open_routes
+from holdfast.ready_made import SvcYml
+from holdfast.secrets.settings import SecretSettings, SettingsError
+from holdfast.service.hosted import Hosted
+from holdfast.service.model import ServiceSpec
+from holdfast.service.policy.model import NO_POLICY, SitePolicy
+from holdfast.service.policy.read import BadPolicy, read_policy
+from holdfast.service.problems import ServiceError
+from holdfast.service.redact import rendered, without_login
+from holdfast.service.service_section import DEFAULT_USER, DEFAULT_ZOOKEEPER
+from holdfast.state.process_lock import ProcessLock, lock_folder
+from holdfast.state.store import LeadershipLost, StoreError, Uninstalled
+from holdfast.state.zookeeper import ZooKeeperStore, service_root
+from holdfast.storage.catalog import Catalog
+from holdfast.storage.classes import BadClasses
+from holdfast.zookeeper.client import ZkAddress, ZkAddressError, parse_zk_address
+from holdfast.zookeeper.settings import OPEN_RECORDS, ZkSettings, ZkSettingsError
+
+S = TypeVar("S", ApiSettings, MesosSettings, SecretSettings, ZkSettings)
+
+log = structlog.get_logger("holdfast")
+
+
+ANY_ADDRESS = ("0.0.0.0", "::")
+
+FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+
+
+class _Command(click.Command):
+    def parse_args(self, context: click.Context, arguments: list[str]) -> list[str]:
+        os.environ.update(local_clusters.missing(arguments, os.environ))
+        return super().parse_args(context, arguments)
+
+
+@click.command(
+    cls=_Command,
+    context_settings={"help_option_names": ["-h", "--help"], "auto_envvar_prefix": "HOLDFAST"},
+)
+@click.argument("svc_yml", required=False, type=SvcYml())
+@credentials_dir.option
+@multi_options
+@click.option(
+    "--master",
+    callback=refuse_password,
+    help="zk://host:port/mesos or host:port; default: the one in ZooKeeper.",
+)
+@click.option(
+    "--zookeeper",
+    callback=refuse_password,
+    help="host:port,.../path of the records; default: scheduler.zookeeper.",
+)
+@click.option(
+    "--host",
+    default="127.0.0.1",
+    callback=lambda _context, _parameter, host: host.strip("[]"),
+    help="Address of the API, as agents reach it.",
+)
+@click.option(
+    "--port",
+    type=click.IntRange(1, 65535),
+    envvar="PORT_API",
+    default=8080,
+    help="Port of the API.",
+)
+@click.option(
+    "--session-timeout", type=Amount(SECONDS), default=10.0, help="Length of the ZooKeeper session."
+)
+@click.option(
+    "--standbys",
+    type=click.IntRange(0),
+    default=0,
+    help="Warn if fewer standby schedulers than this wait to take over.",
+)
+@click.option(
+    "--supervised",
+    is_flag=True,
+    help="Something restarts this scheduler when it ends, so a drill may end it.",
+)
+@click.option(
+    "--playground",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    envvar="HOLDFAST_DRILL_PLAYGROUND",
+    allow_from_autoenv=False,
+    help="The cluster is this playground, so drills may cut its power and kill its servers.",
+)
+@click.option(
+    "--task-user",
+    metavar="USER",
+    multiple=True,
+    help="Run tasks as this user alone; may be repeated. Default: any, or --user unless root.",
+)
+@ApiSettings.options
+@MesosSettings.options
+@ZkSettings.options
+@SecretSettings.options
+@click.option(
+    "--env-file",
+    type=FILE,
+    help="More variables for SVC_YML, a NAME=VALUE a line; they win over the environment's.",
+)
+@click.option("--notify", type=FILE, help="Routes of notifications: mail, chat, tickets, webhooks.")
+@click.option(
+    "--rebuild",
+    metavar="NAME",
+    help="If the records of service or framework NAME are lost, make them of what Mesos tells.",
+)
+@click.option(
+    "--rebuild-lost",
+    metavar="POD",
+    multiple=True,
+    help="With --rebuild: this instance is lost for good, and starts with EMPTY volumes.",
+)
+@click.option(
+    "--rebuild-use",
+    metavar="VOLUME",
+    multiple=True,
+    help="With --rebuild: its instance continues with this volume, where Mesos does not tell.",
+)
+@click.option(
+    "--rebuild-services",
+    metavar="FOLDER",
+    type=click.Path(path_type=Path),
+    help="With --rebuild and --multi: has a folder for each service, with svc.yml and service.env.",
+)
+@click.option("--backup-repositories", type=FILE, help="Where the backups of svc.yml go.")
+@click.option("--storage", type=FILE, help="The storage classes for replicated volumes.")
+@click.option(
+    "--policy",
+    type=click.Path(path_type=Path, readable=False),
+    help="Guardrails: classes of data, limits, allowed hosts. Read again when it changes.",
+)
+@click.option(
+    "--restore-records",
+    metavar="latest|ID",
+    help="If there are no records, begin with their last copy in the repository, or with ID.",
+)
+@click.option(
+    "--from-backup",
+    metavar="SERVICE/ID",
+    help="The first start begins with this backup of another service; ID: of this one, if lost.",
+)
+@click.option(
+    "--from-time",
+    metavar="TIME",
+    help="With --from-backup: return to this time after the backup, in ISO 8601.",
+)
+@click.option(
+    "--roll-back",
+    is_flag=True,
+    help="Convert the records back for the release before the last upgrade, and exit.",
+)
+@click.version_option(__version__, prog_name="holdfast-scheduler", allow_from_autoenv=False)
+def main(**given: Any) -> None:
+    """Run the scheduler of the service in SVC_YML, rendered with this environment.
+
+    The first start installs the service. `holdfast update start` changes it, and so does a start
+    with a changed SVC_YML; any other start goes on with what is stored.
+
+    With --multi instead, run that of a framework to which services are added while it runs.
+
+    Each option can be given as a variable: HOLDFAST_API_CREDENTIALS for --api-credentials.
+
+    Stopping it, in whatever way, leaves the service's tasks running. With SDK_UNINSTALL in the
+    environment it uninstalls the service instead, its data included, for good.
+    """
+    log_to_stderr()
+    log.info("the Holdfast scheduler starts", version=__version__)
+    close_memory()
+    unused = credentials_dir.unused(click.get_current_context())
+    for warning in (*unused, *given_twice(main, sys.argv[1:]), *warnings(given, os.environ)):
+        log.warning(warning)
+    try:
+        api, secrets = _taken(ApiSettings, given), _taken(SecretSettings, given)
+        mesos, zk = _taken(MesosSettings, given), _taken(ZkSettings, given)
+        _run(
+            Options(
+                api=api,
+                mesos=mesos,
+                zk=zk,
+                secrets=secrets,
+                **given,
+                uninstall=_uninstalls(os.environ.get("SDK_UNINSTALL")),
+            )
+        )
+    except Fatal as fatal:
+        click.echo(f"Error: {fatal}", err=True)
+        raise SystemExit(fatal.code) from None
+
+
+def _uninstalls(value: str | None) -> bool:
+    """dcos-commons takes any value for yes. One that says no must not destroy data."""
+    if value is not None and means_off(value):
+        raise Fatal(
+            f"SDK_UNINSTALL is {value!r}, which is ambiguous. Nothing was changed, and tasks keep"
+            " running. To run the service, remove the variable. To uninstall it and DESTROY its"
+            " data, set SDK_UNINSTALL=true",
+            EXIT_BAD_INPUT,
+        )
+    return value is not None
+
+
+def _taken(settings: type[S], given: dict[str, Any]) -> S:
+    """Return the settings that are among the options, and remove them there."""
+    return settings(**{field.name: given.pop(field.name) for field in fields(settings)})
+
+
+def _run(options: Options) -> None:
+    environment, zk_login = without_login(_environment(options.env_file))
+    rendered.add(environment)
+    settings = _settings(environment)
+    own = service = None
+    if options.svc_yml is not None and options.multi is None:
+        own = OwnDefinition(options.svc_yml, environment, settings, _warn)
+        service = own.service
+        _check_secrets(options, service)
+    framework = _framework(options, settings, service)
+    storage = _storage(options, service)
+    policy = _check_policy(options.policy)
+    sender = _sender(options.notify, framework.name)
+    repositories = None
+    if options.backup_repositories is not None:
+        try:
+            repositories = read_repositories(options.backup_repositories)
+        except BadRepositories as error:
+            raise Fatal(str(error), EXIT_BAD_INPUT) from error
+        for problem in repositories.warnings:
+            _warn(problem)
+        env_files = {str(each.env_file): each.env_file for each in repositories.repositories}
+        for warning in warnings(env_files, {}):
+            log.warning(warning)
+    try:
+        zk_auth, zk_tls = options.zk.auth(), options.zk.tls()
+        access = options.mesos.access(framework.principal, os.environ)
+        agent_access = options.mesos.agent_access(os.environ)
+        credentials = options.api.credentials()
+        for file in options.api.tls or ():
+            check_pem(file)
+    except (BadCredentials, InputError, MesosSettingsError, ZkSettingsError) as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+    ending = Ending()
+    ending.on_signals()
+    usual = _zookeeper(framework.zookeeper)
+    records = _zookeeper(options.zookeeper or framework.zookeeper)
+    zk_login = zk_login or (records.auth if records.hosts == usual.hosts else None)
+    try:
+        at = f"{zk_login}@{usual.hosts}" if zk_login else usual.hosts
+        detector = detector_for(options.master or f"zk://{at}/mesos", access)
+    except MasterAddressError as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+    if not (zk_auth := zk_auth or records.auth or zk_login):
+        log.warning(OPEN_RECORDS)
+    if options.host in ANY_ADDRESS:
+        log.warning(
+            f"--host {options.host}: agents on other machines cannot fetch the executor from "
+            "this address. Set --host to an address of this machine that they can reach"
+        )
+    if options.api.tls:
+        log.warning(
+            "The API uses TLS: the machine of each agent must trust the authority of its "
+            "certificate. If not, the agent cannot fetch the executor, and its next task fails"
+        )
+    address = netloc(options.host, options.port)
+    scheduler = f"Marathon app {settings.app}" if settings.app else address
+    lock = _process_lock(f"{records.hosts}{service_root(framework.name, records.path)}")
+    store = ZooKeeperStore(
+        records.hosts,
+        framework.name,
+        address=address,
+        path=records.path,
+        on_lost=lambda reason: ending(Fatal(reason, EXIT_LEADERSHIP_LOST)),
+        session_timeout=options.session_timeout,
+        auth=zk_auth,
+        tls=zk_tls,
+        lock=lock,
+        prepare=decoded_ahead,
+    )
+    account = access.account if isinstance(access.account, ServiceAccount) else None
+    monitor = Monitor(
+        store, sender, credentials=credentials, account=account, standbys=options.standbys
+    )
+    prepared = Prepared(
+        framework,
+        service is None,
+        access,
+        agent_access,
+        credentials,
+        monitor.vitals,
+        partial(_given, options, settings, storage),
+        (options.host, options.port, bool(options.api.tls)),
+        (options.host, *options.api.api_name),
+        repositories,
+        own.variables if own else {},
+        storage.check,
+        ImageChecker(ending.stop),
+    )
+    check_images = partial(for_update, peek=store.peek, checker=prepared.images, policy=policy)
+    server = ApiServer(prepared.app, options.host, options.port, options.api.tls)
+    monitor.server, monitor.announcer = server, prepared.announcer
+    gc_tuning.settle()
+    try:
+        if options.roll_back:
+            store.start(ending.stop, _tell)
+            roll_back(store, ending.stop)  # it fails if a signal has ended the wait
+        elif store.start(ending.stop, _tell) and store.elect(
+            ending.stop,
+            StandbyLines(
+                store.peek, _announce(options, own, scheduler, store, check_images), _tell
+            ),
+        ):
+            if lock is not None:
+                lock.sweep()
+            Leader(
+                options,
+                settings,
+                framework,
+                scheduler,
+                own,
+                store,
+                UpgradingStore(store),
+                detector,
+                access,
+                agent_access,
+                ending,
+                prepared,
+                server,
+                sender,
+                monitor,
+                storage,
+            ).run()
+    except Uninstalled as error:
+        ending(Fatal(str(error), EXIT_UNINSTALLING))
+    except LeadershipLost as error:
+        ending(Fatal(str(error), EXIT_LEADERSHIP_LOST))
+    except StoreError as error:
+        if not ending.stop.is_set():
+            raise Fatal(str(error), EXIT_RECORDS) from error
+    finally:
+        store.close()
+    if ending.fatal:
+        raise ending.fatal
+
+
+def _process_lock(group: str) -> ProcessLock | None:
+    """Return a lock that this process holds until the command ends."""
+    try:
+        lock = ProcessLock(lock_folder(os.environ), group)
+    except OSError as error:
+        log.warning(
+            f"This scheduler cannot lock a file: {error}. If it crashes, the next one on this"
+            " machine waits for its ZooKeeper session. Set TMPDIR to a folder that it may write"
+        )
+        return None
+    click.get_current_context().call_on_close(lock.close)
+    return lock
+
+
+def _framework(options: Options, settings: Settings, service: ServiceSpec | None) -> Framework:
+    """Return the framework of the service, or the one that `--multi` names."""
+    if service is not None:
+        try:
+            return framework_of(service, options.task_user)
+        except ServiceError as error:
+            raise Fatal(str(error), EXIT_BAD_INPUT) from error
+    if options.multi is None or options.svc_yml is not None:
+        found = "neither" if options.multi is None else "both"
+        raise Fatal(f"expected either SVC_YML or --multi NAME, found {found}", EXIT_BAD_INPUT)
+    principal = options.principal or f"{options.multi}-principal"
+    zookeeper = str(_zookeeper(options.zookeeper or settings.zookeeper or DEFAULT_ZOOKEEPER))
+    users = options.task_user or (() if options.user == DEFAULT_USER else (options.user,))
+    return Framework(
+        *(options.multi, options.user, principal, zookeeper),
+        region=settings.region,
+        task_users=users,
+    )
+
+
+def _zookeeper(address: str) -> ZkAddress:
+    try:
+        return parse_zk_address(address)
+    except ZkAddressError as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+
+
+def _environment(env_file: Path | None) -> Mapping[str, str]:
+    try:
+        return {**os.environ, **(read_env_file(env_file, _warn) if env_file else {})}
+    except InputError as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+
+
+def _settings(environment: Mapping[str, str]) -> Settings:
+    for name, why in ignored(environment).items():
+        log.warning(f"{name} is set but has no effect: {why}")
+    try:
+        return read_settings(environment)
+    except BadSettings as error:
+        listed = "".join(f"\n  {problem}" for problem in error.problems)
+        text = f"the scheduler's environment is invalid; nothing was changed:{listed}"
+        raise Fatal(text, EXIT_BAD_INPUT) from error
+
+
+def _check_secrets(options: Options, service: ServiceSpec) -> None:
+    try:
+        options.secrets.check(service, os.environ)
+    except SettingsError as error:
+        raise Fatal(f"{options.svc_yml}: {error}", EXIT_BAD_INPUT) from error
+
+
+def _announce(
+    options: Options,
+    own: OwnDefinition | None,
+    scheduler: str,
+    store: ZooKeeperStore,
+    check_images: Callable[[SchedulerStart], SchedulerStart],
+) -> SchedulerStart | None:
+    """Return this scheduler's start, and let the leader hear of it unless it orders no update."""
+    start = own.early_start(scheduler, store.peek) if own else None
+    if start is not None:
+        _check_secrets(options, start.definition)
+        if not options.uninstall:
+            store.announce(announced(check_images(start)))
+    return start
+
+
+def _sender(path: Path | None, framework: str) -> Sender | None:
+    """Return the sender of notifications. Its settings are checked before anything else starts."""
+    if path is None:
+        return None
+    try:
+        sender = Sender(*open_routes(path, framework))
+    except BadRoutes as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+    for warning in warnings({str(file): file for file in sender.routes.files}, {}):
+        log.warning(warning)
+    for warning in sender.routes.warnings():
+        log.warning(warning)
+    return sender
+
+
+def _storage(options: Options, service: ServiceSpec | None) -> Catalog:
+    """Return the storage classes, if the service of svc.yml can use those that it names."""
+    try:
+        catalog = Catalog(options.storage, many=service is None)
+        if service is not None and not options.roll_back:
+            catalog.check(service, str(options.svc_yml))
+    except (BadClasses, ServiceError) as error:
+        raise Fatal(str(error), EXIT_BAD_INPUT) from error
+    for problem in catalog.warnings:
+        _warn(problem)
+    for warning in warnings({name: each.keyring for name, each in catalog.classes.items()}, {}):
+        log.warning(warning)
+    return catalog
+
+
+def _check_policy(path: Path | None) -> SitePolicy:
+    """A bad file must not keep a standby from taking over: the records may have the former one."""
+    try:
+        if path is not None:
+            return read_policy(path)[0]
+    except BadPolicy as error:
+        log.warning(f"{error}\nThis scheduler leads only if the records have a former policy")
+    return NO_POLICY
+
+
+def _warn(problem: Problem) -> None:
+    log.warning(str(problem))
+
+
+def _given(options: Options, settings: Settings, storage: Catalog, hosted: Hosted) -> ServiceSpec:
+    """Read a definition as at the start of the scheduler. It is a `definition_bodies.Read`."""
+    service = settings.applied_to(hosted.read(_warn))
+    framework_of(service, options.task_user)
+    options.secrets.check(service, os.environ)
+    storage.check(service)
+    return service
+
+
+def _tell(line: str) -> None:
+    log.warning(line)
