@@ -16,13 +16,13 @@ from holdfast.core import events as ev
 from holdfast.core.core import Core
 from holdfast.core.effects import Accept, Effect
 from holdfast.core.offers.evaluator import launched_tasks
-from holdfast.daemon import gc_tuning
+from holdfast.daemon import gc_pauses, gc_tuning
 from holdfast.mesos.messages import TaskState, TaskStatus
 
-SIZES = (300, 3_000)
+SIZES = (300, 3_000, 10_000)
 TRIES = 3
 LEAST_PER_SECOND = 1_500
-LONGEST_STEP = 0.5
+LONGEST_STEP = 0.1
 """Seconds in which no status and no operator is answered."""
 
 MOST_MB = 10.0
@@ -89,6 +89,7 @@ def reasons_mb(instances: int, agents: int) -> float:
 
 def report(sizes: Sequence[int] = SIZES) -> Report:
     """Measure with so many agents."""
+    gc_pauses.keep_pauses_short()
     rows = []
     for agents in sizes:
         best = _best(agents, agents)

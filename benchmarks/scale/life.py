@@ -66,6 +66,11 @@ class Phase:
     steps: list[float] = field(default_factory=list)
     commands: list[float] = field(default_factory=list)
 
+    @property
+    def rate(self) -> float:
+        """Instances a second."""
+        return self.instances / self.seconds
+
     def __str__(self) -> str:
         slow = sum(each > 0.1 for each in self.steps)
         return (
@@ -117,17 +122,17 @@ def live(agents: int) -> list[Phase]:
         file = here.folder / "svc.yml"
         file.write_text(svc_yml("bench", agents))
         first = stack.enter_context(here.scheduler(file))
-        phases = [_deploy(here, first, agents), *_lose_zone(here, first)]
+        phases = [_deploy(here, first, agents), *lose_zone(here, first)]
         phases.append(_update(here, first, file, agents))
         second = stack.enter_context(here.scheduler(file, port=rig.PORT + 1))
         _await_standby(here, second)
         with measured(Phase("takeover", agents), second) as takeover:
-            _replace_leader(here, first, second, takeover)
+            replace_leader(here, first, second, takeover)
         second.process.terminate()
         second.process.wait()
         third = stack.enter_context(here.scheduler(file))
         with measured(Phase("restart", agents), third) as restart:
-            _replace_leader(here, None, third, restart)
+            replace_leader(here, None, third, restart)
         return [*phases, takeover, restart]
 
 
@@ -141,14 +146,15 @@ def _deploy(here: Stage, scheduler: Scheduler, count: int) -> Phase:
     return phase
 
 
-def _lose_zone(here: Stage, scheduler: Scheduler) -> Iterator[Phase]:
+def lose_zone(here: Stage, scheduler: Scheduler, api: str = "/v1") -> Iterator[Phase]:
+    """A third of the agents becomes unreachable. Then they are back, without their tasks."""
     here.play("begin")
-    with measured(Phase("lose a zone", 0), scheduler) as phase:
+    with measured(Phase("lose a zone", 0), scheduler, api) as phase:
         began, tasks = here.play("lose", zone="zone-1")
         phase.instances = tasks // TASKS
         phase.seconds = caught_up(here, scheduler) - began
     yield phase
-    with measured(Phase("start the zone again", phase.instances), scheduler) as phase:
+    with measured(Phase("start the zone again", phase.instances), scheduler, api) as phase:
         began, _ = here.play("reboot")
         tally = here.until(lambda tally: tally.started >= tasks, "all run again", scheduler)
         phase.seconds = tally.last_start - began
@@ -180,7 +186,7 @@ def _await_standby(here: Stage, standby: Scheduler) -> None:
     wait(lambda: standby.process.cpu_percent(1.0) < 20, "the standby is idle", standby.check)
 
 
-def _replace_leader(here: Stage, former: Scheduler | None, new: Scheduler, phase: Phase) -> None:
+def replace_leader(here: Stage, former: Scheduler | None, new: Scheduler, phase: Phase) -> None:
     """One instance fails while nobody leads. The phase ends when it runs again, and the new leader
     has heard of all other tasks."""
     began = time.monotonic()

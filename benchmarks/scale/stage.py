@@ -30,7 +30,7 @@ from holdfast.http_session import open_session
 MASTER_PORT = 5050
 DEADLINE_SECONDS = 900.0
 POLL_SECONDS = 0.1
-_STEP = re.compile(r"\bms[=\": ]+([0-9.]+)")
+_STEP = re.compile(r" ms=([0-9.]+)")
 
 
 @dataclass(slots=True)

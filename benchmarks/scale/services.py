@@ -1,0 +1,41 @@
+"""Many services in one framework: add them all, lose a zone, restart."""
+
+import time
+
+from benchmarks.rig import Failed
+from benchmarks.scale.life import TASKS, Phase, lose_zone, measured, replace_leader, svc_yml
+from benchmarks.scale.stage import Scheduler, Stage, stage
+
+_FRAMEWORK = ("--multi", "bench")
+_FIRST = "/v1/service/service-0"
+
+
+def live(services: int, agents: int) -> list[Phase]:
+    """The services have as many instances together as there are agents. Raises Failed."""
+    each = agents // services
+    count = each * services
+    with stage(agents) as here:
+        with here.scheduler(*_FRAMEWORK) as scheduler:
+            here.until(lambda tally: tally.subscribed, "it subscribed", scheduler)
+            with measured(Phase("deploy", count), scheduler, _FIRST) as deploy:
+                began = time.monotonic()
+                for number in range(services):
+                    _add(here, scheduler, f"service-{number}", each)
+                tally = here.until(lambda t: t.started >= count * TASKS, "all run", scheduler)
+                deploy.seconds = tally.last_start - began
+            if tally.created != count:
+                raise Failed(f"{count} instances have {tally.created} volumes")
+            phases = [deploy, *lose_zone(here, scheduler, _FIRST)]
+        with (
+            here.scheduler(*_FRAMEWORK) as scheduler,
+            measured(Phase("restart", count), scheduler, _FIRST) as restart,
+        ):
+            replace_leader(here, None, scheduler, restart)
+    return [*phases, restart]
+
+
+def _add(here: Stage, scheduler: Scheduler, name: str, count: int) -> None:
+    body = {"yaml": svc_yml(name, count)}
+    answer = here.session.post(f"{scheduler.url}/v1/multi/{name}", json=body, timeout=60)
+    if not answer.ok:
+        raise Failed(f"{name} was refused: {answer.text}")
