@@ -33,7 +33,7 @@ from holdfast.core.records.load import BadRecord, is_being_uninstalled
 from holdfast.core.records.pods import BackupSource
 from holdfast.core.records.policy import PolicyInForce
 from holdfast.core.records.starts import SchedulerStart
-from holdfast.daemon import gc_tuning
+from holdfast.daemon import gc_pauses, gc_tuning
 from holdfast.daemon.first_start import FirstStart, await_presence
 from holdfast.daemon.idle_options import idle_options, refuse_incomplete
 from holdfast.daemon.lost_records import LostRecords, copies_remedy, restored_records
@@ -527,6 +527,9 @@ class Leader:
             thread = threading.Thread(target=copies.keep, args=mirrored, name="keys", daemon=True)
             delivery.keyring.mirror.when_needed(thread.start)
         gc_tuning.keep()
+        gc_pauses.keep_pauses_short()
+        collect = gc_pauses.collect_now_and_then
+        threading.Thread(target=collect, args=[ending.stop], name="garbage", daemon=True).start()
         try:
             if first is not None:
                 await_presence(first, self.access, self.detector, ending.stop)
