@@ -122,8 +122,14 @@ class TaskLaunch(NamedTuple):
 
     def encode(self) -> str:
         """Return the record as base64 text for the JSON field `TaskInfo.data`."""
+        text = json.dumps(self.document(), sort_keys=True, separators=(",", ":"))
+        return base64.b64encode(text.encode()).decode("ascii")
+
+    def document(self) -> dict[str, Any]:
+        """Return the JSON object of the record."""
+        requires = self.requires
         version = VERSION if self.container is None else VERSION_WITH_CONTAINER
-        if self.requires - (features.OF_0_2_0 if self.for_0_2_0 else frozenset()):
+        if requires - (features.OF_0_2_0 if self.for_0_2_0 else frozenset()):
             version = VERSION_WITH_FEATURES
         document: dict[str, Any] = {
             "version": version,
@@ -136,8 +142,8 @@ class TaskLaunch(NamedTuple):
             "kill_signal": self.kill_signal,
             **confidential.to_json(self.secrets, self.certificates),
         }
-        if self.requires:
-            document[features.REQUIRES] = sorted(self.requires)
+        if requires:
+            document[features.REQUIRES] = sorted(requires)
         optional = {
             "repository": self.repository,
             "reports": self.reports,
@@ -149,8 +155,7 @@ class TaskLaunch(NamedTuple):
         document.update({key: value for key, value in optional.items() if value})
         if self.container is not None:
             document["container"] = self.container
-        text = json.dumps(document, sort_keys=True, separators=(",", ":"))
-        return base64.b64encode(text.encode()).decode("ascii")
+        return document
 
     @staticmethod
     def decode(data: str) -> TaskLaunch:

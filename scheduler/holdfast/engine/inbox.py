@@ -10,8 +10,9 @@ from collections.abc import Sequence
 from holdfast.core import events as ev
 from holdfast_executor.contract.report import Report
 
-MOST_FROM_MASTER = 100
-"""Events, offers and reports of executors for one step. The offers of one event stay together."""
+MOST_FROM_MASTER = 80
+"""Events, offers and reports of executors for one step. The offers of one event stay together. A
+status counts twice, unless it answers a question: then it seldom changes a record."""
 
 
 class Inbox:
@@ -36,7 +37,7 @@ class Inbox:
         """Add an event, and wait for the next step if that was the last one for it."""
         with self._lock:
             self.post(event)
-            self._count(len(event.offers) if isinstance(event, ev.OffersReceived) else 1)
+            self._count(_weight(event))
 
     def reported(self, report: Report) -> None:
         """The same for the report of an executor. It is not urgent: only many begin a step."""
@@ -74,3 +75,12 @@ class Inbox:
             self.closed = True
             self._arrived.notify_all()
             self._emptied.notify_all()
+
+
+def _weight(event: ev.Event) -> int:
+    match event:
+        case ev.OffersReceived(offers):
+            return len(offers)
+        case ev.StatusReceived(status) if status.reason != "REASON_RECONCILIATION":
+            return 2
+    return 1

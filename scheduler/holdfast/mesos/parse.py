@@ -289,6 +289,11 @@ def _reservation(message: Json) -> tuple[str | None, str | None, Mapping[str, st
     return role, dynamic.get("principal"), parse_labels(dynamic.get("labels"))
 
 
+def labels_of(resource: Json) -> Mapping[str, str]:
+    """Return the labels of the innermost reservation of a mesos.v1.Resource."""
+    return _reservation(resource)[2]
+
+
 def parse_labels(message: Json | None) -> Mapping[str, str]:
     if not message:
         return _NO_LABELS

@@ -1,5 +1,9 @@
 """Marks the launches that need nothing filled in, so that nobody reads them again to find out."""
 
+import base64
+
+import orjson
+
 from holdfast_executor.contract.launch import TaskLaunch
 
 
@@ -17,4 +21,13 @@ def is_complete(launch: TaskLaunch) -> bool:
 
 def encoded(launch: TaskLaunch) -> str:
     """Return the launch as `TaskInfo.data`."""
-    return Complete(launch.encode()) if is_complete(launch) else launch.encode()
+    if not is_complete(launch):
+        return launch.encode()
+    try:
+        # Many times as fast as `encode` with the addresses of thousands of peers.
+        text = orjson.dumps(launch.document(), option=orjson.OPT_SORT_KEYS)
+    except orjson.JSONEncodeError:  # it takes no half of a surrogate pair, and no huge number
+        return Complete(launch.encode())
+    return (
+        Complete(base64.b64encode(text), "ascii") if text.isascii() else Complete(launch.encode())
+    )

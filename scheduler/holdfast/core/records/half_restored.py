@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from holdfast.core.records.pods import BackupSource, Pod
-from holdfast.mesos.parse import parse_resource
+from holdfast.mesos.parse import labels_of
 from holdfast.service.model import backup_task
 
 RESTORE_LABEL = "holdfast_restore"
@@ -74,5 +74,5 @@ def source_from_text(text: str, service: str, instance: str) -> BackupSource | N
 def made_for(pod: Pod) -> str:
     """Return RESTORE_LABEL of the volumes that the last executor of the instance got, or ""."""
     resources: Sequence[dict[str, object]] = (pod.executor or {}).get("resources", ())
-    labels = (parse_resource(each).labels for each in resources if "disk" in each)
+    labels = (labels_of(each) for each in resources if "disk" in each)
     return next((each[RESTORE_LABEL] for each in labels if RESTORE_LABEL in each), "")

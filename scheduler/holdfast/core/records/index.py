@@ -220,42 +220,6 @@ class Index:
         return sorted(left.keys() & self._alive.keys(), key=left.__getitem__)
 
 
-class PeerAddresses:
-    """The instances of a pod type that have an address, as tasks are told of them.
-
-    That is `etcd-0=10.0.0.5,etcd-2=10.0.0.7`, in the order of their indexes.
-    """
-
-    def __init__(self) -> None:
-        self._texts: dict[int, str] = {}
-        self._all: str | None = None
-
-    def put(self, pod: Pod, address: str | None) -> None:
-        text = None if address is None else f"{pod.name}={address}"
-        if self._texts.get(pod.index) == text:
-            return
-        self._all = None
-        if text is None:
-            del self._texts[pod.index]
-        else:
-            self._texts[pod.index] = text
-
-    def all(self) -> str:
-        """Return all of them."""
-        if self._all is None:
-            self._all = self._joined(self._texts)
-        return self._all
-
-    def without(self, pod: Pod) -> str:
-        """Return all but that one."""
-        if pod.index not in self._texts:
-            return self.all()
-        return self._joined(self._texts.keys() - {pod.index})
-
-    def _joined(self, indexes: Iterable[int]) -> str:
-        return ",".join(self._texts[index] for index in sorted(indexes))
-
-
 def _target_of(name: str) -> str:
     return f"{name}/target"
 

@@ -14,7 +14,7 @@ from holdfast.core.records.backups import BackupOf, BackupRecord, backup_path, b
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.encryption import Keys
 from holdfast.core.records.framework_ids import NONE_YET, FrameworkIds
-from holdfast.core.records.index import Index, PeerAddresses, Place
+from holdfast.core.records.index import Index, Place
 from holdfast.core.records.journal import ENTRY, Journal, journal_path
 from holdfast.core.records.leading import (
     SWITCHOVERS_PATH,
@@ -26,6 +26,7 @@ from holdfast.core.records.leading import (
     switchovers_to_json,
 )
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
+from holdfast.core.records.peer_addresses import PeerAddresses
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, surplus
 from holdfast.core.records.policy import WITHOUT_POLICY
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
