@@ -84,7 +84,9 @@ def zookeeper_alone(folder: Path) -> Iterator[str]:
     log = folder / "zookeeper.log"
     with (
         own_address() as ip,
-        process_of(zookeeper.command(ip, folder / "zookeeper"), log) as process,
+        process_of(
+            zookeeper.command(ip, folder / "zookeeper", java=zookeeper.LARGE), log
+        ) as process,
     ):
         wait(lambda: zookeeper.answers(ip), "ZooKeeper answers", partial(check_alive, process, log))
         yield f"{ip}:{ZOOKEEPER_PORT}"
