@@ -9,8 +9,8 @@ import click
 
 from benchmarks import against, record
 from benchmarks.catalog import BENCHMARKS
+from benchmarks.ending import Failed, end_with_signals
 from benchmarks.report import machine
-from benchmarks.rig import Failed, end_with_signals
 from benchmarks.runner import PRESENT, Options, measure
 
 Outcome = tuple[str, Sequence[str]]

@@ -8,8 +8,8 @@ from pathlib import Path
 from statistics import median
 
 from benchmarks.catalog import BENCHMARKS
+from benchmarks.ending import Failed
 from benchmarks.report import Report, Row, shown, table
-from benchmarks.rig import Failed
 from benchmarks.runner import PRESENT, Checkout, Options, measure
 
 _SECONDS = {"s": 1.0, "ms": 1e-3, "µs": 1e-6}

@@ -22,8 +22,8 @@ from typing import Any
 
 import click
 
+from benchmarks.ending import Failed
 from benchmarks.report import Report, Row
-from benchmarks.rig import Failed
 from holdfast.backup.agent.restic_urls import SHARED
 from holdfast.backup.on_agent import FRAMEWORK, REPOSITORY
 from holdfast.backup.program import program_text

@@ -3,6 +3,9 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+OTHER_PYTHON = "BENCHMARK_PYTHON"
+"""The variable that sets `rig.PRODUCT_PYTHON`."""
+
 
 @dataclass(frozen=True, slots=True)
 class Benchmark:

@@ -6,7 +6,7 @@ import json
 import sys
 from pathlib import Path
 
-from benchmarks.rig import Failed, end_with_signals
+from benchmarks.ending import Failed, end_with_signals
 
 
 def main(name: str, size: str, arguments: str, result: str) -> None:

@@ -11,7 +11,7 @@ from typing import IO
 
 import psutil
 
-from benchmarks.rig import Failed
+from benchmarks.ending import Failed
 from holdfast_executor.process import become_subreaper
 
 CLEANUP_SECONDS = 60.0

@@ -15,8 +15,8 @@ from pathlib import Path
 from statistics import harmonic_mean, mean
 
 from benchmarks.cpu import wait_for_calm
+from benchmarks.ending import Failed
 from benchmarks.report import Report, Row, shown, table
-from benchmarks.rig import Failed
 from holdfast_executor.contract.encryption import KEY_BYTES
 from holdfast_executor.volumes import fscrypt
 

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks import workload
+from benchmarks.master_events import MasterEvents
 from benchmarks.report import Report, Row
 from benchmarks.rig import (
     PORT,
@@ -53,7 +54,9 @@ def measure(folder: Path, rate: int, seconds: int) -> list[Row]:
         svc_yml = workload.write(folder / "svc.yml", 1, cluster.zookeeper_address, command=command)
         start = [*SCHEDULER_COMMAND, str(svc_yml), "--host", host, "--port", str(PORT)]
         logs = [PRODUCT_PYTHON, "-m", "holdfast_cli.main", "--url", f"http://{host}:{PORT}", "logs"]
+        events = MasterEvents(cluster.leader().removeprefix("http://"), "bench")
         with process_of(start, log) as scheduler:
+            wait(lambda: events.running, "the task starts", partial(check_alive, scheduler, log))
             wait(
                 lambda: b"ready" in subprocess.run(logs, capture_output=True, check=False).stdout,
                 "the task runs",

@@ -6,6 +6,9 @@ from collections.abc import Iterator, Sequence
 
 from benchmarks.report import Report, Row
 
+RENAMED = {"from then on, median": "end of the session to first launch, median"}
+"""Today's names of rows that mean the same."""
+
 _VALUE = re.compile(r"(\d[\d.e-]*) ?(\S*)")
 
 
@@ -29,7 +32,7 @@ def _rows(table: str) -> Iterator[Row]:
             elif heading == "measured" and (agents := re.fullmatch(r"([\d,]+) agents: (.*)", name)):
                 yield Row(agents[2], number, unit, size=int(agents[1].replace(",", "")))
             elif heading == "measured":
-                yield Row(name, number, unit)
+                yield Row(RENAMED.get(name, name), number, unit)
 
 
 def _cells(line: str) -> Sequence[str]:

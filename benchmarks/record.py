@@ -12,8 +12,8 @@ from string import ascii_uppercase
 
 from benchmarks import plot
 from benchmarks.catalog import BENCHMARKS
+from benchmarks.ending import Failed
 from benchmarks.report import Report, Row, shown, table
-from benchmarks.rig import Failed
 from benchmarks.runner import PRESENT
 
 RESULTS, PAGE, PLOT = "benchmarks/results.json", "docs/benchmarks.md", "docs/benchmarks.svg"

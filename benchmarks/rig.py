@@ -12,18 +12,18 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
-import click
 import psutil
 from kazoo.client import KazooClient
 
+from benchmarks.catalog import OTHER_PYTHON
 from benchmarks.cpu import wait_for_calm
+from benchmarks.ending import Failed as Failed  # exported
 from holdfast.service.hosted import record_path
 from holdfast.state.zookeeper import service_root
 from holdfast_playground import zookeeper
 from holdfast_playground.addresses import ZOOKEEPER_PORT
 from holdfast_playground.cluster import Cluster, ClusterSpec, running
 
-OTHER_PYTHON = "BENCHMARK_PYTHON"
 PRODUCT_PYTHON = os.environ.get(OTHER_PYTHON, sys.executable)
 """Runs the programs that are measured. With `--against` it may have another commit installed."""
 
@@ -38,19 +38,9 @@ POLL_SECONDS = 0.02
 T = TypeVar("T")
 
 
-class Failed(click.ClickException):
-    """Something did not come to its end, so there is nothing to measure."""
-
-
 def record_node(pod: str) -> str:
     """Return where the record of a pod instance of the service `bench` is in ZooKeeper."""
     return f"{service_root('bench')}/{record_path('bench', f'pods/{pod}')}"
-
-
-def end_with_signals() -> None:
-    """Ended in whatever way, a benchmark takes its clusters with it."""
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, signal.default_int_handler)
 
 
 @contextlib.contextmanager

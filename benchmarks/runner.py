@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks import deadline, printed
-from benchmarks.catalog import BENCHMARKS
+from benchmarks.catalog import BENCHMARKS, OTHER_PYTHON
 from benchmarks.cpu import NO_WAIT
+from benchmarks.ending import Failed
 from benchmarks.report import Report
-from benchmarks.rig import OTHER_PYTHON, Failed
 
 TINY_MINUTES = 4
 

@@ -10,7 +10,7 @@ from statistics import median
 
 import click
 
-from benchmarks.rig import end_with_signals
+from benchmarks.ending import end_with_signals
 from tests.storage.failovers.clients import LISTS
 from tests.storage.failovers.faults import FAULTS, KILLED, fail_over
 from tests.storage.failovers.ground import Ground, ground, obstacle

@@ -6,8 +6,9 @@ from pathlib import Path
 import pytest
 
 from benchmarks import against, deadline, printed
+from benchmarks.catalog import OTHER_PYTHON
+from benchmarks.ending import Failed
 from benchmarks.report import Report, Row
-from benchmarks.rig import OTHER_PYTHON, Failed
 from benchmarks.runner import PRESENT, Checkout, Options, measure
 
 FULL = Options(tiny=False, arguments={}, waits=False)
@@ -34,7 +35,7 @@ def test_the_tables_of_earlier_releases_are_read():
             Row("status, all runs", 0.095, "ms", size=100),
             Row("status, all runs", 1.1, "ms", size=10_000),
             Row("instances a second", 1150, size=3_000),
-            Row("from then on, median", 1.2, "s"),
+            Row("end of the session to first launch, median", 1.2, "s"),
         ],
     )
 
