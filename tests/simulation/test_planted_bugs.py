@@ -34,8 +34,8 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import Canary
 from holdfast.core.records.pods import Pod, Reservation, Retired, Seen, Volume
 from holdfast.core.records.starts import SchedulerStart, StartMeaning, same
-from holdfast.core.recovery import decision, policy
-from holdfast.core.tasks import readiness, tracker
+from holdfast.core.recovery import assessment, decision
+from holdfast.core.tasks import kills, readiness, tracker
 from holdfast.core.tasks import reconciler as reconcile
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.reconciler import Reconciler
@@ -182,7 +182,7 @@ def frees_nothing(patch: pytest.MonkeyPatch) -> None:
 
 
 def kills_but_once(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(tracker, "AGAIN_SECONDS", 1e9)
+    patch.setattr(kills, "AGAIN_SECONDS", 1e9)
 
 
 def skips_steps(patch: pytest.MonkeyPatch) -> None:
@@ -339,7 +339,7 @@ def replaces_what_was_drained(patch: pytest.MonkeyPatch) -> None:
 
 
 def replaces_what_is_serviced(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(policy, "serviced", lambda failed, windows, now: failed)
+    patch.setattr(assessment, "serviced", lambda failed, windows, now: failed)
 
 
 def updates_to_whatever_leads(patch: pytest.MonkeyPatch) -> None:

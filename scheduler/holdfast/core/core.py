@@ -22,7 +22,7 @@ from holdfast.core.effects import (
 )
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
-from holdfast.core.make_view import make_view
+from holdfast.core.make_view import make_view, with_findings_of
 from holdfast.core.offers.evaluator import launched_tasks
 from holdfast.core.parts import Parts, Session
 from holdfast.core.plans.derive import stopped_words
@@ -56,7 +56,12 @@ class Core:
         """The commands to be tried again: somebody is asked first."""
         self._update_fails = False
         self.unfinished = False
-        """Whether offers are left to be used, so that the next step is wanted at once."""
+        """Whether work is left for the next step, so that it is wanted at once."""
+        self._behind = False
+        """Whether changes are left to be taken in. Until they are, nothing is decided."""
+        self._viewed: View | None = None
+        self._inherited: View | None = None
+        """The last picture of the former core, until this one has looked at all instances."""
 
     # -- the way in ---------------------------------------------------------------------------
 
@@ -66,6 +71,8 @@ class Core:
             self._parts.reconciler.take_over(former._parts.reconciler)
         self._parts.gate.leaders.switchovers.take_over(former._parts.gate.leaders.switchovers)
         self._parts.gate.drilled = former._parts.gate.drilled
+        self._parts.gate.overdue.take_over(former._parts.gate.overdue)
+        self._inherited = former._viewed
 
     def know_roles(self, roles: Mapping[str, Role]) -> None:
         """Take in who leads the endpoints with a `role`, for the next step."""
@@ -80,11 +87,14 @@ class Core:
         self.unfinished = False
         session.begun = session.begun or now
         self._learn(events, now)
-        session.reconciling = session.reconciling and not parts.reconciler.is_settled(now)
+        settled = session.reconciling and parts.reconciler.is_settled(now)
         if parts.uninstall.begun:
             self._take_down(now)
         else:
             self._keep_up(now)
+        if not self._behind:
+            self._inherited = None
+            session.reconciling = session.reconciling and not settled
         if not parts.uninstall.done:
             parts.storage.step(now)
         effects = [*self.ledger.key_orders, *parts.out.take()]
@@ -96,7 +106,11 @@ class Core:
 
     def view(self, now: float) -> View:
         """Return an immutable picture of the state, for the API."""
-        return make_view(self._parts, self._session, now)
+        view = make_view(self._parts, self._session, now)
+        if self._behind and self._inherited is not None:
+            view = with_findings_of(view, self._inherited)
+        self._viewed = view
+        return view
 
     def impossible_backups(self) -> Iterable[str]:
         """Return why backups of the present definition cannot be made."""
@@ -155,6 +169,7 @@ class Core:
         parts.offers.advance(parts.coordinator.wanted.values())
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
+        parts.coordinator.begin_step(len(taken))
         for event in taken:
             if not isinstance(event, ev.Command):
                 self._take(event, now)
@@ -216,6 +231,9 @@ class Core:
                 self._call_failed(event, now)
             case ev.AgentInspected():
                 parts.inspections.answered(event, now)
+            case ev.Command() if self._behind:
+                self._deferred.append(event)
+                self.unfinished = True
             case ev.Command():
                 answer = parts.commands.carry_out(event, now)
                 parts.out.send(*answer)
@@ -315,7 +333,13 @@ class Core:
 
     def _keep_up(self, now: float) -> None:
         parts = self._parts
-        self._decide(now)
+        if not self._decide(now):
+            self.unfinished = True
+            parts.schedule.observe(now)
+            if self._session.connected:
+                parts.tasks.follow_up(now)
+            return
+        self.unfinished |= parts.recovery.unfinished
         soon = parts.countdown.look(parts.offers.values(), now)
         may_start = self.ledger.unrecorded.settled(now) or not parts.coordinator.starts_instances
         if may_start and not parts.countdown.keeps_offers:
@@ -335,9 +359,11 @@ class Core:
 
     # -- decide: what is to start, stop or wait, and why ----------------------------------------
 
-    def _decide(self, now: float) -> None:
-        """Make every move that needs no offer."""
+    def _decide(self, now: float) -> bool:
+        """Make the moves that need no offer. Return False if some are left for the next step."""
         parts, session = self._parts, self._session
+        if self._behind and not self._catch_up(now):
+            return False
         parts.gate.leaders.step(parts.gate.reconciled, now)
         if session.connected:
             parts.renewal.step(now)
@@ -348,22 +374,34 @@ class Core:
             parts.demand.sweep(now)
         parts.moves.step(session.subscribed_at, now)
         parts.out.send(*parts.schedule.step(session.connected, now))
-        going = parts.inverse_offers.going(now) | parts.unreachable.silent
-        if parts.coordinator.update(going, now):
-            parts.demand.sweep(now)
+        if not self._catch_up(now):
+            return False
         if parts.recovery.act(session.subscribed_at, parts.reconciler.awaits, now):
-            parts.coordinator.update(going, now)
             parts.demand.sweep(now)
+            if not self._catch_up(now):
+                return False
         self._tell_of_update()
         if parts.coordinator.note_progress(parts.errors):
             parts.out.log("the service is deployed")
             parts.schedule.sum_up(now)  # from now on backups are due, also for the next scheduler
-        if parts.triggers.step(session.connected, now):
-            parts.coordinator.update(going, now)
+        if parts.triggers.step(session.connected, now) and not self._catch_up(now):
+            return False
         for name, outcome in parts.coordinator.moves(now).items():
             parts.waits.note(name, outcome, now)
         parts.schedule.observe(now)  # the deadline of a server that stops is stored with its stop
         parts.inverse_offers.answer(now)
+        return not parts.coordinator.undecided
+
+    def _catch_up(self, now: float) -> bool:
+        """Take a slice of the changes into the picture. Return whether that is whole."""
+        parts = self._parts
+        going = parts.inverse_offers.going(now) | parts.unreachable.silent
+        if parts.coordinator.update(going, now):
+            parts.demand.sweep(now)
+        self._behind = parts.coordinator.behind
+        if self._behind:
+            parts.recovery.assessment.prepare()
+        return not self._behind
 
     def _tell_of_update(self) -> None:
         """Say when an update stops by itself, and when it goes on."""
@@ -391,7 +429,7 @@ class Core:
         region, more = self._session.home_region, parts.offers.more
         result = parts.evaluator.use(offers, wanted, region, now, closing, moves, more=more)
         parts.offers.drop(result.answered)
-        self.unfinished = bool(parts.offers)
+        self.unfinished |= bool(parts.offers)
         parts.out.count("offers.processed", len(result.answered))
         parts.unreachable.seen(offers)
         parts.waits.refused(result.refusals)

@@ -90,7 +90,7 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         plans=plans,
         explanations=explanations,
         verdicts=parts.recovery.verdicts,
-        disaster=parts.recovery.disaster,
+        disaster=parts.recovery.assessment.disaster,
         starting=parts.waits.starting(),
         growth=parts.growth.proposed,
         findings=findings,
@@ -98,6 +98,19 @@ def make_view(parts: Parts, session: Session, now: float) -> View:
         plan_waits=parts.triggers.waits,
         repositories_checked=parts.repositories.checked if parts.has_repositories else None,
         notes=(*view.notes, *(each.text for each in findings)),
+    )
+
+
+def with_findings_of(view: View, former: View) -> View:
+    """Return the view with the troubles of an earlier one. A new core that has not looked at all
+    instances yet would call the others well."""
+    return replace(
+        view,
+        upkeep=former.upkeep,
+        failing=former.failing,
+        verdicts=former.verdicts,
+        disaster=former.disaster,
+        starting=former.starting,
     )
 
 

@@ -433,7 +433,7 @@ class CommandHandler:
         raise Conflict(DENIED.get(denial.rule, NOT_STOPPED).format(name=name, why=why))
 
     def _recover(self, command: ev.Recover, now: float) -> str:
-        self._recovery.renew(now)
+        self._recovery.assessment.renew(now, whole=True)
         orders = self._ledger.orders.get(RECOVERY)
         proposed = proposal(self._recovery.verdicts.values(), orders, self._growth.proposed)
         actions = chosen(proposed, command.seen)

@@ -12,6 +12,7 @@ from holdfast.core.disruption.leaders.rules import LeaderRules
 from holdfast.core.disruption.leaders.successors import Successors
 from holdfast.core.disruption.leaders.switchovers import Switchovers
 from holdfast.core.disruption.overdue import OverdueReports
+from holdfast.core.disruption.unready import UnreadyInstances
 from holdfast.core.instances.encryption import key_wait, locked_out
 from holdfast.core.instances.requirement import Reason, Requirement
 from holdfast.core.placement.guardrails import forbidden_anywhere
@@ -24,7 +25,6 @@ from holdfast.core.replicated.guardrails import forbidden_volumes
 from holdfast.core.replicated.hanging import why_unstoppable
 from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
-from holdfast.core.tasks.reports import no_longer_ready
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
@@ -157,6 +157,7 @@ class Gate:
         self.checks = checks
         self.down = DownInstances(ledger)
         self.overdue = OverdueReports(ledger)
+        self._unready = UnreadyInstances(ledger)
         successors = Successors(ledger, lambda: self.down, self.doubtful)
         self.leaders = LeaderRules(ledger, switchovers, successors)
         self.failing: dict[str, str] = {}
@@ -176,7 +177,7 @@ class Gate:
 
     def unready(self, now: float) -> frozenset[str]:
         """Return the instances that run, but no longer pass their readiness check."""
-        return frozenset(no_longer_ready(self._ledger, now))
+        return self._unready.instances(now)
 
     def doubtful(self, now: float) -> tuple[frozenset[str], frozenset[str]]:
         """Return the instances that are `unready`, and those whose report is overdue."""

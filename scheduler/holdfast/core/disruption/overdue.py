@@ -9,6 +9,7 @@ from math import inf
 from immutables import Map
 
 from holdfast.core.launch.executor_release import release_of
+from holdfast.core.pacing import SLICE, Alarms, take
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 from holdfast_executor.contract.features import EVIDENCE
@@ -19,28 +20,42 @@ OVERDUE_SECONDS = EVERY_SECONDS + 15.0
 
 
 class OverdueReports:
-    """Looks at all instances only when the first report can be overdue."""
+    """Looks at an instance when it changes or reports, and when its report is due."""
 
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._changed = ledger.follow()
+        self._changed = ledger.follow_reports()
+        self._changed.clear()
+        self._unseen = dict.fromkeys(ledger.pods)
+        """Those that were not looked at since reports can arrive. None is overdue that soon."""
+        self._alarms = Alarms()
         self._overdue: Map[str, float] = Map()
         self._listening: float | None = None
-        self._first_due = inf
+
+    def take_over(self, former: "OverdueReports") -> None:
+        """Go on where the core of the former definition was."""
+        self._changed.update(former._changed)
+        self._unseen, self._alarms = former._unseen, former._alarms
+        self._overdue, self._listening = former._overdue, former._listening
 
     def instances(self, now: float) -> Map[str, float]:
         """Return these instances, each with when it was last heard of."""
-        ledger, names = self._ledger, {*self._changed, *self._overdue}
-        self._changed.clear()
-        if now >= self._first_due or self._listening != ledger.evidence.listening:
-            self._first_due, self._listening = inf, ledger.evidence.listening
-            names.update(ledger.pods)
-        for name in names:
+        ledger, listening = self._ledger, self._ledger.evidence.listening
+        if listening != self._listening:
+            self._listening, self._unseen = listening, dict.fromkeys(ledger.pods)
+            self._alarms, self._overdue = Alarms(), Map()
+        names = take(self._changed, len(self._changed))
+        if listening is None:
+            return self._overdue
+        if self._unseen:
+            early = now < listening + OVERDUE_SECONDS
+            names += take(self._unseen, 2 * SLICE if early else len(self._unseen))
+        for name in (*names, *self._alarms.due(now)):
             heard = self._last_heard(ledger.pods[name]) if name in ledger.pods else inf
             if now >= heard + OVERDUE_SECONDS:
                 self._overdue = self._overdue.set(name, heard)
                 continue
-            self._first_due = min(self._first_due, heard + OVERDUE_SECONDS)
+            self._alarms.set(name, heard + OVERDUE_SECONDS)
             if name in self._overdue:
                 self._overdue = self._overdue.delete(name)
         return self._overdue

@@ -39,8 +39,8 @@ from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.records.unrecorded import Unrecorded, newest, runs
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.failed_calls import FailedCalls
+from holdfast.core.tasks.kills import TaskKiller
 from holdfast.core.tasks.status import operation_acknowledged
-from holdfast.core.tasks.tracker import TaskKiller
 from holdfast.mesos.messages import Offer, TaskStatus
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted

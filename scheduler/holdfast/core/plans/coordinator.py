@@ -3,23 +3,27 @@
 Reads and changes the ledger; everything it decides is a function of the records and the time. What
 was decided of an instance stands until something that it depends on changes: only then is the
 instance looked at again.
+
+That has two stages, each in slices. `update` takes changes into the picture: the steps of plans,
+and who is down. `moves` decides, and only on a whole picture.
 """
 
 import shlex
 import sys
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
-from heapq import heapify
+from heapq import heappush
 
 from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.cordon import deactivated, rest_reason
-from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest, blocked_by
+from holdfast.core.disruption.gate import OF_LEADERS, Action, Gate, Rule, StopRequest, blocked_by
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.encryption import cannot_encrypt, key_wait
 from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
+from holdfast.core.pacing import SLICE, Alarms, take
 from holdfast.core.plans.actions import Start, Stop, Wait, next_move
 from holdfast.core.plans.claims import Job, is_recoverys, jobs_of, paused_by, turn_shares
 from holdfast.core.plans.derive import (
@@ -38,7 +42,7 @@ from holdfast.core.plans.leader_last import leaders_last
 from holdfast.core.plans.progress import Progress, Share
 from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.stopping import TaskStopper
-from holdfast.core.plans.work_queue import Entry, HeldBack, PodTimers, Rank
+from holdfast.core.plans.work_queue import Entry, HeldBack, Rank, next_alarm
 from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import MovePhase
@@ -97,11 +101,22 @@ class PlanCoordinator:
         """The plans of svc.yml that have work for wanted instances; the first deploys."""
         self._progress = Progress()
         self._finished = Finished()
-        self._orders: Mapping[str, PlanOverrides] | None = None
+        self._orders: tuple[Mapping[str, PlanOverrides], tuple[str, ...]] | None = None
         self._changes = ledger.follow()
-        self._changed = ledger.instance_names()
+        self._changed = dict.fromkeys(ledger.instance_names())
+        """The instances that `update` has yet to take in."""
+        self._changed_types: set[str] = set()
+        self._queue: list[Entry] = []
+        self._queued: set[str] = set()
+        self._gone: dict[str, None] = {}
+        """What `moves` has yet to look at: a heap, its names, and those that nobody asks for."""
+        self._may_take = self._may_decide = SLICE
+        self.behind = False
+        """Whether the last `update` has left changes, so that the picture is not whole."""
+        self.undecided = False
+        """Whether the last `moves` has left instances, so that `wanted` is not up to date."""
         self._situation = self.situation(0.0)
-        self._alarms = PodTimers()
+        self._alarms = Alarms()
         self._held = HeldBack()
         self._start_order = StartOrder(ledger, unreachable)
         self._for_writers: set[str] = set()
@@ -110,6 +125,7 @@ class PlanCoordinator:
         """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
         self._for_leaders: set[str] = set()
         """Those that wait for a role or a switchover, or as leaders for their followers."""
+        self._weights: Mapping[str, int] = {}
         self._ready_by: object = None
         self._waiting: set[str] = set()
         """Those that must not be stopped before Mesos has told all, or while an update fails."""
@@ -129,7 +145,7 @@ class PlanCoordinator:
         self._look_at_waiting()
 
     def _look_at_waiting(self) -> None:
-        self._look_again(name for name, known in self._outcomes.items() if known.reason)
+        self._enqueue(name for name, known in self._outcomes.items() if known.reason)
 
     def situation(
         self,
@@ -197,52 +213,91 @@ class PlanCoordinator:
             forced = frozenset() if spec is deploy else known.forced
             ledger.put_orders(replace(known, about=about, canaries=canaries, forced=forced))
 
+    def begin_step(self, events: int) -> None:
+        """Allow a slice of work, and what so many events bring: otherwise it might never end."""
+        self._may_take = self._may_decide = SLICE + events
+
     def update(self, going: frozenset[str], now: float) -> bool:
         """Take in what changed, and end what no plan has any more; true if a place was given up.
 
         What is on the agents `going` counts as down: they are being serviced.
         """
         self.renew_orders(now)
-        gate, down = self._gate, self.down
+        ledger, gate, down = self._ledger, self._gate, self.down
         if going != down.serviced:
             changed, down.serviced = sorted(going ^ down.serviced), going
-            self._look_again(n for agent in changed for n in self._ledger.index.on_agent(agent))
+            self._look_again(n for agent in changed for n in ledger.index.on_agent(agent))
         was_reconciled, gate.reconciled = gate.reconciled, self._readiness.knows_all(now)
         if gate.reconciled and not was_reconciled:
-            self._look_again(sorted(self._waiting))
+            self._enqueue(self._waiting)
         self._look_again(self._alarms.due(now))
         self._look_again(self._headroom.due(now))
         self._look_again(gate.checks.due(now))
-        if self._for_leaders or self._ledger.last:  # no record tells when they can go on
-            is_deployed = self._progress.begun and self._progress.deployed
-            self._look_again(
-                (*sorted(self._for_leaders), *(() if is_deployed else self._ledger.last))
-            )
-        if self._for_ready and (known := (gate.doubtful(now), down.names, going)) != self._ready_by:
-            self._ready_by = known
-            self._look_again(sorted(self._for_ready))
         self._look_at_changes()
-        leaving = self._ledger.leaving()
-        if not self._changed and leaving is None and self._orders == self._ledger.orders:
-            return False  # all is as it was when it was last looked at
-        self._orders = dict(self._ledger.orders)
-        wanted = [name for _, name in sorted(self._ranked(self._changed))]
+        if not self.behind and not self.undecided:
+            self._poll(now)
+        leaving = ledger.leaving()
+        if self._orders != (basis := (ledger.orders, ledger.last)):
+            self._orders = dict(basis[0]), basis[1]
+            if self._progress.renew(self.situation(now)):
+                self._look_again(ledger.instance_names())
+        gave_up = bool(self._changed or leaving) and self._take_in(leaving, now)
+        self.behind = bool(self._changed)
+        if not self.behind and not self.undecided:
+            self._wake_dependants()
+        return gave_up
+
+    def _poll(self, now: float) -> None:
+        """Look at those of which no record tells when they can go on."""
+        weights = self._gate.leaders.known.weights
+        self._enqueue(self._for_leaders)
+        if weights != self._weights:
+            concerned, self._weights = (*weights, *self._weights), weights
+            self._enqueue(n for n in concerned if self._outcomes.get(n, NOTHING).reason)
+        if self._ledger.last and not (self._progress.begun and self._progress.deployed):
+            self._enqueue(self._ledger.last)
+        if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
+            self._ready_by = known
+            self._enqueue(self._for_ready)
+
+    def _readiness_basis(self, now: float) -> object:
+        return self._gate.doubtful(now), self.down.names, self.down.serviced
+
+    def _wake_dependants(self) -> None:
+        """Look at the instances that wait for one that has changed."""
+        if self._changed_types:
+            self._enqueue(self._start_order.affected_by(self._changed_types))
+            self._enqueue(self._for_writers)
+            self._changed_types.clear()
+
+    def _take_in(self, leaving: Pod | None, now: float) -> bool:
+        """Bring the picture up to date with a slice of the changes. Returns as `update`."""
+        gate = self._gate
+        names = take(self._changed, self._may_take)
+        wanted = [name for _, name in sorted(self._ranked(names))]
         phase = decommission_phase(self.situation(now), leaving) if leaving is not None else None
         gave_up = self._stopper.end_unplanned(wanted, leaving, now)
         if gave_up and phase is not None:
             self._finished = self._finished.under(self._ledger.target_id).decommissioned(phase)
-        self._look_at_changes()
+        if self._changes:
+            names = list(dict.fromkeys((*names, *self._changes)))
+            wanted = [name for _, name in self._ranked(names)]
+            self._changed_types.update(map(type_of, take(self._changes, len(self._changes))))
+        self._may_take -= len(names)
         self._situation = self.situation(now)
-        self._look_again(self._progress.update(self._situation, self._changed))
-        failing = dict(gate.failing)
-        for name in self._changed:
-            down.note(name, now)
-            if (pod := self._wanted(name)) and (why := update_fails(self._situation, pod)):
+        self._enqueue(names)
+        self._enqueue(self._progress.update(self._situation, wanted))
+        other_failures = False
+        for name in names:
+            self.down.note(name, now)
+            why = update_fails(self._situation, pod) if (pod := self._wanted(name)) else ""
+            other_failures |= why != gate.failing.get(name, "")
+            if why:
                 gate.failing[name] = why
             else:
                 gate.failing.pop(name, None)
-        if failing != gate.failing:
-            self._look_again(sorted(self._waiting))
+        if other_failures:
+            self._enqueue(self._waiting)
         return gave_up
 
     def started(self, name: str) -> None:
@@ -254,33 +309,44 @@ class PlanCoordinator:
             self._finished = self._finished.under(self._ledger.target_id).recovered(name, phase)
 
     def _look_at_changes(self) -> None:
-        """Look again at the instances that changed, and at those that wait for one of them."""
         if self._changes:
-            self._look_again(self._start_order.affected_by(self._changes))
-            self._look_again(sorted(self._for_writers))
-        self._look_again(self._changes)
-        self._changes.clear()
+            self._changed_types.update(map(type_of, self._changes))
+            self._changed.update(self._changes)
+            self._changes.clear()
 
     def _look_again(self, names: Iterable[str]) -> None:
-        self._changed = list(dict.fromkeys([*self._changed, *names]))
+        """Have the instances taken into the picture again, and then decided on."""
+        self._changed.update(dict.fromkeys(names))
+
+    def _enqueue(self, names: Iterable[str]) -> None:
+        """Have the instances decided on again."""
+        for name in names:
+            if name in self._queued:
+                continue
+            if (rank := self._ledger.rank(name)) is None:
+                self._gone[name] = None
+            else:
+                self._queued.add(name)
+                heappush(self._queue, (rank, name))
 
     def moves(self, now: float) -> dict[str, WorkResult]:
-        """Make every move that needs no offer; the rest are the tasks `wanted`.
+        """Make a slice of the moves that need no offer; the rest are the tasks `wanted`.
 
         Returns what came of the instances that were looked at.
         """
-        queue = self._ranked(self._changed)
-        wanted = {name for _, name in queue}
-        gone = [name for name in self._changed if name not in wanted]
-        heapify(queue)
+        gone, self._gone = self._gone, {}
         leaving = self._ledger.leaving()
         if leaving is None:
             self.wanted.pop(LAST, None)
-        self._changed = []
-        looked_at = []
-        while (entry := self._held.next(queue, self.down.by_type)) is not None:
+        looked_at: list[str] = []
+        while (entry := self._held.next(self._queue, self.down.by_type)) is not None:
+            self._queued.discard(entry[1])
+            if len(looked_at) >= self._may_decide:
+                self._enqueue((entry[1],))
+                break
             self._look_at(*entry, now)
             looked_at.append(entry[1])
+        self.undecided = entry is not None
         for name in gone:
             self._outcomes.pop(name, None)
             self._for_writers.discard(name)
@@ -323,7 +389,8 @@ class PlanCoordinator:
     def _decide(self, rank: Rank, name: str, now: float) -> WorkResult:
         """Make the move that is to be made for the instance."""
         pod = self._ledger.pods.get(name)
-        self._alarms.set(name, pod, now, fails_since(self._ledger, pod) if pod else None)
+        fails = fails_since(self._ledger, pod) if pod else None
+        self._alarms.set(name, next_alarm(pod, now, fails))
         if rank != LAST and pod is not None and (rest := self._rest(rank, pod, now)) is not None:
             return rest
         self._headroom.forget(name)
@@ -424,7 +491,7 @@ class PlanCoordinator:
         if pod.name in self._gate.leaders.known.weights:
             request.ahead = self._ahead(request)
         denial = self._gate.denial(request, now)
-        if denial is not None and next(self._gate.leaders.known.of_type(pod.type), None):
+        if denial is not None and self._depends_on_lead(pod, denial.rule):
             self._for_leaders.add(pod.name)  # the lead may change meanwhile
         if denial is None:
             self._stopper.stop(pod, Stop(tuple(request.tasks), request.reason))
@@ -438,10 +505,17 @@ class PlanCoordinator:
             self._storage.waiting.add(pod.name)
         elif denial.rule is Rule.READY:
             self._for_ready.add(pod.name)
-            self._ready_by = (self._gate.doubtful(now), self.down.names, self.down.serviced)
+            if len(self._for_ready) == 1 or not self.undecided:
+                self._ready_by = self._readiness_basis(now)
         elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
             self._waiting.add(pod.name)
         return denial.reason
+
+    def _depends_on_lead(self, pod: Pod, rule: Rule) -> bool:
+        """Return whether a rule on leaders has denied the stop, or was applied before that one."""
+        known = self._gate.leaders.known
+        applied = rule in OF_LEADERS or rule is Rule.CHECK or pod.name in known.weights
+        return applied and next(known.of_type(pod.type), None) is not None
 
     def _ahead(self, request: StopRequest) -> list[str]:
         """Return the others of its type that serve, and are to stop for the same reason."""
@@ -495,7 +569,7 @@ class PlanCoordinator:
 
     def is_complete(self, plan: str) -> bool:
         """Return whether all steps of that plan were complete at the last `update`."""
-        return self._progress.is_complete(plan)
+        return not self.behind and self._progress.is_complete(plan)
 
     def note_progress(self, errors: tuple[str, ...]) -> bool:
         """Remember what plans have completed; true when the whole service is deployed now.

@@ -146,9 +146,11 @@ class PlanProgress:
             by_type.setdefault(pod_type, []).append(index)
         run = self.name != DEPLOY
         for phase in self._phases:
+            if phase.spec.pod not in by_type:
+                continue
             spec = situation.service.pod(phase.spec.pod)
             aim = aim_of(situation, phase.spec, self.orders, run)
-            for index in by_type.get(phase.spec.pod, ()):
+            for index in by_type[phase.spec.pod]:
                 steps = instance_steps(situation, phase.spec, spec, self.orders, aim, index)
                 phase.put(index, tuple(steps))
                 self._note_done(phase, index)
@@ -217,37 +219,31 @@ class Progress:
         self._recovery: dict[str, Phase] = {}
         self._recovery_orders: PlanOverrides | None = None
 
-    def update(self, situation: PlanInputs, changed: Iterable[str]) -> set[str]:
-        """Take in that those records changed, and orders perhaps.
-
-        Returns the instances for which the plans may now have other work than before.
-        """
-        wanted = {spec.type: spec.count for spec in situation.service.pods}
-        names = {
-            name: (pod_type, index)
-            for name in changed
-            for pod_type, index in [type_and_index(name)]
-            if index < wanted.get(pod_type, 0)
-        }
-        everyone: dict[str, tuple[str, int]] = {}
-        orders = _all_orders(situation)
-        anew = [name for name in orders if self._is_new(name, orders[name][1], situation.last)]
-        if anew:
-            everyone = {
-                f"{spec.type}-{index}": (spec.type, index)
-                for spec, index in situation.service.instances()
-            }
-        affected = set(names) | set(everyone)
-        for name, (spec, known) in orders.items():
+    def renew(self, situation: PlanInputs) -> bool:
+        """Take in the orders. After True, `update` must be told of every instance: until then the
+        plans lack steps."""
+        anew = False
+        for name, (spec, known) in _all_orders(situation).items():
+            is_new = self._is_new(name, known, situation.last)
+            anew |= is_new
             if spec is None:
                 self._recovery_orders = known
-            elif name in anew:
+            elif is_new:
                 self._plans[name] = PlanProgress(name, spec, known, situation)
-                self._plans[name].update(situation, everyone.values())
             else:
                 self._plans[name].orders = known
-                affected |= self._plans[name].update(situation, names.values())
-        for name in everyone or names:
+        return anew
+
+    def update(self, situation: PlanInputs, changed: Sequence[str]) -> set[str]:
+        """Take in that the records of those wanted instances changed.
+
+        Returns the others for which the plans may now have other work than before.
+        """
+        instances = [type_and_index(name) for name in changed]
+        affected: set[str] = set()
+        for plan in self._plans.values():
+            affected |= plan.update(situation, instances)
+        for name in changed:
             phase = recovery_phase(situation, name)
             if phase is None:
                 self._recovery.pop(name, None)
@@ -266,7 +262,7 @@ class Progress:
         if plan is None or (name == DEPLOY and plan.last != last):
             return True
         known = plan.orders
-        if known is orders:
+        if known is orders or known == orders:
             return False
         return replace(known, done=orders.done) != orders or not known.done <= orders.done
 
@@ -293,7 +289,7 @@ class Progress:
 
     @property
     def begun(self) -> bool:
-        """Whether `update` was called yet."""
+        """Whether `renew` was called yet."""
         return bool(self._plans)
 
     @property

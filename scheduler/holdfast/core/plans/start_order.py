@@ -1,6 +1,6 @@
 """Holds back the start of an instance until data that is, or was, elsewhere allows it."""
 
-from collections.abc import Iterable
+from collections.abc import Collection
 
 from holdfast.core.instances.availability import is_down
 from holdfast.core.instances.requirement import Reason
@@ -21,9 +21,8 @@ class StartOrder:
         self._unreachable = unreachable
         self._waiting: set[str] = set()
 
-    def affected_by(self, changed: Iterable[str]) -> list[str]:
-        """Return the instances that may wait for one of these."""
-        types = {type_of(name) for name in changed} if self._waiting else ()
+    def affected_by(self, types: Collection[str]) -> list[str]:
+        """Return the instances that may wait for one of these pod types."""
         return sorted(name for name in self._waiting if type_of(name) in types)
 
     def awaits_data(self, name: str, spec: PodSpec) -> Reason | None:

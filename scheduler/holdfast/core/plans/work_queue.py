@@ -2,6 +2,7 @@
 
 import heapq
 from collections.abc import Collection, Mapping
+from math import inf
 
 from sortedcontainers import SortedDict
 
@@ -57,29 +58,8 @@ def _free(group: SortedDict[Rank, str], down: Collection[str], most: int) -> Ent
     return min((entry for entry in entries if entry[0] in group), default=None)
 
 
-class PodTimers:
-    """When instances must be looked at although nothing changed: a pause after failures is over."""
-
-    def __init__(self) -> None:
-        self._heap: list[tuple[float, str]] = []
-        self._set: dict[str, float] = {}
-
-    def set(self, name: str, pod: Pod | None, now: float, also: float | None = None) -> None:
-        """The next alarm of the instance, if its tasks call for one, or for that time."""
-        times = [*(task.not_before for task in pod.tasks), also or 0.0] if pod else []
-        pauses = [at for at in times if at > now]
-        if not pauses:
-            self._set.pop(name, None)
-        elif self._set.get(name) != min(pauses):
-            self._set[name] = min(pauses)
-            heapq.heappush(self._heap, (min(pauses), name))
-
-    def due(self, now: float) -> list[str]:
-        """Return the instances whose time has come."""
-        names = []
-        while self._heap and self._heap[0][0] <= now:
-            at, name = heapq.heappop(self._heap)
-            if self._set.get(name) == at:
-                del self._set[name]
-                names.append(name)
-        return names
+def next_alarm(pod: Pod | None, now: float, also: float | None) -> float:
+    """Return when the instance must be looked at although nothing changed: when a pause after
+    failures is over, or `also` then."""
+    times = [*(task.not_before for task in pod.tasks), also or 0.0] if pod else []
+    return min((at for at in times if at > now), default=inf)

@@ -205,10 +205,18 @@ class Index:
         still may run."""
         return self._peers[pod_type].without(name, _target_of(name), *self.alive_of(name))
 
+    def in_order(self, owners: Iterable[str]) -> list[str]:
+        """Return these pod instances or retired reservations in the order they came."""
+        return sorted(owners, key=self._numbers.__getitem__)
+
     def stopping(self) -> list[str]:
         """Return the pod instances with a live task that is being stopped, in the order they
         came."""
-        return sorted(self._stopping, key=self._stopping.__getitem__)
+        return self.in_order(self._stopping)
+
+    def has_to_kill(self, name: str) -> bool:
+        """Return whether the instance is `stopping`, or has left a reservation behind."""
+        return name in self._stopping or name in self._left_by
 
     def alive(self) -> list[str]:
         """Return the retired reservations on which a task is live, in the order they came."""

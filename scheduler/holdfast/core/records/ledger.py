@@ -181,6 +181,7 @@ class Ledger:
         self.index = Index()
         self._kept: Map[str, Pod] = Map()
         self._followers: list[dict[str, None]] = []
+        self._listeners: list[dict[str, None]] = []
         self._same: dict[tuple[str, str, str, str | None], bool] = {}
         self._identities: dict[tuple[str, str], str] = {}
         self._addresses: dict[str, PeerAddresses] = defaultdict(PeerAddresses)
@@ -586,7 +587,7 @@ class Ledger:
 
     def begin_anew(self) -> None:
         """Another core goes on with this ledger: nobody follows it any more."""
-        self._followers = []
+        self._followers, self._listeners = [], []
         self.turns = {}
         self.holds = {}
 
@@ -599,6 +600,17 @@ class Ledger:
         names: dict[str, None] = dict.fromkeys(self.pods)
         self._followers.append(names)
         return names
+
+    def follow_reports(self) -> dict[str, None]:
+        """As `follow`, and also those with a change of their `evidence`."""
+        names = self.follow()
+        self._listeners.append(names)
+        return names
+
+    def reported(self, name: str) -> None:
+        """The `evidence` of the pod instance has changed."""
+        for names in self._listeners:
+            names[name] = None
 
     def instance(self, name: str) -> tuple[str, int]:
         """Return the pod type and the index of a pod instance's name."""

@@ -4,6 +4,7 @@ from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from enum import StrEnum
+from itertools import islice
 
 from holdfast.core.disruption.advice import replace_command
 from holdfast.core.disruption.disruption_budget import exceeds
@@ -181,7 +182,7 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
         return RecoveryDecision(name, Choice.ASK, f"{why} or {command}", since)
     limit, down = spec.max_unavailable, situation.down.get(spec.type, ())
     if exceeds(limit, down, (name,)):  # although it is down: a timer must not replace a lost quorum
-        others = [other for other in down if other != name][:limit]
+        others = list(islice((other for other in down if other != name), limit))
         if not all(_has_failed(situation.failures.get(other)) for other in others):
             also = ", ".join(others)
             return RecoveryDecision(
@@ -192,9 +193,9 @@ def _verdict(name: str, spec: PodSpec, situation: RecoveryInputs) -> RecoveryDec
             f" type. Bring the agents back, or type {command}"
         )
         return RecoveryDecision(name, Choice.ASK, why, since)
-    under_way = sorted(set(situation.replacing.get(spec.type, ())) - {name})
+    under_way = min((n for n in situation.replacing.get(spec.type, ()) if n != name), default="")
     if under_way:
-        why = f"{state}. The replacement of {under_way[0]} is still in progress"
+        why = f"{state}. The replacement of {under_way} is still in progress"
         return RecoveryDecision(name, Choice.WAIT, why, since)
     alone = only_copy(spec, situation.serving.get(spec.type, 0)) if spec.volumes else None
     if alone is not None and failure.cause is FailureCause.DOWN:

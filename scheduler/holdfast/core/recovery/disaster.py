@@ -26,10 +26,12 @@ def disaster(spec: DisasterSpec, failures: Mapping[str, Failure], instances: int
     for number, last in enumerate(lost):
         agents[last.agent_id] += 1
         while last.since - lost[first].since > spec.window:
-            agents[lost[first].agent_id] -= 1
+            earliest = lost[first].agent_id
+            agents[earliest] -= 1
+            if not agents[earliest]:
+                del agents[earliest]
             first += 1
-        pods = number - first + 1
-        machines = sum(1 for count in agents.values() if count)
+        pods, machines = number - first + 1, len(agents)
         if (pods >= 2 and pods * 100 > spec.pods_percent * instances) or machines >= spec.agents:
             worst = max(worst or (0, 0), (pods, machines))
     if worst is None:

@@ -1,6 +1,6 @@
 """Finds out which pod instances have failed, how, and since when."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
@@ -93,14 +93,29 @@ def failure_of(pod: Pod, spec: PodSpec) -> Failure | None:
 
 def serviced(
     failures: Mapping[str, Failure], windows: Mapping[str, Window], now: float
-) -> dict[str, Failure]:
+) -> Mapping[str, Failure]:
     """Return the failures as the accepted windows, by agent id, explain them.
 
     What is down in a window is not lost; what still is after it has been down since its end.
     """
-    return {
-        name: _explained(each, windows.get(each.agent_id), now) for name, each in failures.items()
-    }
+    return _Serviced(failures, windows, now) if windows else failures
+
+
+class _Serviced(Mapping[str, Failure]):
+    def __init__(
+        self, failures: Mapping[str, Failure], windows: Mapping[str, Window], now: float
+    ) -> None:
+        self._failures, self._windows, self._now = failures, windows, now
+
+    def __getitem__(self, name: str) -> Failure:
+        failure = self._failures[name]
+        return _explained(failure, self._windows.get(failure.agent_id), self._now)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._failures)
+
+    def __len__(self) -> int:
+        return len(self._failures)
 
 
 def stage(windows: Iterable[Window], now: float) -> frozenset[tuple[Window, bool, bool]]:

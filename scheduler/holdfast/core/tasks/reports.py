@@ -1,9 +1,9 @@
-"""Notes what executors report of volumes and checks, and finds instances that are no longer ready.
+"""Notes what executors report of volumes and checks.
 
 The record of a task stays ready: plans and recovery do not act on a check that fails later.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
@@ -17,7 +17,6 @@ from holdfast.core.evidence.checks import (
 from holdfast.core.evidence.volumes import measured_after
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.tasks.cause import CHECKED, HEALTH_CHECKED, LONGEST, message_of
 from holdfast.core.tasks.encryption import note_encryption, note_policy
 from holdfast.core.tasks.readiness import health_check_of
@@ -44,6 +43,7 @@ def note_volumes(ledger: Ledger, report: ev.VolumesMeasured, now: float) -> None
             ledger.used = ledger.used if use is None else ledger.used.set(id_, use)
         if owner is None:
             continue
+        ledger.reported(owner)
         held = ledger.pods[owner].reservation
         volume = next(each for each in (held.volumes if held else ()) if each.id == id_)
         if state is not None:
@@ -69,6 +69,7 @@ def note_checks(ledger: Ledger, tasks: Mapping[str, Mapping[str, CheckState]], n
         found = _find(ledger, id_)
         if found is None or found[1].dead or not states:
             continue
+        ledger.reported(found[0].name)
         short = {kind: each._replace(output=each.output[:LONGEST]) for kind, each in states.items()}
         evidence = evidence.with_failing(id_, failing_by(evidence.failing.get(id_, {}), short, now))
         evidence = evidence.with_warned(id_, warned_by(evidence.warned.get(id_), states, now))
@@ -86,6 +87,8 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
     found = _find(ledger, id_)
     if found is not None and (status.signs.encrypted or status.signs.encryption_volume):
         note_encryption(ledger, found[0], status.signs, now)
+    if found is not None:
+        ledger.reported(found[0].name)
     if found is None or found[1].dead:
         ledger.evidence = evidence.without_task(id_)
         return
@@ -112,17 +115,6 @@ def note_status(ledger: Ledger, status: TaskStatus, now: float) -> None:
         if after is not None:
             failing[kind] = after
     ledger.evidence = evidence.with_failing(id_, failing)
-
-
-def no_longer_ready(ledger: Ledger, now: float) -> Iterator[str]:
-    """Yield the instances that run, but fail the readiness check of a task that they need."""
-    for id_, failing in ledger.evidence.failing.items():
-        if READINESS in failing and failing[READINESS].counts(now):
-            found = _find(ledger, id_)
-            if found is not None and found[1].running:
-                pod, task = found
-                if task.name in vital_tasks(ledger.spec_of(pod)):
-                    yield pod.name
 
 
 def _find(ledger: Ledger, task_id: str) -> tuple[Pod, Task] | None:

@@ -22,6 +22,7 @@ from holdfast.core.records.writers import seen_running
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.tasks.cause import fetch_failed
 from holdfast.core.tasks.failed_calls import FailedCalls
+from holdfast.core.tasks.kills import PendingKills, TaskKiller
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
@@ -33,45 +34,11 @@ from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
 from holdfast.service.instance_names import executor_id
 
-AGAIN_SECONDS = 5.0
-"""A kill is sent again until the task is known to be dead."""
-
-MOST_REMEMBERED = 10_000
-"""Tasks: of how many it is remembered when they were killed."""
-
 TOLERANCE_SECONDS = 60.0
 """By how much the clocks of two machines may differ without anybody caring."""
 
 STAGING_SECONDS = 30.0
 """A launch that has not been heard of for so long is asked about, and again after as long."""
-
-
-class TaskKiller:
-    """Remembers when each task was last killed, and since when it is to be killed."""
-
-    def __init__(self) -> None:
-        self._at: dict[str, float] = {}
-        self._wanted: dict[str, float] = {}
-
-    def may(self, task: Task, delay: float, now: float) -> bool:
-        """Return whether clients have had `delay` seconds to leave the task that is to be killed.
-
-        One that is not ready has no clients. The time begins anew after a start of the scheduler.
-        """
-        if not delay or task.state is not TaskState.RUNNING or not task.ready:
-            return True
-        if len(self._wanted) > MOST_REMEMBERED:
-            self._wanted.clear()
-        return now - self._wanted.setdefault(task.id, now) >= delay
-
-    def begin(self, task_id: str, now: float) -> bool:
-        """Note that the task is killed now; False when it is too early to repeat that."""
-        if now - self._at.get(task_id, -1e9) < AGAIN_SECONDS:
-            return False
-        if len(self._at) > MOST_REMEMBERED:
-            self._at.clear()
-        self._at[task_id] = now
-        return True
 
 
 class TaskTracker:
@@ -93,6 +60,7 @@ class TaskTracker:
         self._failed_calls = failed_calls
         self._backoff = backoff
         self._killer = TaskKiller()
+        self._pending = PendingKills(ledger, self._killer)
         self._silent = SilentTasks(ledger, readiness)
         self._connected = False
 
@@ -167,19 +135,8 @@ class TaskTracker:
 
     def follow_up(self, now: float) -> None:
         """Repeat what was not answered: kills and questions."""
-        ledger = self._ledger
-        for id_ in ledger.index.alive():
-            retired = ledger.retired[id_]
-            delay = ledger.shutdown_delay(retired.former.type)
-            for task in retired.tasks:
-                if task.live and self._killer.may(task, delay, now):
-                    self.kill(task.id, retired.reservation.agent_id, now)
-        for name in ledger.index.stopping():
-            pod = ledger.pods[name]
-            delay = ledger.shutdown_delay(pod.type)
-            for task in pod.tasks:
-                if task.live and task.stopping and self._killer.may(task, delay, now):
-                    self.kill(task.id, ledger.agent_of(task.id), now)
+        for task_id, agent_id in self._pending.due(now):
+            self.kill(task_id, agent_id, now)
         self.ask(self._silent.overdue(now), now)
         if self._reconciler.round_due(now):
             self._begin_round(now)
@@ -349,8 +306,15 @@ def not_from_the_future(pod: Pod, now: float, longest_pause: float) -> Pod:
     A pause after failures ends within `longest_pause` seconds. Otherwise what waits for a time that
     is hours away would wait for hours.
     """
-    tasks = tuple(_corrected(task, now, longest_pause) for task in pod.tasks)
-    return pod if tasks == pod.tasks else replace(pod, tasks=tasks)
+    latest = now + TOLERANCE_SECONDS
+    for task in pod.tasks:
+        if (
+            task.since > latest
+            or task.launched > latest
+            or task.not_before > latest + longest_pause
+        ):
+            return replace(pod, tasks=tuple(_corrected(t, now, longest_pause) for t in pod.tasks))
+    return pod
 
 
 def _corrected(task: Task, now: float, longest_pause: float) -> Task:
