@@ -11,8 +11,10 @@ from typing import Any
 from holdfast.core import effects as ef
 from holdfast.core.core import Core
 from holdfast.core.disruption.disruption_budget import DownInstances
+from holdfast.core.disruption.overdue import OVERDUE_SECONDS
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
+from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.plans.claims import is_recoverys
 from holdfast.core.plans.coordinator import PlanCoordinator, launched_to_leave
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, all_plans
@@ -23,6 +25,10 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
 from holdfast.core.records.plan import Phase, Plan, Status, Step
 from holdfast.core.records.pods import surplus
+from holdfast.core.records.step_status import vital_tasks
+from holdfast.core.recovery.failure import failure_of
+from holdfast.core.tasks.kills import AGAIN_SECONDS
+from holdfast_executor.contract.report import READINESS
 from tests.simulation.scheduler import TracedFramework
 
 
@@ -132,6 +138,7 @@ class Rechecked(TracedFramework):
         assert not list(self._given), "the twin needed fewer ids"
         self._compare_pictures(now)
         _compare_indexes(_core(self).ledger)
+        compare_watchers(_core(self), now)
         return effects
 
     def _compare_pictures(self, now: float) -> None:
@@ -167,6 +174,67 @@ def _compare_indexes(ledger: Ledger) -> None:
         if pod.reservation is not None:
             there = _on(ledger.pods.values(), pod.reservation.agent_id)
             _same("on agent", sorted(known.on_agent(pod.reservation.agent_id)), sorted(there))
+
+
+def compare_watchers(core: Core, now: float) -> None:
+    """What the parts keep by following changes and alarms is what a look at all records finds."""
+    ledger, parts = core.ledger, core._parts
+    unready = {
+        pod.name
+        for pod in ledger.pods.values()
+        for task in pod.tasks
+        if (check := ledger.evidence.failing.get(task.id, {}).get(READINESS)) and check.counts(now)
+        if task.running and task.name in vital_tasks(ledger.spec_of(pod))
+    }
+    _same("unready", parts.gate.unready(now), unready)
+    heard = {name: parts.gate.overdue._last_heard(pod) for name, pod in ledger.pods.items()}
+    overdue = {name: at for name, at in heard.items() if now >= at + OVERDUE_SECONDS}
+    _same("overdue", dict(parts.gate.overdue.instances(now)), overdue)
+    if core._session.connected and not parts.uninstall.done:
+        killer = parts.tasks._killer
+        held = [(left.former, t) for left in ledger.retired.values() for t in left.tasks]
+        held += [(pod, t) for pod in ledger.pods.values() for t in pod.tasks if t.stopping]
+        for pod, task in held:
+            if pod.name in parts.tasks._pending._changes:
+                continue  # this step has stopped it after it had sent its kills
+            if task.live and killer.may(task, ledger.shutdown_delay(pod.type), now):
+                assert now - killer._at[task.id] < AGAIN_SECONDS, f"{task.id} is not killed again"
+    if not core.unfinished and not parts.uninstall.begun:
+        _compare_decisions(core, now)
+
+
+def _compare_decisions(core: Core, now: float) -> None:
+    """Who is down, and who has failed how. Between surveys the decisions may differ in the rest."""
+    ledger, kept = core.ledger, core._parts.recovery.assessment
+    if core._parts.coordinator._changes or kept._changes:
+        return  # this step has changed records after it had looked
+    wanted = [pod for name, pod in ledger.pods.items() if ledger.rank(name) is not None]
+    down = {pod.name for pod in wanted if is_down(ledger, pod) or is_recent(pod)}
+    _same("down", set(core._parts.gate.down.names), down)
+    failures = {pod.name: failure_of(pod, ledger.spec_of(pod)) for pod in wanted if pod.tasks}
+    _same("failures", kept._failures, {name: each for name, each in failures.items() if each})
+    _same("decided", set(kept.verdicts), {*kept._failures, *kept._lost, *kept._writers})
+    due = [n for n, each in kept.verdicts.items() if each.deadline and each.deadline <= now]
+    _same("past their deadline", kept.past_deadline(now), due)
+
+
+class Sliced(TracedFramework):
+    """The decisions of a process that has no twin, because it works in slices."""
+
+    slices = 0
+    """How many steps have left work, in all processes."""
+
+    def step(self, events: Any, now: float) -> list[ef.Effect]:
+        before = {name: service.ledger.deployed for name, service in self._services.items()}
+        effects = super().step(events, now)
+        Sliced.slices += self.unfinished
+        for name, service in self._services.items():
+            if service.ledger.deployed != before.get(name):
+                deploy = all_plans(service.core._parts.coordinator.situation(now))[0]
+                _same("deployed", Status.COMPLETE, deploy.status)
+            if service.stepped == now:
+                compare_watchers(service.core, now)
+        return effects
 
 
 def _on(pods: Any, agent_id: str) -> Sequence[str]:

@@ -511,7 +511,7 @@ class Scheduler:
         self._busy = False
         if self._dying:
             self.exit("crashed")
-        elif self._inbox or self.failed_calls:
+        elif self._inbox or self.failed_calls or self.framework.unfinished:
             self._cycle_soon(0.0, 0.01)
 
     @property

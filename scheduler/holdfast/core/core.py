@@ -166,7 +166,8 @@ class Core:
     def _learn(self, events: Iterable[ev.Event], now: float) -> None:
         parts = self._parts
         parts.readiness.step(now)
-        parts.offers.advance(parts.coordinator.wanted.values())
+        if not self._behind and not parts.coordinator.undecided:
+            parts.offers.advance(parts.coordinator.wanted.values())
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
         parts.coordinator.begin_step(len(taken))

@@ -1,0 +1,46 @@
+"""All guarantees hold when the core works in slices, as it does with thousands of instances."""
+
+import pytest
+
+from holdfast.core.core import Core
+from holdfast.core.plans.coordinator import PlanCoordinator
+from holdfast.core.recovery import assessment, policy
+from tests.simulation import faults
+from tests.simulation.faults import Fault
+from tests.simulation.recheck import Sliced
+from tests.simulation.run import report, run
+from tests.simulation.scheduler import Scheduler
+from tests.simulation.services import SERVICES
+
+SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2)))
+
+
+@pytest.fixture(autouse=True)
+def _one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A step looks at one instance, and one failure counts as many."""
+
+    def begin_step(self: PlanCoordinator, events: int) -> None:
+        self._may_take = self._may_decide = 1
+
+    monkeypatch.setattr(PlanCoordinator, "begin_step", begin_step)
+    monkeypatch.setattr(assessment, "FEW", 0)
+    monkeypatch.setattr(policy, "MOST_REPLACED", 1)
+    monkeypatch.setattr(Scheduler, "framework_type", Sliced)
+    monkeypatch.setattr(Sliced, "slices", 0)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("service", sorted(SERVICES))
+def test_the_guarantees_hold(service: str, seed: int) -> None:
+    outcome = run(seed, faults.plan(seed), service=service)
+    assert not outcome.violations, report(outcome, 30)
+    assert Sliced.slices
+
+
+def test_a_decision_on_half_of_the_picture_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The scheduler dies within an update. The next one first sees an instance that is done."""
+    story = [Fault(60.0, "update", 9), Fault(105.0, "crash", 1)]
+    assert not run(3, story, service="serial").violations
+    right = Core._catch_up
+    monkeypatch.setattr(Core, "_catch_up", lambda self, now: right(self, now) or True)
+    assert run(3, story, service="serial").violations
