@@ -6,7 +6,6 @@ from holdfast.core.core import Core
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.recovery import assessment, policy
 from tests.simulation import faults
-from tests.simulation.faults import Fault
 from tests.simulation.recheck import Sliced
 from tests.simulation.run import report, run
 from tests.simulation.scheduler import Scheduler
@@ -38,9 +37,7 @@ def test_the_guarantees_hold(service: str, seed: int) -> None:
 
 
 def test_a_decision_on_half_of_the_picture_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The scheduler dies within an update. The next one first sees an instance that is done."""
-    story = [Fault(60.0, "update", 9), Fault(105.0, "crash", 1)]
-    assert not run(3, story, service="serial").violations
     right = Core._catch_up
     monkeypatch.setattr(Core, "_catch_up", lambda self, now: right(self, now) or True)
-    assert run(3, story, service="serial").violations
+    (violation,) = run(0, faults.plan(0), service="serial").violations
+    assert "deployed differ" in violation

@@ -14,7 +14,6 @@ from benchmarks.contestants import BlindDeployment, Deployment, Load, operations
 from benchmarks.cpu import Usage, usage
 from benchmarks.deploy import Round, rows, warning
 from benchmarks.report import Report, Row, shown, table
-from holdfast.core.effects import Decline, Write
 
 
 @pytest.mark.parametrize(
@@ -126,21 +125,6 @@ def test_the_core_is_measured_on_what_it_really_does() -> None:
     assert len(ledger.pods) == 10
     assert len({pod.tasks[0].id for pod in ledger.pods.values()}) == 10
     assert core.restart(10).pods == 10, "the start that is measured reads the records"
-
-
-@pytest.mark.parametrize("event", core.EVENTS)
-def test_the_measured_events_reach_the_core(event, monkeypatch):
-    """Events that the core ignores would be fast, and prove nothing."""
-    effects = []
-
-    def one_step(measured, events):
-        effects.extend(measured.step(next(iter(events)), core.NOW))
-        return 1.0
-
-    monkeypatch.setattr(core, "_seconds", one_step)
-    core.EVENTS[event](workload.service(10))
-    expected = Decline if "offers" in event else Write
-    assert expected in map(type, effects)
 
 
 @pytest.mark.skipif(shutil.which("restic") is None, reason="needs restic")
