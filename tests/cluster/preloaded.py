@@ -16,7 +16,7 @@ from tests.cluster import at_once
 MAIN = "holdfast.daemon.main"
 
 _forks = multiprocessing.get_context("forkserver")
-_forks.set_forkserver_preload([MAIN, __name__])
+_forks.set_forkserver_preload([MAIN, "holdfast.api.app", __name__])
 _exit_codes = threading.Lock()  # each can be read only once, and a start reads those of all others
 
 

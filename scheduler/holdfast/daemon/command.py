@@ -361,6 +361,7 @@ def _run(options: Options) -> None:
             StandbyLines(
                 store.peek, _announce(options, own, scheduler, store, check_images), _tell
             ),
+            prepared.app.build,
         ):
             if lock is not None:
                 lock.sweep()

@@ -4,15 +4,14 @@ import os
 import threading
 import time
 import uuid
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import structlog
 
-from holdfast.api.dcos.codahale import MetricsBody, metrics_body
-from holdfast.api.routes.version import version_body
 from holdfast.api.server.server import AddressError, ApiServer
 from holdfast.api.server.switchover_command import SwitchoverCommands
 from holdfast.backup.key_copies import KeyCopies
@@ -22,11 +21,12 @@ from holdfast.core import effects as ef
 from holdfast.core.backups.choice import first_sources, maker_of
 from holdfast.core.backups.guardrails import forbidden_copy
 from holdfast.core.errors import CannotRestore
-from holdfast.core.events import Event
+from holdfast.core.events import Event, Subscribed
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.guardrails import stored_policy
 from holdfast.core.framework.scheduler import MULTI_PATH, FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
+from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
 from holdfast.core.records.load import BadRecord, is_being_uninstalled
@@ -87,6 +87,9 @@ from holdfast.state.store import Record
 from holdfast.state.zookeeper import ZooKeeperStore
 from holdfast.storage.catalog import Catalog
 from holdfast.zookeeper.client import parse_zk_address
+
+if TYPE_CHECKING:
+    from holdfast.api.dcos.codahale import MetricsBody
 
 log = structlog.get_logger("holdfast")
 
@@ -400,11 +403,18 @@ class Leader:
                 webui_url=now.web_url or self._url,
             )
 
+        api = threading.Thread(target=self._build_api, name="routes")
+
+        def heard(event: Event) -> None:
+            engine.from_master(event)
+            if api.ident is None and isinstance(event, Subscribed):
+                api.start()
+
         connection = SchedulerConnection(
             info,
             self.detector,
             Listener(
-                lambda event: engine.from_master(event),
+                heard,
                 lambda report: engine.reported(report),
                 *(ending, lambda: core.deregisters),
             ),
@@ -474,13 +484,7 @@ class Leader:
         except AddressError as error:
             raise Fatal(str(error), EXIT_API) from error
         log.info("leading", service=self.framework.name, api=self._url, epoch=self.store.epoch)
-        versions = version_body(engine.view.services.values())
-        if versions["older"]:
-            counts = ", ".join(f"{n} of {version}" for version, n in versions["executors"].items())
-            log.info(
-                "instances keep older executors until they restart; `holdfast version` lists them",
-                executors=counts,
-            )
+        _log_older_executors(engine)
         if self.settings.package.name:
             log.info("installed by a package", **asdict(self.settings.package))
         self.prepared.leaders.answers_to(engine.post)
@@ -554,11 +558,34 @@ class Leader:
                 self.sender.stop()
             self.server.stop()
 
-    def _metrics(self, engine: Engine) -> Iterator[tuple[str, MetricsBody]]:
+    def _build_api(self) -> None:
+        """Build the API before agents fetch the executor from it, unless that is done."""
+        try:
+            self.prepared.app.build()
+        except Exception as error:
+            text = f"The API cannot be built: {error!r}. Tasks keep running. Install Holdfast again"
+            self.ending(Fatal(text, EXIT_API))
+            raise
+        gc_tuning.keep()
+
+    def _metrics(self, engine: Engine) -> Iterator[tuple[str, "MetricsBody"]]:
         """Yield the metrics of each service with its name; a single service has the name ""."""
+        from holdfast.api.dcos.codahale import metrics_body  # it imports FastAPI
+
         for name, view in engine.view.services.items():
             body = metrics_body({"": view}, view.connected, engine.offers_timer, time.time())
             yield "" if self.own else name, body
+
+
+def _log_older_executors(engine: Engine) -> None:
+    views = engine.view.services.values()
+    counts = Counter(each for view in views for each in running_releases(view.pods).values())
+    if any(release.is_older for release in counts):
+        versions = Counter(release.version for release in counts.elements())
+        log.info(
+            "instances keep older executors until they restart; `holdfast version` lists them",
+            executors=", ".join(f"{n} of {version}" for version, n in sorted(versions.items())),
+        )
 
 
 def _folders(engine: Engine) -> list[str]:

@@ -1,9 +1,17 @@
 """The entry point of `holdfast-scheduler`."""
 
+import sys
+
 from holdfast.daemon import gc_tuning
 
-with gc_tuning.importing():
-    from holdfast.daemon.command import main
+# structlog imports `rich` if it can, for tracebacks that our log does not use.
+sys.modules.setdefault("rich", None)  # type: ignore[arg-type]
+try:
+    with gc_tuning.importing():
+        from holdfast.daemon.command import main
+finally:
+    if sys.modules["rich"] is None:
+        del sys.modules["rich"]
 
 __all__ = ["main"]
 

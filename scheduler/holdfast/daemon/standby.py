@@ -1,7 +1,7 @@
-"""Prepares a standby for a fast takeover.
+"""Prepares what a leader needs and no record decides: the executor's archive, and the API.
 
-Most of a start is work that needs no records: the routes of the API and the executor's archive. A
-standby does it while another scheduler leads.
+The API is built last. A standby builds it while it waits, and a scheduler that leads at once builds
+it after it has subscribed.
 """
 
 import tempfile
@@ -9,9 +9,10 @@ from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Any, Protocol
 
-from holdfast.api.app import create_app
+from starlette.types import ASGIApp
+
 from holdfast.api.auth.credentials_file import CredentialsFile
-from holdfast.api.context import Context, Read
+from holdfast.api.server.deferred import DeferredApp
 from holdfast.api.server.sessions import Executors
 from holdfast.backup.program import program_text
 from holdfast.backup.repositories import NONE, Repositories
@@ -25,6 +26,7 @@ from holdfast.mesos.access import Access
 from holdfast.mesos.agents import Agents
 from holdfast.mesos.channel import CallResult, rejected
 from holdfast.mesos.inventory import Inventory, ask_master
+from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
 from holdfast_executor import archive
 
@@ -72,7 +74,7 @@ class Prepared:
         agent_access: Access,
         credentials: CredentialsFile | None,
         vitals: Callable[[], Vitals],
-        read: Read,
+        read: Callable[[Hosted], ServiceSpec],
         where: tuple[str, int, bool],
         names: Collection[str] = (),
         repositories: Repositories | None = None,
@@ -106,24 +108,32 @@ class Prepared:
             repositories or NONE, framework.name, many, lambda: source.view.services
         )
         self.executors = Executors(self.awaited.call_master, *where)
-        context = Context(
-            source,
-            framework,
-            many=many,
-            read=read,
-            settings=settings,
-            artifacts=artifacts,
-            ask_master=ask,
-            agents=self.agents,
-            executors=self.executors,
-            vitals=vitals,
-            find_backups=self.backup_store.find,
-            backup_store=self.backup_store,
-            leaders=self.leaders,
-            check_storage=check_storage,
-            images=self.images,
-        )
-        self.app = create_app(context, credentials, names)
+
+        def make_app() -> ASGIApp:
+            # These import FastAPI and all routes, which is most of the work.
+            from holdfast.api.app import create_app
+            from holdfast.api.context import Context
+
+            context = Context(
+                source,
+                framework,
+                many=many,
+                read=read,
+                settings=settings,
+                artifacts=artifacts,
+                ask_master=ask,
+                agents=self.agents,
+                executors=self.executors,
+                vitals=vitals,
+                find_backups=self.backup_store.find,
+                backup_store=self.backup_store,
+                leaders=self.leaders,
+                check_storage=check_storage,
+                images=self.images,
+            )
+            return create_app(context, credentials, names)
+
+        self.app = DeferredApp(make_app)
 
 
 def _executor() -> tuple[str, bytes]:

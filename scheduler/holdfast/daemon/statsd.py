@@ -8,13 +8,16 @@ import re
 import socket
 import threading
 from collections.abc import Callable, Iterable, Iterator
+from typing import TYPE_CHECKING
 
 import structlog
 
-from holdfast.api.dcos.codahale import MetricsBody
 from holdfast.daemon.settings import StatsdTarget
 from holdfast.netloc import netloc
 from holdfast.pace import Pace
+
+if TYPE_CHECKING:
+    from holdfast.api.dcos.codahale import MetricsBody
 
 PACE = Pace(share=0.02, longest=60.0)
 """The status of a plan depends on all its instances: a large service is reported less often."""
@@ -25,7 +28,7 @@ _SEPARATORS = re.compile(r"[:|\x00-\x1f]")
 """Of the protocol. The name of a plan can contain them."""
 
 
-def lines(metrics: MetricsBody, service: str = "") -> Iterator[str]:
+def lines(metrics: "MetricsBody", service: str = "") -> Iterator[str]:
     """Yield the metrics as gauges of StatsD, several for a timer, with the `service` as a tag."""
     tag = f"|#service:{service}" if service else ""
     for name, gauge in metrics["gauges"].items():
@@ -42,7 +45,7 @@ class Reporter:
     """Sends the metrics from a separate thread until it is stopped."""
 
     def __init__(
-        self, target: StatsdTarget, metrics: Callable[[], Iterable[tuple[str, MetricsBody]]]
+        self, target: StatsdTarget, metrics: Callable[[], Iterable[tuple[str, "MetricsBody"]]]
     ) -> None:
         """`metrics` returns those of each service by name, or under "" for a single one."""
         self._target = target

@@ -8,6 +8,7 @@ from collections import ChainMap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import lru_cache
 from string import Template
 from typing import Any, Protocol
 
@@ -110,7 +111,7 @@ class LeaderWatch:
         self._threads = ThreadPoolExecutor(AT_ONCE, thread_name_prefix="leaders")
         self._trusted: Callable[[], str] = str
         self._roots = ""
-        self._session = open_session(adapter=_Trusting(""))
+        self._session = lru_cache(1)(lambda roots: open_session(adapter=_Trusting(roots)))
 
     def answers_to(self, post: Callable[[RoleAnswered], None]) -> None:
         """Say who gets the answers. Until then nobody is asked."""
@@ -154,8 +155,7 @@ class LeaderWatch:
             self._ask_all(questions, post)
 
     def _trust(self, roots: str) -> None:
-        if roots != self._roots:  # the scheduler replaces its own authority from time to time
-            self._roots, self._session = roots, open_session(adapter=_Trusting(roots))
+        self._roots = roots  # the scheduler replaces its own authority from time to time
 
     def _ask_all(self, questions: Iterable[Question], post: Callable[[RoleAnswered], None]) -> None:
         keys = {(each.service, each.endpoint, each.instance): each for each in questions}
@@ -193,7 +193,7 @@ class LeaderWatch:
             }
         )
         try:
-            said = ask(self._session, "GET", url, ANSWER_SECONDS)
+            said = ask(self._session(self._roots), "GET", url, ANSWER_SECONDS)
         except requests.RequestException:
             return None
         return 200 <= said.status < 300

@@ -123,7 +123,10 @@ class ZooKeeperStore:
         self._election.announce(start)
 
     def elect(
-        self, stop: Event, tell: Callable[[str], None], meanwhile: Callable[[], None] = lambda: None
+        self,
+        stop: Event,
+        tell: Callable[[str], None],
+        meanwhile: Callable[[], object] = lambda: None,
     ) -> bool:
         """Wait to lead the service and take its epoch; return False if `stop` is set before.
 
