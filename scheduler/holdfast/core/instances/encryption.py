@@ -109,7 +109,9 @@ def as_launched(before: Pod, held: Reservation, spec: PodSpec) -> Reservation:
         always = volume.path in spec.volume_paths and (its.from_start or not before.may_hold_data)
         return replace(volume, encryption=replace(its, from_start=its.new and always))
 
-    return replace(held, volumes=tuple(map(noted, held.volumes)), used=before.may_hold_data)
+    volumes, used = tuple(map(noted, held.volumes)), before.may_hold_data
+    is_same = used == held.used and volumes == held.volumes
+    return held if is_same else replace(held, volumes=volumes, used=used)
 
 
 def refused_volumes(pod: Pod) -> list[Volume]:

@@ -51,8 +51,9 @@ PARTS_SECONDS = 3.0
 
 MOST_WORK = 72
 """Statuses and operators wait for the end of a step. So it ends with this much work: one for each
-instance that it launches and one for each task, and one for every TRIES_AS_ONE of the instances
-tried and the agents asked."""
+instance that it launches, for each task, for BYTES_AS_ONE of their data, and for TRIES_AS_ONE of
+the instances tried and the agents asked."""
+BYTES_AS_ONE = 40_000
 TRIES_AS_ONE = 10
 
 MOST_LAUNCHES = 200
@@ -194,7 +195,7 @@ class OfferEvaluator:
                 key, operations = launch
                 agents.taken(key)
                 todo[key] += operations
-                work += 1 + len(some.tasks)
+                work += _work_of(operations)
             elif (said := result.refusals.get(some.name)) is not None and agents.have_said(said):
                 result.refusals[some.name] = self._turns.refused(round_, some, said)
         return agents.too_full
@@ -588,6 +589,11 @@ class OfferEvaluator:
                 declined.setdefault(refuse, []).extend(pool.offer_ids)
         for refuse, offer_ids in declined.items():
             result.calls.append(Decline(tuple(offer_ids), refuse))
+
+
+def _work_of(operations: Iterable[Json]) -> int:
+    infos = [info for each in operations for info in each.get("launch", {}).get("task_infos", ())]
+    return 1 + len(infos) + sum(len(info["data"]) for info in infos) // BYTES_AS_ONE
 
 
 def _to_be_offered(pod: Pod, held: Reservation, pool: AgentPool) -> Reservation:

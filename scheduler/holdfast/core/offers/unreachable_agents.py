@@ -112,16 +112,14 @@ class UnreachableAgents:
 
     def seen(self, offers: Iterable[Offer]) -> None:
         """Note which of the unreachable instances have an agent that is another one by now."""
-        pods = [self._ledger.pods[name] for name in self._ledger.index.uncertain]
-        hidden = {p.name: p.reservation for p in pods if p.reservation and _is_unreachable(p)}
-        if not hidden:
+        if not self._ledger.index.uncertain:
             return
         by_host: dict[str, list[Offer]] = {}
         for offer in offers:
             by_host.setdefault(offer.hostname, []).append(offer)
-        for name, held in hidden.items():
-            here = by_host.get(held.hostname)
-            if not here:
+        for name in self._ledger.index.uncertain:
+            held = (pod := self._ledger.pods[name]).reservation
+            if held is None or not (here := by_host.get(held.hostname)) or not _is_unreachable(pod):
                 continue
             offered = any(
                 resource.labels.get(RESOURCE_ID) in held.resource_ids

@@ -198,7 +198,7 @@ class Reservation:
         not need. So `seen` stays, until an offer shows more.
         """
         if self.seen is None:
-            return replace(self, confirmed=True)
+            return self if self.confirmed else replace(self, confirmed=True)
         seen = replace(self.seen, volumes=frozenset(volume.id for volume in self.volumes))
         known = replace(self, confirmed=True, seen=seen)
         return known if known.certain != known.settled().certain else known.settled()

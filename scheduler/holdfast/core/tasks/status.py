@@ -166,11 +166,13 @@ def pod_after(
         elif _is_lost(before, task, status):
             task = replace(task, failed=failure_after(before, status, message.text, now))
     pod = pod.with_task(task)
-    if pod.reservation and proves_volumes(status):
-        pod = replace(pod, reservation=pod.reservation.proven())
+    held = pod.reservation
+    if held and proves_volumes(status) and (proven := held.proven()) is not held:
+        pod = replace(pod, reservation=proven)
     if task.dead and not before.dead and launched.external_volumes:
         pod = pod.with_task(replace(task, mount=_mount_after(pod, task, status)))
-    if task.state in (TaskState.RUNNING, TaskState.FINISHED) and not task.paused:
+    has_begun = task.state in (TaskState.RUNNING, TaskState.FINISHED) and not task.paused
+    if has_begun and pod.hook is not None:
         pod = replace(pod, hook=None)
     return pod
 

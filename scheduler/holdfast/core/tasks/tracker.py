@@ -212,8 +212,9 @@ class TaskTracker:
         if reached and new.deployed != reached and ledger.is_deployed(new, reached):
             new = replace(new, deployed=reached)
         # One replaced before it was ever deployed is made anew by the deploy plan, and by no other.
-        begun = replace(new, deployed=old.deployed)
-        taken_over = new.replaced is not None and has_taken_over(ledger.service, begun)
+        taken_over = new.replaced is not None and has_taken_over(
+            ledger.service, replace(new, deployed=old.deployed)
+        )
         if taken_over:
             new = replace(new, replaced=None)
         arrived = new.moved is not None and task.running and not is_down(ledger, new)

@@ -1,0 +1,147 @@
+"""The offers of many agents are used in groups: in short steps, and with the same result."""
+
+from collections import Counter
+from dataclasses import replace
+from unittest.mock import patch
+
+import pytest
+
+from holdfast.core import effects as ef
+from holdfast.core import events as ev
+from holdfast.core.offers import evaluator, held, turns
+from holdfast.core.offers.evaluator import OfferEvaluator
+from holdfast.mesos.messages import TaskState
+from holdfast.service.model import Constraint, Operator, Strategy
+from tests.unit.core.made_up_offers import UNIQUE_HOST, offer, service
+from tests.unit.core.world import World
+
+AGENTS = 60
+SMALL = replace(service().pods[0].tasks[0], ports=())
+
+
+@pytest.fixture(autouse=True)
+def _ten_are_many(monkeypatch):
+    monkeypatch.setattr(held, "GROUP", 10)
+    monkeypatch.setattr(turns, "FEW", 10)
+    monkeypatch.setattr(evaluator, "MOST_WORK", 8)
+
+
+def world_of(count, placement=(UNIQUE_HOST,)):
+    spec = service(count, placement=placement, strategy=Strategy.PARALLEL, tasks=(SMALL,))
+    return World(spec, AGENTS)
+
+
+def offers_of(world, zone=lambda number: "a"):
+    """Agents of one zone follow each other, so that a group in their order would have only one."""
+    world.now += 1
+    return [
+        replace(agent.offer(f"{world.now}/agent-{agent.number}", 8.0), zone=zone(agent.number))
+        for agent in world.agents.values()
+    ]
+
+
+def use(world, offers, *then):
+    """Return the effects of each step until all offers are answered."""
+    steps = [world.step(ev.OffersReceived(tuple(offers)), *then)]
+    while world.scheduler.unfinished:
+        steps.append(world.step())
+        assert len(steps) < 500
+    return steps
+
+
+def answered(steps):
+    calls = (each for step in steps for each in step if isinstance(each, ef.Accept | ef.Decline))
+    return sorted(id_ for call in calls for id_ in call.offer_ids)
+
+
+def places(world):
+    return [pod.reservation for pod in world.core.ledger.pods.values() if pod.reservation]
+
+
+def test_each_offer_is_answered_once_in_short_steps():
+    world = world_of(AGENTS)
+    offers = offers_of(world)
+    steps = use(world, offers)
+    assert answered(steps) == sorted(each.id for each in offers)
+    assert len({place.hostname for place in places(world)}) == AGENTS
+    assert max(sum(isinstance(each, ef.Accept) for each in step) for step in steps) <= 4
+
+
+def test_a_rescinded_offer_is_not_used():
+    world = world_of(AGENTS)
+    offers = offers_of(world)
+    steps = use(world, offers, ev.OfferRescinded(offers[41].id))
+    assert answered(steps) == sorted(each.id for each in offers if each is not offers[41])
+
+
+def test_offers_of_a_former_subscription_are_not_used():
+    world = world_of(AGENTS)
+    assert not answered(use(world, offers_of(world), ev.Disconnected("lost")))
+
+
+@pytest.mark.parametrize("rule", [(Operator.GROUP_BY, "3"), (Operator.SPREAD,)])
+def test_a_few_instances_see_all_zones(rule):
+    world = world_of(6, (Constraint("@zone", *rule),))
+    use(world, offers_of(world, lambda number: f"zone-{(number - 1) // 20}"))
+    assert Counter(place.zone for place in places(world)) == {f"zone-{n}": 2 for n in range(3)}
+
+
+def test_no_agent_gets_a_second_instance_while_another_has_none():
+    world = world_of(45, ())
+    use(world, offers_of(world)[:30])
+    use(world, offers_of(world))
+    assert len({place.hostname for place in places(world)}) == 45
+
+
+def test_instances_return_to_their_volumes_without_being_tried_for_each_group():
+    world = world_of(AGENTS)
+    use(world, offers_of(world))
+    while len(world.running()) < AGENTS or any(
+        task.to_report for agent in world.agents.values() for task in agent.tasks.values()
+    ):
+        world.round()
+    before = {pod.name: pod.reservation.volumes for pod in world.core.ledger.pods.values()}
+    for name in sorted(world.running()):
+        world.end(name, TaskState.FAILED)
+    use(world, [])
+    world.now += 60
+    use(world, [])
+    launch = OfferEvaluator._launch
+    with patch.object(OfferEvaluator, "_launch", autospec=True, side_effect=launch) as tried:
+        use(world, offers_of(world))
+    assert len(world.launched) == 2 * AGENTS
+    assert tried.call_count <= 2 * AGENTS
+    assert before == {pod.name: pod.reservation.volumes for pod in world.core.ledger.pods.values()}
+
+
+def test_all_that_find_no_place_are_told_what_every_agent_has_said():
+    world = world_of(50)
+    launch = OfferEvaluator._launch
+    with patch.object(OfferEvaluator, "_launch", autospec=True, side_effect=launch) as tried:
+        use(world, [offer(number, cpus=0.1) for number in range(AGENTS)])
+    assert tried.call_count < 50 + AGENTS // 10
+    explanations = world.core.view(world.now).explanations
+    assert {len(explanations[f"db-{index}"].agents) for index in range(50)} == {AGENTS}
+
+
+def lost_records_start(world):
+    """Return the instances that start anew although their volumes are on offer."""
+    spec, empty = world.core.ledger.service, dict(world.store.load())
+    use(world, offers_of(world))
+    for agent in world.agents.values():
+        agent.tasks.clear()
+    world.store.commit([(path, None) for path in world.store.load() if path not in empty])
+    world.start(spec)
+    world.launched.clear()
+    world.step(after=60)
+    use(world, offers_of(world))
+    return world.launched
+
+
+def test_no_instance_starts_empty_while_a_later_group_has_its_volume():
+    assert lost_records_start(world_of(40)) == []
+
+
+def test_it_would_if_unknown_volumes_were_not_looked_at_together(monkeypatch):
+    monkeypatch.setattr(held, "_unexplained", lambda ledger, offers: set())
+    assert lost_records_start(world_of(40))
