@@ -1,0 +1,29 @@
+"""All guarantees hold when offers are used in groups, as those of thousands of agents are."""
+
+import pytest
+
+from holdfast.core.offers import evaluator, held, turns
+from tests.simulation import faults
+from tests.simulation.recheck import Sliced
+from tests.simulation.run import report, run
+from tests.simulation.scheduler import Scheduler
+from tests.simulation.services import SERVICES
+
+SEEDS = (3, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 10)))
+
+
+@pytest.fixture(autouse=True)
+def _two_agents_are_many(monkeypatch):
+    monkeypatch.setattr(held, "GROUP", 2)
+    monkeypatch.setattr(turns, "FEW", 0)
+    monkeypatch.setattr(evaluator, "MOST_WORK", 1)
+    monkeypatch.setattr(Scheduler, "framework_type", Sliced)
+    monkeypatch.setattr(Sliced, "slices", 0)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("service", sorted(SERVICES))
+def test_the_guarantees_hold(service, seed):
+    outcome = run(seed, faults.plan(seed), service=service)
+    assert not outcome.violations, report(outcome, 30)
+    assert Sliced.slices
