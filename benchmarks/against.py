@@ -24,8 +24,8 @@ def checkout_of(commit: str) -> Checkout:
     programs = Path(done.stdout.strip())
     found = Checkout(programs.parents[1] / "source", programs / "python")
     # Else its first start would pay for compiling.
-    code = "import holdfast.daemon.main, holdfast_cli.main"
-    subprocess.run([found.python, "-I", "-c", code], check=True)
+    folders = [programs.parent / "lib", *(found.source / each for each in ("scheduler", "cli"))]
+    subprocess.run([found.python, "-m", "compileall", "-q", *folders], check=True)
     return found
 
 

@@ -55,14 +55,15 @@ class Master(http.server.ThreadingHTTPServer):
         for task in tasks:
             status = {
                 "task_id": {"value": task},
-                "agent_id": {"value": self._tasks[task]},
-                "state": "TASK_RUNNING",
+                "state": "TASK_UNKNOWN",
                 "source": "SOURCE_MASTER",
                 "reason": "REASON_RECONCILIATION",
                 "timestamp": time.time(),
             }
+            if task in self._tasks:
+                status |= {"state": "TASK_RUNNING", "agent_id": {"value": self._tasks[task]}}
+                self._answered.add(task)
             self.events.put({"type": "UPDATE", "update": {"status": status}})
-            self._answered.add(task)
         if len(self._answered) == len(self._tasks) and not self._offered.is_set():
             self._offered.set()
             self.events.put({"type": "OFFERS", "offers": {"offers": [self._offer]}})

@@ -96,7 +96,7 @@ def report(pods: int = PODS, rounds: int = 3) -> Report:
             LIMIT_SECONDS,
             headline=True,
         ),
-        Row("the same, worst round", max(o.cpu for o in played), "s"),
+        Row("CPU of the scheduler, worst round", max(o.cpu for o in played), "s"),
         Row(
             "most memory it had, worst round",
             max(o.memory for o in played),
@@ -105,6 +105,6 @@ def report(pods: int = PODS, rounds: int = 3) -> Report:
             headline=True,
         ),
         Row("from its start to the launch, median", median(o.seconds for o in played), "s"),
-        Row("the same, worst round", max(o.seconds for o in played), "s"),
+        Row("from its start to the launch, worst round", max(o.seconds for o in played), "s"),
     ]
     return Report(f"{pods:,} pod records in ZooKeeper, {rounds} rounds", rows)
