@@ -1,16 +1,20 @@
-"""What the engine does about a master that takes no calls."""
+"""How long the engine waits, also with a master that takes no calls."""
 
 import time
 from collections.abc import Iterable, Mapping
 from typing import Any, cast
 
+import pytest
 from structlog.testing import capture_logs
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.engine.loop import RETRY_SECONDS, Engine
+from holdfast.core.records.unrecorded import OFFERS_SECONDS
+from holdfast.engine.inbox import Inbox
+from holdfast.engine.loop import RETRY_SECONDS, TICK_SECONDS, Engine
 from holdfast.mesos.channel import CallOutcome, CallResult, rejected
+from holdfast.mesos.messages import MasterInfo
 from holdfast.state.memory import MemoryStore
 
 
@@ -85,3 +89,28 @@ def test_what_waits_for_an_operator_is_a_warning_of_its_own() -> None:
     told = [(entry["log_level"], entry["event"]) for entry in logs]
     assert ("warning", "db: it waits") in told
     assert ("info", "declined") in told
+
+
+def test_the_core_gets_a_step_when_its_wait_for_offers_ends(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    now, steps = [0.0], []
+    subscribed = ev.Subscribed("framework", MasterInfo("", "http://master", "1.11.0"))
+    arrivals: list[tuple[float, ev.Event]] = [(0.0, subscribed), (0.75, ev.OfferRescinded("id"))]
+
+    def take(_inbox: Inbox, seconds: float) -> list[ev.Event]:
+        now[0], event = arrivals.pop(0) if arrivals else (now[0] + seconds, ev.Tick())
+        return [event]
+
+    class Notes(Insists):
+        def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
+            steps.append(now)
+            if len(steps) == 4:
+                engine.stop()
+            return []
+
+    monkeypatch.setattr(Inbox, "take", take)
+    core, clock = cast(FrameworkScheduler, Notes()), lambda: now[0]
+    engine: Engine = Engine(core, MemoryStore(), OutOfReach(0), str, print, clock, steady=clock)
+    engine.run()
+    assert steps == [0.0, 0.75, OFFERS_SECONDS, OFFERS_SECONDS + TICK_SECONDS]

@@ -18,6 +18,7 @@ from holdfast.core import events as ev
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
 from holdfast.core.records.drills import DRILLS
+from holdfast.core.records.unrecorded import OFFERS_SECONDS
 from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
@@ -129,6 +130,7 @@ class Engine:
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
         self._now = clock()
+        self._may_launch = 0.0
         self.offers_timer = Timer()
         self.events = EventLog()
         self._events_of: dict[str, EventLog] = {}
@@ -199,6 +201,8 @@ class Engine:
         flooded.
         """
         wait = 0.0 if self._core.unfinished else TICK_SECONDS
+        if self._may_launch > self._now:  # no event says that the core's wait for offers is over
+            wait = min(wait, max(0.0, self._may_launch - self.now()))
         batch = self._inbox.take(self._patience.next() if self._failed else wait)
         return None if self._inbox.closed else batch or [ev.Tick()]
 
@@ -217,6 +221,8 @@ class Engine:
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
+        if any(isinstance(event, ev.Subscribed) for event in taken):
+            self._may_launch = self._now + OFFERS_SECONDS
         effects = self._core.step(taken, self._now)
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]

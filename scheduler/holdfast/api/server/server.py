@@ -17,6 +17,7 @@ import structlog
 import uvicorn
 from cryptography import x509
 from starlette.types import ASGIApp
+from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
 
 from holdfast.api.server.connections import BACKLOG, Listener, Protocol, most_connections
 from holdfast.inputs.pem import check_pem
@@ -80,7 +81,7 @@ class ApiServer:
         config = uvicorn.Config(
             self._app,
             http=partial(Protocol, listener),  # type: ignore[arg-type]  # it is called as a class is
-            ws="wsproto",
+            ws=WSProtocol,
             ws_max_size=FRAME_BYTES,
             ws_per_message_deflate=False,
             ws_ping_timeout=None,  # who is slow to read answers late
