@@ -6,7 +6,7 @@ needs no HEARTBEAT calls (executor.proto: only on persistent connections).
 
 from __future__ import annotations
 
-import random
+import os
 from collections import deque
 from typing import TYPE_CHECKING, Any, Callable, Dict, Protocol
 
@@ -226,7 +226,7 @@ class AgentLink:
         time for several attempts.
         """
         longest = min(FIRST_BACKOFF * 2.0 ** min(self._failures, 8), self._settings.backoff_max / 4)
-        return longest * random.uniform(0.2, 1.0)
+        return longest * (0.2 + 0.8 * os.urandom(1)[0] / 255)  # `random` would slow down each fork
 
     def _recovery_timed_out(self) -> None:
         seconds = self._settings.recovery_timeout

@@ -1,7 +1,8 @@
 """Builds the executor as one file for Python 3.8 or later.
 
 It contains the sources and their byte code: an agent with the same minor version of Python starts
-faster; others use the sources.
+faster; others use the sources. Each start copies the file and computes its digest, so it is
+compressed.
 """
 
 from __future__ import annotations
@@ -10,13 +11,22 @@ import hashlib
 import importlib.util
 import marshal
 import os
+import sys
 import zipfile
+import zlib
 from pathlib import Path
+from typing import Mapping
 
 from holdfast_executor.contract import ARCHIVE_NAME
+from holdfast_executor.loader import BYTE_CODE, SOURCES
 
 _TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 _MAIN = "import sys\nfrom holdfast_executor.main import main\nsys.exit(main())\n"
+_INIT = "holdfast_executor/__init__.py"
+_FASTEST = 1
+"""The level of compression: a scheduler builds the archive at each start."""
+_CHARACTERS = [sys.intern(chr(number)) for number in range(256)]
+"""Keeps them interned, for `_byte_code`."""
 
 
 def build(destination: Path) -> Path:
@@ -25,24 +35,43 @@ def build(destination: Path) -> Path:
     The same sources and the same Python give the same bytes. An existing file is replaced
     atomically.
     """
+    return pack(sources(), destination)
+
+
+def sources() -> dict[str, bytes]:
+    """Return the files of the package as agents get it, by their paths."""
     package = Path(__file__).parent
-    entries: dict[str, bytes] = {"__main__.py": _MAIN.encode()}
-    for source in sorted(package.rglob("*.py")):
-        if source != Path(__file__):
-            name = source.relative_to(package.parent).as_posix()
-            entries[name] = source.read_bytes()
-            entries[f"{name}c"] = compiled(name, entries[name])
+    found = {
+        source.relative_to(package.parent).as_posix(): source.read_bytes()
+        for source in package.rglob("*.py")
+        if source != Path(__file__)
+    }
+    found[_INIT] = found.pop("holdfast_executor/loader.py")
+    return found
+
+
+def pack(files: Mapping[str, bytes], destination: Path) -> Path:
+    """Do what `build` does, with these sources."""
+    modules = {name: files[name] for name in sorted(files.keys() - {_INIT})}
+    code = {name: _byte_code(name, source) for name, source in modules.items()}
+    entries = {
+        "__main__.py": _MAIN.encode(),
+        _INIT: files[_INIT],
+        f"{_INIT}c": compiled(_INIT, files[_INIT]),
+        f"holdfast_executor/{BYTE_CODE}": _for_loader(code),
+        f"holdfast_executor/{SOURCES}": _for_loader(modules),
+    }
     destination.mkdir(parents=True, exist_ok=True)
     path = destination / ARCHIVE_NAME
     partial = destination / f".{ARCHIVE_NAME}.{os.getpid()}"
     with open(partial, "wb") as stream:
         stream.write(b"#!/usr/bin/env python3\n")
         with zipfile.ZipFile(stream, "w") as archive:
-            for name in sorted(entries):
+            for name, content in entries.items():
                 info = zipfile.ZipInfo(name, _TIMESTAMP)
                 info.external_attr = 0o644 << 16
                 info.create_system = 3
-                archive.writestr(info, entries[name])
+                archive.writestr(info, content)
     partial.chmod(0o755)
     partial.replace(path)
     return path
@@ -54,15 +83,35 @@ def digest(path: Path) -> str:
 
 
 def compiled(name: str, source: bytes) -> bytes:
-    """Return byte code in the unchecked hash-based format of PEP 552, which contains no time.
-
-    Version 2 of marshal writes no references, whose number depends on other objects in memory.
-    """
-    code = compile(source, name, "exec", dont_inherit=True, optimize=0)
+    """Return byte code in the unchecked hash-based format of PEP 552, which contains no time."""
     flags = (1).to_bytes(4, "little")
-    return (
-        importlib.util.MAGIC_NUMBER
-        + flags
-        + importlib.util.source_hash(source)
-        + marshal.dumps(code, 2)
-    )
+    header = importlib.util.MAGIC_NUMBER + flags + importlib.util.source_hash(source)
+    return header + _without_references(name, source)
+
+
+def _without_references(name: str, source: bytes) -> bytes:
+    """Return the code in version 2 of marshal, which does not depend on other objects in memory."""
+    return marshal.dumps(compile(source, name, "exec", dont_inherit=True, optimize=0), 2)
+
+
+def _byte_code(name: str, source: bytes) -> bytes:
+    """Return the code in the latest version of marshal, which loads almost twice as fast.
+
+    That version records which objects are shared, and which strings are interned. So it gets a
+    copy, which shares only names and single characters with the process, and all are interned.
+    """
+    copy = marshal.loads(_without_references(name, source))
+    return marshal.dumps(copy)
+
+
+def _for_loader(contents: Mapping[str, bytes]) -> bytes:
+    modules = {
+        _module_name(file): (file, zlib.compress(content, _FASTEST))
+        for file, content in contents.items()
+    }
+    return marshal.dumps(modules, 2)
+
+
+def _module_name(file: str) -> str:
+    module = file[: -len(".py")]
+    return (os.path.dirname(file) if module.endswith("/__init__") else module).replace("/", ".")

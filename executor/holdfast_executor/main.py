@@ -12,7 +12,7 @@ import sys
 import time
 from typing import TYPE_CHECKING, Callable, Mapping, Sequence
 
-from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, UNPACK_NAME, archive_import
+from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, UNPACK_NAME
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
@@ -40,7 +40,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _run_executor() -> int:
-    archive_import.install()
     gc.disable()  # imports leave no garbage, and looking for some delays the first task
     from holdfast_executor import process, settings, supervisor
     from holdfast_executor.reactor import Reactor

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, Callable, Dict, NamedTuple
+from typing import TYPE_CHECKING, Any, Callable, Dict
 
 from holdfast_executor.connection import Connection, Post, json_request, request_head
+from holdfast_executor.contract.named_tuple import NamedTuple
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.settings import Settings
 

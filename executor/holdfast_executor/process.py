@@ -16,6 +16,8 @@ from holdfast_executor.contract.launch import RLimit
 _SH, _BASH = "/bin/sh", "/bin/bash"
 _PR_SET_PDEATHSIG = 1
 _PR_SET_CHILD_SUBREAPER = 36
+_SIG_DFL = None
+"""A null pointer, for signal(2)."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -150,8 +152,9 @@ def _become(
         if os.getppid() != parent:
             os._exit(1)
         # Whoever started the agent, such as `nohup`, may have had all below it ignore some.
-        for number in signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}:
-            signal.signal(number, signal.SIG_DFL)
+        # The module `signal` is slow at this. libc refuses those that cannot be ignored.
+        for number in range(1, signal.NSIG):
+            _libc.signal(number, _SIG_DFL)
         signal.pthread_sigmask(signal.SIG_SETMASK, [])
         for target, file in enumerate(files):
             os.dup2(os.open(os.devnull, os.O_RDONLY) if file is None else file, target)

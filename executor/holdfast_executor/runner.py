@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Callable, Mapping, NamedTuple, Protocol, Sequence
+from typing import Callable, Mapping, Protocol, Sequence
 
 from holdfast_executor.checks import CommandCheck
+from holdfast_executor.contract.named_tuple import NamedTuple
 from holdfast_executor.proctree import Process
 
 

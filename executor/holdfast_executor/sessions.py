@@ -86,6 +86,12 @@ class Sessions:
         self._reactor.on_exit(pid, resolved)
 
     def _connect(self, order: SessionOrder, address: str) -> None:
+        try:
+            self._open[order.token] = self._session(order, address)
+        except (ImportError, OSError) as error:  # of `ssl`, or no descriptor is left
+            self._ended(order, f"cannot connect: {error}")
+
+    def _session(self, order: SessionOrder, address: str) -> Session:
         from holdfast_executor.session import Session  # needed by few executors
 
         tls = None
@@ -93,7 +99,7 @@ class Sessions:
             from holdfast_executor.tls import Tls
 
             tls = Tls.of_scheduler()
-        self._open[order.token] = Session(
+        return Session(
             self._reactor,
             order,
             address,

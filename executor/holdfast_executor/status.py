@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import base64
 import os
-from typing import Any, Dict, NamedTuple
+from typing import Any, Dict
 
 from holdfast_executor.contract.causes import Causes
 from holdfast_executor.contract.encryption import ENCRYPTED_LABEL
+from holdfast_executor.contract.named_tuple import NamedTuple
 
 Message = Dict[str, Any]
 

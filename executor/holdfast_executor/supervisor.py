@@ -204,9 +204,13 @@ class Supervisor:
             return
         if order is None:
             self._sessions.open(data)
-        else:
+            return
+        try:
             self._drills = self._drills or self._new_drills()
-            self._drills.on_order(order)
+        except (ImportError, OSError) as error:
+            self._log(f"ignored an order of a drill: cannot load a module of Python: {error}")
+            return
+        self._drills.on_order(order)
 
     def _new_drills(self) -> Drills:
         from holdfast_executor.drills.orders import Drills
@@ -304,6 +308,9 @@ class Supervisor:
             return
         except OSError as error:
             self.ended(task_id, "TASK_FAILED", f"cannot open its output files: {error}")
+            return
+        except ImportError as error:
+            self.ended(task_id, "TASK_FAILED", f"cannot load a module of Python: {error}")
             return
         entry.task = Task(self._reactor, plan, runner, steps=self._steps, owner=self, log=self._log)
         if plan.launch.reports:

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import base64
 import binascii
-from typing import Any, Mapping, NamedTuple
+from typing import Any, Mapping
+
+from holdfast_executor.contract.named_tuple import NamedTuple
 
 
 class Secret(NamedTuple):

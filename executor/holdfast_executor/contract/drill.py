@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import math
 from types import MappingProxyType
-from typing import Any, Mapping, NamedTuple, Union
+from typing import Any, Mapping, Union
 
 from holdfast_executor.contract import features, framework_message
+from holdfast_executor.contract.named_tuple import NamedTuple
 
 KILL, FREEZE, EXIT, FILL = "kill", "freeze", "exit", "fill"
 """The kinds of faults: SIGKILL and SIGSTOP for tasks, SIGKILL for the executor, a full volume."""

@@ -10,8 +10,10 @@ from __future__ import annotations
 import base64
 import binascii
 import hmac
-import re
-from typing import Any, Mapping, NamedTuple
+from typing import Any, Mapping
+
+from holdfast_executor.contract import lazy_re
+from holdfast_executor.contract.named_tuple import NamedTuple
 
 KEY_BYTES = 64
 
@@ -34,7 +36,7 @@ TEMPORARY = ".holdfast-tmp"
 """In the sandbox: the encrypted TMPDIR of an instance with encrypted volumes."""
 
 _DISK_PREFIX = ".disk-of-"
-_IDENTIFIER = re.compile(r"[0-9a-f]{32}")
+_IDENTIFIER = lazy_re.compile(r"[0-9a-f]{32}")
 
 
 class VolumeKey(NamedTuple):

@@ -8,9 +8,17 @@ from __future__ import annotations
 import re
 from typing import Callable, Iterator
 
+from holdfast_executor.contract import lazy_re
+
 _CONTROLS = {"n": "\n", "r": "\r", "t": "\t", "b": "\b", "f": "\f"}
 _ROUNDS = 2
 """A log in JSON that quotes a message in JSON escapes twice."""
+
+
+def load() -> None:
+    """Import what `unescaped` needs, so that the report of a failure reads no file of Python."""
+    import encodings.utf_16_be  # noqa: F401
+    import html  # noqa: F401
 
 
 def _backslash(escape: str) -> str:
@@ -30,16 +38,16 @@ def _percent(escape: str) -> str:
 
 
 def _entity(escape: str) -> str:
-    import html  # only tasks with secrets wait for this import
+    import html  # only tasks with secrets wait for this import, in `load`
 
     return html.unescape(escape)
 
 
 _SCHEMES: tuple[tuple[re.Pattern[str], Callable[[str], str]], ...] = (
-    (re.compile(r"(?:\\u[0-9a-fA-F]{4})+|(?:\\x[0-9a-fA-F]{2})+|\\."), _backslash),
-    (re.compile(r"(?:%[0-9a-fA-F]{2})+"), _percent),
-    (re.compile(r"&#?\w{1,10};"), _entity),
-    (re.compile(r"'\\''|'\"'\"'|''|\"\""), lambda escape: escape[0]),  # shells, SQL, CSV
+    (lazy_re.compile(r"(?:\\u[0-9a-fA-F]{4})+|(?:\\x[0-9a-fA-F]{2})+|\\."), _backslash),
+    (lazy_re.compile(r"(?:%[0-9a-fA-F]{2})+"), _percent),
+    (lazy_re.compile(r"&#?\w{1,10};"), _entity),
+    (lazy_re.compile(r"'\\''|'\"'\"'|''|\"\""), lambda escape: escape[0]),  # shells, SQL, CSV
 )
 
 

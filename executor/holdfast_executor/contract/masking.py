@@ -13,7 +13,7 @@ from itertools import takewhile
 from operator import eq
 from typing import Iterable, Iterator, Mapping
 
-from holdfast_executor.contract import credentials, escapes
+from holdfast_executor.contract import credentials, escapes, lazy_re
 from holdfast_executor.contract.credentials import NOT_SHOWN, SECRET_NAME
 
 ENV_REPOSITORY = "HOLDFAST_BACKUP_REPOSITORY"
@@ -26,11 +26,11 @@ PART_AT_CUT = 6
 PART = 12
 """The shortest beginning or end of a value that is masked anywhere."""
 
-_PASSWORD_IN_URL = re.compile(r"://[^\s/:@]*:([^\s/]+)@")
-_SETTING = re.compile(r"([\w.-]{1,100})\"?\s{0,9}[=:]\s{0,9}(\"[^\"]*\"|'[^']*'|[^\s,;]+)")
-_PLACE = re.compile(r"^HOLDFAST_|_(FILE|PATH|DIR)$")
+_PASSWORD_IN_URL = lazy_re.compile(r"://[^\s/:@]*:([^\s/]+)@")
+_SETTING = lazy_re.compile(r"([\w.-]{1,100})\"?\s{0,9}[=:]\s{0,9}(\"[^\"]*\"|'[^']*'|[^\s,;]+)")
+_PLACE = lazy_re.compile(r"^HOLDFAST_|_(FILE|PATH|DIR)$")
 """Variables that only say where secrets are."""
-_NO_CREDENTIAL = re.compile(r"^RESTIC_REPOSITORY$|_REGION$")
+_NO_CREDENTIAL = lazy_re.compile(r"^RESTIC_REPOSITORY$|_REGION$")
 _CUTS = ("\n", "\r", "...", "\u2026")
 
 
@@ -44,14 +44,17 @@ class Mask:
         self._by_end: dict[str, set[str]] = {}
 
     def add(self, content: bytes) -> None:
-        """Add a secret, each of its lines, and the passwords in it if it is a file of settings."""
+        """Add a secret, each of its lines, and the passwords in it if it is a file of settings.
+
+        The first secret imports modules, and can raise ImportError and OSError.
+        """
         text = content.decode("utf-8", "replace").strip()
         if not text or text in self._added:
             return
-        self._added.add(text)
         if len(text) < SHORTEST:
             self._words.add(text)
             return
+        escapes.load()
         forms = {line.strip() for line in text.splitlines()}
         for value in {content, content.strip(), *(each.encode() for each in _passwords(text))}:
             forms.update(_forms(value))
@@ -59,6 +62,7 @@ class Mask:
             if len(form) >= SHORTEST:
                 self._by_start.setdefault(form[:SHORTEST], set()).add(form)
                 self._by_end.setdefault(form[-SHORTEST:], set()).add(form)
+        self._added.add(text)
 
     def add_variables(self, variables: Mapping[str, str]) -> None:
         """Add the values of variables whose names look like secrets."""

@@ -8,7 +8,8 @@ keep no count.
 from __future__ import annotations
 
 import re
-from typing import NamedTuple
+
+from holdfast_executor.contract.named_tuple import NamedTuple
 
 SIZE = 63
 """Each count has so many bytes, so that writing the next one needs no room on the disk."""

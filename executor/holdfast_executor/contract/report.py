@@ -10,9 +10,10 @@ from __future__ import annotations
 import json
 import math
 from types import MappingProxyType
-from typing import Any, Callable, Mapping, NamedTuple
+from typing import Any, Callable, Mapping
 
 from holdfast_executor.contract import features, framework_message
+from holdfast_executor.contract.named_tuple import NamedTuple
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 
 EVERY_SECONDS = 60.0

@@ -6,9 +6,8 @@ and a token that opens this one session. All else goes over that connection.
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 from holdfast_executor.contract import features, framework_message
+from holdfast_executor.contract.named_tuple import NamedTuple
 
 PATH = "/v1/sessions"
 

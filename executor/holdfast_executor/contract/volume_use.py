@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from holdfast_executor.contract.named_tuple import NamedTuple
 
 READ_ONLY = "read-only"
 DENIED = "denied"

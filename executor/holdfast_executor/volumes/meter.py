@@ -1,7 +1,8 @@
 """Measures a volume: probes its file system, and counts its files, also deleted ones in use.
 
 `du` runs at the lowest priority, and rests long after a long count; the probe is cheap, and never
-rests. A volume that is a disk of its own needs no counting.
+rests. A volume that is a disk of its own needs no counting, nor does one that is empty when its
+executor starts.
 """
 
 from __future__ import annotations
@@ -140,9 +141,12 @@ class VolumeMeter:
             self._fault = found
         if not found.folder:
             return
+        is_new = not (self._probe.folder or found.has_files or found.fault)
         self._probe = found
         if self.whole:
             self._note_count(found.disk - found.free, 0.0)
+        elif is_new:  # and no task has had the time to delete files
+            self._note_count(0.0, 0.0)
         elif not self._counting and now >= self._count_at:
             self._count()
 

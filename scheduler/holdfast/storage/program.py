@@ -26,8 +26,8 @@ def sources() -> dict[str, bytes]:
     found = {f"{name}/__init__.py": b"" for name in (*packages, "holdfast_executor/contract")}
     found["__main__.py"] = _MAIN.encode()
     found["holdfast/__init__.py"] = f"__version__ = {__version__!r}\n".encode()
-    for name in ("replicated.py", "encryption.py", "archive_import.py"):
-        found[f"holdfast_executor/contract/{name}"] = (contract / name).read_bytes()
+    for name in ("replicated", "encryption", "archive_import", "lazy_re", "named_tuple"):
+        found[f"holdfast_executor/contract/{name}.py"] = (contract / f"{name}.py").read_bytes()
     for folder in ("core/storage", "storage/ceph"):
         for file in (root / folder).glob("*.py"):
             found[f"holdfast/{folder}/{file.name}"] = file.read_bytes()

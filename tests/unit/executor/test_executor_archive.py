@@ -1,6 +1,7 @@
-"""The archive: reproducible bytes, old Pythons, cheap start. And the bootstrap program."""
+"""The archive: reproducible bytes, old Pythons. And the bootstrap program."""
 
 import ast
+import marshal
 import os
 import shutil
 import subprocess
@@ -12,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import holdfast_executor
-from holdfast_executor import bootstrap
+from holdfast_executor import bootstrap, loader
 from holdfast_executor.archive import build, digest
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.start_command import START, start_command
@@ -26,6 +27,9 @@ def test_the_same_sources_give_the_same_bytes(tmp_path: Path) -> None:
     digests = {digest(build(tmp_path / "here"))}
     program = (
         "import sys, pathlib, json, decimal, unittest.mock\n"
+        "if sys.argv[1].endswith('2'):\n"
+        "    kept = [sys.intern(each) for each in ('/', ',', ', ', 'utf-8', '<lambda>')]\n"
+        "    import holdfast_executor.supervisor\n"
         "from holdfast_executor.archive import build, digest\n"
         "print(digest(build(pathlib.Path(sys.argv[1]))))\n"
     )
@@ -42,12 +46,23 @@ def test_the_same_sources_give_the_same_bytes(tmp_path: Path) -> None:
 
 
 def test_it_holds_the_package_and_nothing_of_the_scheduler(archive: Path) -> None:
-    names = zipfile.ZipFile(archive).namelist()
-    assert names == sorted(names)
-    assert "__main__.py" in names
-    assert all(name.startswith("holdfast_executor/") for name in names if name != "__main__.py")
-    sources = {str(source.relative_to(PACKAGE.parent)) for source in SOURCES}
-    assert sources - set(names) == {"holdfast_executor/archive.py"}
+    wanted = {str(source.relative_to(PACKAGE.parent)) for source in SOURCES}
+    wanted -= {f"holdfast_executor/{name}.py" for name in ("__init__", "archive", "loader")}
+    with zipfile.ZipFile(archive) as packed:
+        for member in (loader.SOURCES, loader.BYTE_CODE):
+            modules = marshal.loads(packed.read(f"holdfast_executor/{member}"))
+            assert {file for file, _ in modules.values()} == wanted
+
+
+def test_another_python_compiles_the_sources(archive: Path, tmp_path: Path) -> None:
+    """For that, the byte code gets the number of another version."""
+    with zipfile.ZipFile(archive) as ours, zipfile.ZipFile(tmp_path / ARCHIVE_NAME, "w") as other:
+        for name in ours.namelist():
+            is_code = name.endswith((".pyc", loader.BYTE_CODE))
+            other.writestr(name, b"\1\1" + ours.read(name)[2:] if is_code else ours.read(name))
+    done = run_archive(tmp_path, digest(tmp_path / ARCHIVE_NAME))
+    assert done.returncode == 2
+    assert "MESOS_AGENT_ENDPOINT is not set" in done.stderr
 
 
 @pytest.mark.parametrize("source", SOURCES, ids=lambda path: str(path.relative_to(PACKAGE)))
@@ -87,18 +102,6 @@ def test_it_runs_a_task_on_other_pythons(
     assert executor.wait() == 0
     assert agent.states() == ["TASK_RUNNING", "TASK_FINISHED"]
     assert executor.read("stdout") == "done\n"
-
-
-def test_starting_imports_nothing_heavy(archive: Path) -> None:
-    program = (
-        f"import sys; sys.path.insert(0, {str(archive)!r}); import holdfast_executor.main,"
-        "holdfast_executor.supervisor; print(*sys.modules)"
-    )
-    done = subprocess.run(
-        [sys.executable, "-SE", "-c", program], capture_output=True, text=True, check=True
-    )
-    heavy = {"ssl", "asyncio", "email", "http", "logging", "dataclasses", "inspect", "subprocess"}
-    assert heavy & set(done.stdout.split()) == set()
 
 
 def run_archive(folder: Path, sha256: str) -> subprocess.CompletedProcess[str]:

@@ -2,7 +2,6 @@
 
 import base64
 import json
-import zipfile
 from dataclasses import dataclass, field, fields, replace
 
 import pytest
@@ -21,6 +20,7 @@ from holdfast.service.model import (
     TaskSpec,
     VolumeSpec,
 )
+from holdfast_executor.archive import pack, sources
 from holdfast_executor.contract.causes import CAUSES_LABEL
 from holdfast_executor.contract.features import VOLUME_SETTINGS
 from holdfast_executor.contract.launch import TaskLaunch, Volume
@@ -72,17 +72,15 @@ LATER = {
 
 
 @pytest.fixture
-def later_executor(agent, archive, tmp_path):
+def later_executor(agent, tmp_path):
     """The executor with the setting in its contract, and a step for it after the lock."""
-    later = tmp_path / "later.pyz"
-    with zipfile.ZipFile(archive) as source, zipfile.ZipFile(later, "w") as target:
-        for name in source.namelist():
-            content, short = source.read(name), name.removeprefix("holdfast_executor/")
-            for old, new in LATER.get(short, ()):
-                assert content.count(old.encode()) == 1
-                content = content.replace(old.encode(), new.encode())
-            if short.removesuffix("c") not in LATER or short in LATER:
-                target.writestr(name, content)
+    files = sources()
+    for short, changes in LATER.items():
+        name = f"holdfast_executor/{short}"
+        for old, new in changes:
+            assert files[name].count(old.encode()) == 1
+            files[name] = files[name].replace(old.encode(), new.encode())
+    later = pack(files, tmp_path / "later")
     agent.resources = RESOURCES
     (tmp_path / "sandbox/data").mkdir(parents=True)
     executor = RunningExecutor(agent, later, tmp_path / "sandbox")
