@@ -22,7 +22,8 @@ def main(orders: dict[str, Any]) -> tuple[float, float]:
     """Launch `tasks` tasks, `per_agent` for each offer.
 
     `operations` is the text of a JSON list that starts one of them; @FRAMEWORK@, @AGENT@ and @ID@
-    stand for what is not known before.
+    stand for what is not known before. Ids contain that of the framework: the volumes of earlier
+    launchers stay, and Mesos creates no second volume with the same id on an agent.
     """
     stream = http.client.HTTPConnection(orders["master"])
     message = {"type": "SUBSCRIBE", "subscribe": {"framework_info": orders["framework"]}}
@@ -50,7 +51,7 @@ def main(orders: dict[str, Any]) -> tuple[float, float]:
                 text = text.replace("@AGENT@", offer["agent_id"]["value"])
                 operations: list[Any] = []
                 for _ in range(min(orders["per_agent"], wanted)):
-                    operations += json.loads(text.replace("@ID@", f"blind-{next(numbers)}"))
+                    operations += json.loads(text.replace("@ID@", f"{framework}-{next(numbers)}"))
                     wanted -= 1
                 body = {"offer_ids": [offer["id"]], "filters": FILTERS}
                 if operations:

@@ -14,6 +14,7 @@ from benchmarks.report import Report, Row, table
 
 TINY = {"pods": 2, "agents": 1, "rounds": 1}
 RATIO_LIMIT = 1.25
+BARE_RATIO_LIMIT = 1.4
 MEMORY_LIMIT_MB = 120
 TRANSACTIONS_LIMIT = 2
 DISTURBANCE = 0.1
@@ -37,13 +38,17 @@ class Round:
         return self.holdfast.seconds / self.blind.seconds
 
     @property
+    def bare_ratio(self) -> float:
+        return self.holdfast.seconds / self.bare.seconds
+
+    @property
     def cpu_ratio(self) -> float:
         return self.holdfast.total.ours / self.blind.total.ours
 
     @property
     def disturbance(self) -> float:
-        """How much others disturbed the two deployments that are compared."""
-        return max(self.holdfast.total.disturbance, self.blind.total.disturbance)
+        """How much others disturbed the deployments that are compared."""
+        return max(run.total.disturbance for run in (self.holdfast, self.blind, self.bare))
 
     def cells(self) -> tuple[str, ...]:
         """Times and, for each, the CPU seconds used by the run and by others on the machine."""
@@ -86,6 +91,8 @@ def rows(load: Load, played: list[Round]) -> list[Row]:
         Row("blind launcher, bare executor", calm.bare.seconds, "s"),
         Row("Holdfast / blind launcher", calm.ratio, "", RATIO_LIMIT, headline=True),
         Row("the same in CPU seconds of all processes", calm.cpu_ratio),
+        Row("Holdfast / bare executor", calm.bare_ratio, "", BARE_RATIO_LIMIT, headline=True),
+        Row("Holdfast / bare executor, in CPU seconds", ours.total.ours / calm.bare.total.ours),
         Row("CPU of the scheduler per pod", ours.cpu / load.pods * 1000, "ms"),
         Row("memory of the scheduler", max(o.memory for o in all_), "MB", MEMORY_LIMIT_MB),
         Row(

@@ -104,6 +104,7 @@ def test_the_round_least_disturbed_by_others_counts() -> None:
     rounds = [played(5, 10, 20), played(12, 10, 1), played(30, 10, 9)]
     found = {row.name: row.value for row in rows(Load(100, 20), rounds)}
     assert found["Holdfast / blind launcher"] == pytest.approx(1.2)
+    assert found["Holdfast / bare executor"] == 12
     assert found["memory of the scheduler"] == 80, "the worst of all rounds"
     assert found["ZooKeeper transactions per pod"] == 1
     assert warning(rounds) == "", "one calm round is enough"
