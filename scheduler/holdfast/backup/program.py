@@ -83,11 +83,15 @@ def _code_of(file: Path) -> str:
 
 
 def _without_comments(source: str) -> str:
+    """Return the source without comments, and without spaces around commas and `=`."""
     lines = source.split("\n")
-    for token in tokenize.generate_tokens(io.StringIO(source).readline):
+    for token in reversed(list(tokenize.generate_tokens(io.StringIO(source).readline))):
+        row, column = token.start
         if token.type == tokenize.COMMENT:
-            row, column = token.start
             lines[row - 1] = lines[row - 1][:column].rstrip()
+        elif token.type == tokenize.OP and token.string in (",", "="):
+            line = lines[row - 1]
+            lines[row - 1] = line[:column].rstrip() + token.string + line[column + 1 :].lstrip()
     return "\n".join(lines)
 
 
