@@ -97,6 +97,7 @@ class Core:
             session.reconciling = session.reconciling and not settled
         if not parts.uninstall.done:
             parts.storage.step(now)
+            self.unfinished |= session.connected and parts.reconciler.unfinished
         effects = [*self.ledger.key_orders, *parts.out.take()]
         self.ledger.key_orders = []
         changes = self.ledger.take_writes()
@@ -268,6 +269,10 @@ class Core:
                 parts.schedule.take(event.seen)
             case ev.PolicyRead(policy):
                 self._policy_read(policy, now)
+            case ev.Backlog(since, until):
+                parts.reconciler.was_behind(since, until)
+                parts.readiness.was_behind(since, until)
+                parts.evaluator.behind_at = until
             case ev.Tick():
                 pass
             case ev.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():

@@ -280,6 +280,14 @@ class Tick:
     """Time passed."""
 
 
+@dataclass(frozen=True, slots=True)
+class Backlog:
+    """In all that time more events of the master have waited than a step takes."""
+
+    since: float
+    until: float
+
+
 class Verb(StrEnum):
     """What an operator can ask for."""
 
@@ -742,6 +750,7 @@ Event = (
     | RepositoriesChecked
     | FrameworkRemoved
     | Tick
+    | Backlog
     | Command
     | DefineService
     | SchedulerStarted

@@ -469,6 +469,7 @@ class Leader:
             delivery=delivery,
             follower=notifier,
             call_all=connection.call_all,
+            has_unread=connection.has_unread,
         )
         self.monitor.clock = engine.now
         self.prepared.awaited.came(engine, connection)

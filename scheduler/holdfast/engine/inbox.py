@@ -25,6 +25,8 @@ class Inbox:
         self._events: list[ev.Event] = []
         self._reports: list[Report] = []
         self._from_master = 0
+        self.was_full = False
+        """Whether the stream was waiting for the last `take`."""
         self.closed = False
 
     def post(self, event: ev.Event) -> None:
@@ -59,6 +61,7 @@ class Inbox:
         """Return all events; wait at most so long for the first one."""
         with self._lock:
             self._arrived.wait_for(lambda: self._events or self._is_full or self.closed, seconds)
+            self.was_full = self._is_full
             events, self._events, self._from_master = self._events, [], 0
             self._emptied.notify_all()
             return events

@@ -37,6 +37,7 @@ from holdfast_executor.contract.report import Report
 TICK_SECONDS = 1.0
 RETRY_SECONDS = 0.2
 MOST_RETRY_SECONDS = 5.0
+BACKLOG_SECONDS = 0.5
 SLOW_SECONDS = 0.1
 """A cycle that takes so long is logged, even if it has done nothing."""
 
@@ -103,9 +104,11 @@ class Engine:
         delivery: Delivery | None = None,
         follower: Follower | None = None,
         call_all: CallAll | None = None,
+        has_unread: Callable[[], bool] = bool,
     ) -> None:
         """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
-        what `link.call` does for each message, in less time.
+        what `link.call` does for each message, in less time. `has_unread` tells whether events of
+        the master wait on their connection.
 
         `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
         starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
@@ -115,6 +118,7 @@ class Engine:
         self._store = store
         self._link = link
         self._call_all = call_all or partial(map, link.call)
+        self._has_unread = has_unread
         self._new_id = new_id
         self._ask = ask
         self._delivery = delivery or Delivery(None, None)
@@ -129,7 +133,7 @@ class Engine:
         self._answers: dict[str, Future[ef.Reply]] = {}
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
-        self._now = clock()
+        self._now = self._behind_since = clock()
         self._may_launch = 0.0
         self.offers_timer = Timer()
         self.events = EventLog()
@@ -206,6 +210,13 @@ class Engine:
         batch = self._inbox.take(self._patience.next() if self._failed else wait)
         return None if self._inbox.closed else batch or [ev.Tick()]
 
+    def _backlog(self) -> Iterable[ev.Event]:
+        """Tell the core if what it hears from the master may be old."""
+        if not (self._inbox.was_full or self._has_unread()):
+            self._behind_since = self._now
+        elif self._now - self._behind_since > BACKLOG_SECONDS:
+            yield ev.Backlog(self._behind_since + BACKLOG_SECONDS, self._now)
+
     def _viewed(self) -> FrameworkView:
         view = self._core.view(self._now)
         self._hosted_secrets.note(view.hosted)
@@ -221,6 +232,7 @@ class Engine:
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
+        taken[:0] = self._backlog()
         if any(isinstance(event, ev.Subscribed) for event in taken):
             self._may_launch = self._now + OFFERS_SECONDS
         effects = self._core.step(taken, self._now)

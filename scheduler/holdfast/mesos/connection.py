@@ -145,6 +145,11 @@ class SchedulerConnection:
     def framework_id(self) -> str | None:
         return self._framework_id
 
+    def has_unread(self) -> bool:
+        """Return whether events of the master wait to be read. Never blocks."""
+        stream = self._stream
+        return stream is not None and stream.has_unread()
+
     def start(self) -> None:
         """Start to subscribe, in a separate thread."""
         self._detector.watch(self._leader_changed)

@@ -1,5 +1,6 @@
 """Opens one subscription's HTTP response and reads its records. Any thread can interrupt it."""
 
+import select
 import socket
 import ssl
 import threading
@@ -85,6 +86,15 @@ class EventStream:
         with self._lock:
             if self._socket is not None:
                 self._socket.settimeout(seconds)
+
+    def has_unread(self) -> bool:
+        """Return whether bytes have arrived that the reader has yet to take. Thread-safe."""
+        with self._lock:
+            if self._socket is None or (descriptor := self._socket.fileno()) < 0:
+                return False
+            poll = select.poll()
+            poll.register(descriptor, select.POLLIN)
+            return bool(poll.poll(0))
 
     def records(self) -> Iterator[bytes]:
         """Yield the stream's records; always ends with StreamEnded."""

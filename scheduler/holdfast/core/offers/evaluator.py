@@ -53,7 +53,7 @@ MOST_WORK = 72
 """Statuses and operators wait for the end of a step. So it ends with this much work: one for each
 instance that it launches, for each task, for BYTES_AS_ONE of their data, and for TRIES_AS_ONE of
 the instances tried and the agents asked."""
-BYTES_AS_ONE = 40_000
+BYTES_AS_ONE = 25_000
 TRIES_AS_ONE = 10
 
 MOST_LAUNCHES = 200
@@ -124,6 +124,8 @@ class OfferEvaluator:
         self._homes = Homes(ledger)
         self._near = NearFirst(ledger, inspections)
         self._spreading = Spreading(ledger)
+        self.behind_at: float | None = None
+        """The last step that had a backlog of the master's events. It launches a third as much."""
         self.unexpected = UnexpectedResources(ledger)
         self.launcher = Launcher(ledger, settings, new_id)
 
@@ -183,11 +185,12 @@ class OfferEvaluator:
         ledger, owner = self._ledger, self._owner()
         result.unrecorded = self.unexpected.unrecorded(round_.pools.values()) if wanted else {}
         region, work = ledger.service.region or home_region, 0
+        most = MOST_WORK / 3 if self.behind_at == now else MOST_WORK
         for tried, some in enumerate(self._turns.due(round_, wanted)):
             tries = tried + agents.asked
             if len(result.started) >= MOST_LAUNCHES or tries >= MOST_TRIES:
                 return True
-            if round_.is_large and work + tries // TRIES_AS_ONE >= MOST_WORK:
+            if round_.is_large and work + tries // TRIES_AS_ONE >= most:
                 return True
             launch = self._launch(owner, some, agents, region, result, now)
             round_.tried[some.name] = some

@@ -44,6 +44,7 @@ class Readiness:
         self._connected = False
         self._since = 0.0
         self._last = 0.0
+        self._behind_at = -inf
 
     def subscribed(self, now: float) -> None:
         self._connected, self._since = True, now
@@ -56,6 +57,11 @@ class Readiness:
         if now - self._last > PAUSE_SECONDS:
             self._since = now
         self._last = now
+
+    def was_behind(self, since: float, until: float) -> None:
+        """A scheduler that is far behind with the master's events does not listen either."""
+        if until - since > PAUSE_SECONDS:
+            self._since, self._behind_at = max(self._since, until), until
 
     def due(self, pod: Pod, task: Task) -> float:
         """Return when the task counts as available if it stays ready; each failure makes that
@@ -99,5 +105,6 @@ class Readiness:
         return f"its agent fetches {uris}" if uris else "its agent prepares its container"
 
     def knows_all(self, now: float) -> bool:
-        """Return whether Mesos has told of every task it was asked about, as far as it can."""
-        return self._connected and self._reconciler.is_settled(now)
+        """Return whether Mesos has told of every task it was asked about, as far as it can, and
+        no old news waits."""
+        return self._connected and now > self._behind_at and self._reconciler.is_settled(now)

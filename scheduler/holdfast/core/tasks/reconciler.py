@@ -2,9 +2,13 @@
 
 Asks for every task that is not known to be dead until each has answered, with truncated
 exponential backoff: one call for all that still owe an answer. A task that is noticed meanwhile
-joins them.
+joins them. Very many are asked for in several calls.
+
+While the scheduler is behind with the master's events, a missing answer says nothing. That time does
+not count here.
 """
 
+from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 
 FIRST_DELAY = 1.0
@@ -15,13 +19,20 @@ PERIOD = 900.0
 SILENT_SECONDS = 10.0
 """An answer that has not come by then, after some repetitions, is not about to come by itself."""
 
+MOST_QUESTIONS = 1_000
+"""Tasks in one call, and so in one step."""
+
 
 class Reconciler:
     """Which tasks still owe an answer, and when to ask again."""
 
     def __init__(self, period: float = PERIOD) -> None:
         self._period = period
-        self._remaining: set[str] = set()
+        self._remaining: dict[str, None] = {}
+        self._unsent: deque[str] = deque()
+        """Those that are left of the present repetition."""
+        self._behind = self._behind_until = 0.0
+        """The seconds that did not count, and when the last of them ended."""
         self._asked: dict[str, float] = {}
         self._taken_over: Mapping[str, float] = {}
         self._delay = FIRST_DELAY
@@ -31,36 +42,48 @@ class Reconciler:
     def take_over(self, former: "Reconciler") -> None:
         """In the first round, count the silence from when `former` asked the same master."""
         self._taken_over = dict(former._asked)
+        self._behind, self._behind_until = former._behind, former._behind_until
+
+    def was_behind(self, since: float, until: float) -> None:
+        """Do not count that time."""
+        self._behind += max(0.0, until - max(since, self._behind_until))
+        self._behind_until = max(until, self._behind_until)
+
+    @property
+    def unfinished(self) -> bool:
+        """Whether questions are left for the next step."""
+        return bool(self._unsent)
 
     def start(self, task_ids: Iterable[str], now: float) -> None:
         """Begin a round over these tasks; the first question is due at once. The silent ones stay
         silent until they answer."""
-        self._remaining = set(task_ids)
+        self._remaining, self._unsent = dict.fromkeys(task_ids), deque()
         asked = self._taken_over or {id_: self._asked[id_] for id_ in self.silent(now)}
         self._asked = {id_: at for id_, at in asked.items() if id_ in self._remaining}
         self._taken_over = {}
         self._delay = FIRST_DELAY
-        self._next = now
+        self._next = now - self._behind
         self._next_round = now + self._period
 
     def ask(self, task_id: str, now: float) -> None:
         """Put one more task on the list."""
+        now -= self._behind
         if task_id not in self._remaining:
             if not self._remaining:
                 self._delay = FIRST_DELAY
                 self._next = now
             else:
                 self._next = min(self._next, now + FIRST_DELAY)
-            self._remaining.add(task_id)
+            self._remaining[task_id] = None
 
     def answered(self, task_id: str) -> None:
-        self._remaining.discard(task_id)
+        self._remaining.pop(task_id, None)
         self._asked.pop(task_id, None)
 
     def unsent(self) -> None:
         """The last question may not have arrived: count the silence from the next one, except for
         the tasks that were silent before it."""
-        self._asked = {id_: self._asked[id_] for id_ in self.silent(self._last)}
+        self._asked = {id_: self._asked[id_] for id_ in self.silent(self._last + self._behind)}
 
     def subscribed(self) -> None:
         """This may be another master, which has not been asked yet."""
@@ -76,16 +99,17 @@ class Reconciler:
         if len(self._asked) < len(self._remaining):
             return False
         last = next(reversed(self._asked.values()), -SILENT_SECONDS)  # in the order of time
-        return now - last >= SILENT_SECONDS
+        return now - self._behind - last >= SILENT_SECONDS
 
     def is_silent(self, task_id: str, now: float) -> bool:
         """Return whether the task was asked about long ago, and again, and there is no answer."""
+        now -= self._behind
         return now - self._asked.get(task_id, now) >= SILENT_SECONDS
 
     def silent(self, now: float) -> Iterator[str]:
         """Yield the tasks of which that is so."""
         for task_id, asked in self._asked.items():  # in the order of time
-            if now - asked < SILENT_SECONDS:
+            if now - self._behind - asked < SILENT_SECONDS:
                 return
             yield task_id
 
@@ -94,11 +118,15 @@ class Reconciler:
 
     def due(self, now: float) -> tuple[str, ...]:
         """Return the tasks to ask for now, sorted; empty while the backoff runs."""
-        if not self._remaining or now < self._next:
-            return ()
-        self._last, self._next = now, now + self._delay
-        self._delay = min(MAX_DELAY, self._delay * 2)
-        questions = tuple(sorted(self._remaining))
+        now -= self._behind
+        if not self._unsent:
+            if not self._remaining or now < self._next:
+                return ()
+            self._unsent = deque(self._remaining)
+            self._last, self._next = now, now + self._delay
+            self._delay = min(MAX_DELAY, self._delay * 2)
+        some = (self._unsent.popleft() for _ in range(min(MOST_QUESTIONS, len(self._unsent))))
+        questions = tuple(sorted(id_ for id_ in some if id_ in self._remaining))
         for task_id in questions:
             self._asked.setdefault(task_id, now)
         return questions

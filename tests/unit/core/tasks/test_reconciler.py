@@ -3,7 +3,7 @@
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
-from holdfast.core.tasks.reconciler import PERIOD, Reconciler
+from holdfast.core.tasks.reconciler import MOST_QUESTIONS, PERIOD, Reconciler
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
@@ -112,3 +112,32 @@ def test_the_core_begins_a_new_round_after_the_period() -> None:
     assert questions(world, PERIOD / 2) == []
     one = ef.Reconcile(((id_, world.core.ledger.agent_of(id_)),))
     assert questions(world, PERIOD / 2) == [ef.Reconcile(()), one]
+
+
+def test_very_many_are_asked_for_in_several_calls() -> None:
+    tasks = [f"task-{number}" for number in range(2 * MOST_QUESTIONS + 1)]
+    reconciliation = Reconciler()
+    reconciliation.start(tasks, 0.0)
+    calls = [reconciliation.due(0.0)]
+    reconciliation.answered(tasks[-2])
+    while reconciliation.unfinished:
+        assert not reconciliation.is_settled(60.0)
+        calls.append(reconciliation.due(0.0))
+    assert [len(call) for call in calls] == [MOST_QUESTIONS, MOST_QUESTIONS - 1, 1]
+    assert {task for call in calls for task in call} == set(tasks) - {tasks[-2]}
+
+
+def test_an_answer_that_waits_in_a_backlog_is_no_silence() -> None:
+    reconciliation = Reconciler()
+    reconciliation.start(["a"], 0.0)
+    assert reconciliation.due(0.0) == ("a",)
+    for now in range(1, 61):
+        reconciliation.was_behind(0.5, now)
+        assert reconciliation.due(now) == ()
+        assert not reconciliation.is_silent("a", now)
+        assert not reconciliation.is_settled(now)
+    assert asked(reconciliation, 61, 62) == {61: ("a",)}
+    assert list(reconciliation.silent(69.0)) == []
+    assert list(reconciliation.silent(70.0)) == ["a"]
+    reconciliation.was_behind(80.0, 200.0)
+    assert reconciliation.is_silent("a", 200.0), "it has been so before"
