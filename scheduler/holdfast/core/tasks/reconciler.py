@@ -4,8 +4,8 @@ Asks for every task that is not known to be dead until each has answered, with t
 exponential backoff: one call for all that still owe an answer. A task that is noticed meanwhile
 joins them. Very many are asked for in several calls.
 
-While the scheduler is behind with the master's events, a missing answer says nothing. That time does
-not count here.
+While the scheduler is behind with the master's events, a missing answer says nothing. That time
+does not count here.
 """
 
 from collections import deque
