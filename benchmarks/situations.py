@@ -415,18 +415,17 @@ def no_services() -> Stepper:
     return stepper
 
 
-def add_service(stepper: Stepper, order: ev.DefineService) -> None:
-    """Add the service, and have its pods run."""
-    stepper.order(order)
-    stepper.tell([ev.OffersReceived(offers(2, order.spec.role))])
-    reconcile(stepper, service=order.spec.name)
-
-
 def many_services(services: int) -> Situation:
     """The statuses are of the last one. Each has three pods."""
     stepper = no_services()
-    for number in range(services):
-        add_service(stepper, Definition(3, f"s{number}").order)
+    orders = [Definition(3, f"s{number}").order for number in range(services)]
+    for order in orders:
+        stepper.order(order)
+        reconcile(stepper, service=order.spec.name)
+    stepper.wait(2)
+    for order in orders:
+        stepper.tell([ev.OffersReceived(offers(2, order.spec.role))])
+        reconcile(stepper, service=order.spec.name)
     stepper.wait(15)
     views = stepper.scheduler.view(stepper.now).services
     assert all(view.deployed for view in views.values())

@@ -6,6 +6,7 @@ looked at, and takes the plans as `all_plans` derives them from the records.
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Any
 
 from holdfast.core import effects as ef
@@ -13,8 +14,12 @@ from holdfast.core.core import Core
 from holdfast.core.disruption.disruption_budget import DownInstances
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
 from holdfast.core.framework.config import Framework
+from holdfast.core.framework.guard import claims_of
+from holdfast.core.framework.inboxes import QUIET_SECONDS
 from holdfast.core.framework.scheduler import FrameworkScheduler
+from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.instances.availability import is_down, is_recent
+from holdfast.core.offers.revive import subscribed_roles
 from holdfast.core.plans.claims import is_recoverys
 from holdfast.core.plans.coordinator import PlanCoordinator, launched_to_leave
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, all_plans
@@ -165,7 +170,7 @@ def _compare_indexes(ledger: Ledger) -> None:
     for left in ledger.retired.values():
         fresh.add_retired(left)
     known = ledger.index
-    for part in ("owners", "holders", "volumes", "left"):
+    for part in ("owners", "holders", "volumes", "left", "left_roles"):
         _same(part, getattr(known, part), getattr(fresh, part))
     _same("stopping", known.stopping(), fresh.stopping())
     _same("alive", known.alive(), fresh.alive())
@@ -234,7 +239,32 @@ class Sliced(TracedFramework):
                 _same("deployed", Status.COMPLETE, deploy.status)
             if service.stepped == now:
                 compare_watchers(service.core, now)
+        _compare_services(self, now)
         return effects
+
+
+def _compare_services(framework: FrameworkScheduler, now: float) -> None:
+    """What the framework keeps of its services is what a look at all of them finds."""
+    kept, view = framework._services, framework.view(now)
+    roles = {name: subscribed_roles(each.ledger) for name, each in kept.items()}
+    _same("by role", kept.by_role, {role: name for name in roles for role in roles[name]})
+    _same("roles", framework.roles, tuple(sorted(chain(*roles.values()))))
+    idle = (roles[name] for name, each in kept.items() if each.core.suppressed)
+    _same("suppressed", framework.suppressed_roles, tuple(sorted(chain(*idle))))
+    _same("growing", kept.growing, {name for name, each in kept.items() if each.grows})
+    _same("going", kept.going, {n for n, each in kept.items() if each.ledger.uninstalling})
+    _same("copying", kept.copying, {n for n, s in kept.items() if s.ledger.restores.under_way})
+    _same("hosted", view.hosted, {name: each.hosted for name, each in kept.items() if each.hosted})
+    _same("held", view.held, set(filter(framework._holds, kept)))
+    _same("services", list(view.services), list(kept))
+    fresh = StoredClashes(framework._settings.domains)
+    fresh.take({name: each.ledger.service for name, each in kept.items()})
+    _same("clashes", framework._clashes.by_service, fresh.by_service)
+    for name, each in kept.items():
+        _same("moment of the view", view.services[name].at, each.view(now).at)
+        claims = claims_of(each.ledger.service, roles[name])
+        _same("claims", kept._noted[name].claims, claims)
+        assert framework.unfinished or now - each.stepped < QUIET_SECONDS, f"{name} is forgotten"
 
 
 def _on(pods: Any, agent_id: str) -> Sequence[str]:

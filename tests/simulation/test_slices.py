@@ -3,11 +3,12 @@
 import pytest
 
 from holdfast.core.core import Core
+from holdfast.core.framework import inboxes
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.recovery import assessment, policy
 from tests.simulation import faults
 from tests.simulation.recheck import Sliced
-from tests.simulation.run import report, run
+from tests.simulation.run import MANY, report, run
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.services import SERVICES
 
@@ -16,20 +17,22 @@ SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2)))
 
 @pytest.fixture(autouse=True)
 def _one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A step looks at one instance, and one failure counts as many."""
+    """A step looks at one instance of one service. One failure or two services count as many."""
 
     def begin_step(self: PlanCoordinator, events: int) -> None:
-        self._may_take = self._may_decide = 1
+        self._may_take, self._may_decide, self.work = 1, 1, events
 
     monkeypatch.setattr(PlanCoordinator, "begin_step", begin_step)
     monkeypatch.setattr(assessment, "FEW", 0)
+    monkeypatch.setattr(inboxes, "FEW", 1)
+    monkeypatch.setattr(inboxes, "MOST_WORK", 1)
     monkeypatch.setattr(policy, "MOST_REPLACED", 1)
     monkeypatch.setattr(Scheduler, "framework_type", Sliced)
     monkeypatch.setattr(Sliced, "slices", 0)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("service", sorted(SERVICES))
+@pytest.mark.parametrize("service", [*sorted(SERVICES), MANY])
 def test_the_guarantees_hold(service: str, seed: int) -> None:
     outcome = run(seed, faults.plan(seed), service=service)
     assert not outcome.violations, report(outcome, 30)

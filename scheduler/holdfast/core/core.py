@@ -55,6 +55,7 @@ class Core:
         self._deferred: list[ev.Command] = []
         """The commands to be tried again: somebody is asked first."""
         self._update_fails = False
+        self._offers_used = 0
         self.unfinished = False
         """Whether work is left for the next step, so that it is wanted at once."""
         self._behind = False
@@ -84,7 +85,7 @@ class Core:
         `now` is seconds since the epoch and never goes back.
         """
         parts, session = self._parts, self._session
-        self.unfinished = False
+        self.unfinished, self._offers_used = False, 0
         session.begun = session.begun or now
         self._learn(events, now)
         settled = session.reconciling and parts.reconciler.is_settled(now)
@@ -121,6 +122,29 @@ class Core:
     def suppressed(self) -> bool:
         """Whether a new subscription is to begin without offers; safe from any thread."""
         return self._parts.demand.suppressed
+
+    @property
+    def work(self) -> int:
+        """How many events, instances and offers the last step has looked at."""
+        return self._parts.coordinator.work + self._offers_used
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether all is deployed and runs, and nothing is under way that needs a step soon."""
+        parts, ledger = self._parts, self.ledger
+        return ledger.deployed == ledger.target_id and not (
+            self.unfinished
+            or self._session.reconciling
+            or self._deferred
+            or parts.gate.down.names
+            or parts.gate.drilled
+            or parts.demand.instances_wait
+            or parts.failed_calls.open
+            or parts.uninstall.begun
+            or ledger.moves
+            or ledger.turns
+            or ledger.leaving()
+        )
 
     def journalled(self) -> Iterator[Journalled | Log]:
         """Yield the commands of former times and each task's last failure, the oldest first."""
@@ -430,6 +454,7 @@ class Core:
             self.unfinished |= parts.offers.more
             return
         parts.demand.offered(now)
+        self._offers_used = len(offers)
         may_move = bool(self.ledger.moves) and self.ledger.unrecorded.settled(now)
         moves = parts.move_offers.use if may_move else None
         region, more = self._session.home_region, parts.offers.more

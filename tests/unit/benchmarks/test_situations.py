@@ -5,8 +5,11 @@ import itertools
 import pytest
 
 from benchmarks import situations
+from benchmarks.in_memory import MASTER
 from benchmarks.situations import NAME, SITUATIONS, Situation
 from holdfast.core.effects import Decline, Write
+from holdfast.core.events import Subscribed
+from holdfast.core.pacing import SLICE
 from tests.unit.core.offers.test_work import calls
 
 FEW, MANY = 75, 300
@@ -37,6 +40,23 @@ def test_the_measured_events_reach_the_core(name: str) -> None:
         assert after.evidence.checked != before.evidence.checked
     else:
         assert any(isinstance(each, Write | Decline) for each in effects)
+
+
+def test_a_status_makes_as_many_calls_with_many_services() -> None:
+    one, many = (calls_in(situations.many_services(services)) for services in (1, 40))
+    assert many <= one * SURPLUS
+
+
+def test_a_step_is_short_however_many_instances_change() -> None:
+    def most_calls(pods: int) -> int:
+        stepper = situations.stored_service(situations.Definition(pods))
+        stepper.step([Subscribed("framework", MASTER)])
+        steps = []
+        while stepper.scheduler.unfinished:
+            steps.append(calls(lambda: stepper.step([])))
+        return max(steps)
+
+    assert most_calls(6 * SLICE) <= most_calls(3 * SLICE) * SURPLUS
 
 
 def test_all_large_work_is_measured() -> None:

@@ -1,6 +1,6 @@
 """Runs the drills of a framework, one at a time: on an operator's order, or by a schedule."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from hashlib import sha256
 
@@ -12,7 +12,7 @@ from holdfast.core.drills.prospect import Kind, prospect
 from holdfast.core.drills.scene import Scene, Service
 from holdfast.core.effects import Effect, Reply
 from holdfast.core.errors import CommandRefused, Conflict, Outcome
-from holdfast.core.records.drill_site import NO_SITE
+from holdfast.core.records.drill_site import NO_SITE, DrillSite
 from holdfast.core.records.drills import Check, DrillRun, Happening, Phase, open_failures
 from holdfast.core.records.load import Stored
 from holdfast.core.view import View
@@ -73,6 +73,16 @@ class DrillRunner:
         """Note an event for the next `step`."""
         self._events.append(event)
 
+    @property
+    def changing(self) -> Iterable[str]:
+        """The services for which `shown` can change although they have not."""
+        return self._logs
+
+    @property
+    def site(self) -> DrillSite:
+        """What the process has for drills. `shown` adds it to each service that defines some."""
+        return self._site
+
     def shown(self, name: str, view: View) -> View:
         """Return the snapshot of a service with its drills."""
         log = self._logs.get(name)
@@ -96,7 +106,7 @@ class DrillRunner:
             hit = rails.bystanders(self._views(now), scene.name, run.spec, run.hosts, run.zone)
             held = {name: frozenset(names) for name, names in hit.items()}
             held[scene.name] = frozenset(run.instances)
-        changed = {*held, *self._held} & self._services.keys()
+        changed = {name for name in (*held, *self._held) if name in self._services}
         for name in changed:
             self._services[name].core.drills.hold(held.get(name, frozenset()))
         self._held = held

@@ -33,6 +33,8 @@ class _WithTarget:
 
 def sharing_warning(spec: ServiceSpec, services: Mapping[str, StoredService]) -> str | None:
     """Return a warning if the definition of another service names a volume of this one."""
+    if not any(pod.external_volumes for pod in spec.pods):
+        return None
     staying = (its.service for its in services.values() if its.uninstalling is None)
     return shared_with_others(spec, (other for other in staying if other.name != spec.name))
 

@@ -5,7 +5,7 @@ frees what another one's records know, and none has the roles, task ids or other
 another. None is so large that it stalls the others.
 """
 
-from collections.abc import Mapping
+from collections.abc import Container, Iterable, Mapping
 
 from holdfast.core.backups.deletion import being_deleted, being_restored, restored_into
 from holdfast.core.certificate_renewal import outdated
@@ -22,11 +22,20 @@ from holdfast.service.instance_names import task_prefix
 from holdfast.service.model import ServiceSpec
 
 
+def claims_of(spec: ServiceSpec, in_use: Iterable[str]) -> frozenset[str]:
+    """Return all that no other service may have. `in_use` are its roles."""
+    return frozenset((task_prefix(spec.name), *in_use, *derived_names(spec)))
+
+
 def cannot_be_hosted(
-    name: str, spec: ServiceSpec, services: Mapping[str, StoredService], ending: bool
+    name: str,
+    spec: ServiceSpec,
+    services: Mapping[str, StoredService],
+    ending: bool,
+    rivals: Container[str] | None = None,
 ) -> str | None:
     """Return why the framework, which may be `ending`, does not take the service; None when it
-    does."""
+    does. If `rivals` are given, no other service has one of its `claims_of`."""
     if name in services and services[name].uninstalling is not None:
         return f"{name} is being uninstalled. Install it again when that is complete"
     if ending:
@@ -38,7 +47,7 @@ def cannot_be_hosted(
     # What stored services share already does not block their updates.
     new_names = derived_names(spec) - (derived_names(former) if former else set())
     for other, its in services.items():
-        if other == name:
+        if other == name or (rivals is not None and other not in rivals):
             continue
         if task_prefix(other) == task_prefix(name) or wanted & set(subscribed_roles(its)):
             shared = "roles or task ids"

@@ -17,34 +17,44 @@ from holdfast.core.errors import Outcome
 from holdfast.core.framework.closed_hosts import close_as_others
 from holdfast.core.framework.config import Framework, framework_of
 from holdfast.core.framework.external_volumes import sharing_warning
-from holdfast.core.framework.guard import cannot_be_hosted, kept_for_others, source_is_going
+from holdfast.core.framework.guard import (
+    cannot_be_hosted,
+    claims_of,
+    kept_for_others,
+    source_is_going,
+)
 from holdfast.core.framework.guardrails import FrameworkPolicy, classes_in, not_admitted
+from holdfast.core.framework.inboxes import Inboxes
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
 from holdfast.core.framework.load import last_records, open_services
 from holdfast.core.framework.offer_discipline import SELECTED_PATH, OfferDiscipline
+from holdfast.core.framework.registration import Registration
 from holdfast.core.framework.service import HostedService
+from holdfast.core.framework.services import Services
 from holdfast.core.framework.shared_names import StoredClashes
+from holdfast.core.framework.strays import StrayTasks
 from holdfast.core.framework.uninstall import FrameworkUninstall
 from holdfast.core.framework.view import FrameworkView, with_removed
 from holdfast.core.launch.task_info import LaunchSettings
+from holdfast.core.placement.owner import roles
 from holdfast.core.records.backups_in_use import tell_of_copies
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
-from holdfast.core.records.ledger import GIVEN_UP_PATH, Ledger
+from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Record, Stored, open_ledger, read_record
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.records.policy import WITHOUT_POLICY, PolicyInForce
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.records.uninstall import Uninstalling
-from holdfast.core.records.unrecorded import Unrecorded, newest, runs
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.failed_calls import FailedCalls
-from holdfast.core.tasks.kills import TaskKiller
 from holdfast.core.tasks.status import operation_acknowledged
+from holdfast.core.view import View
 from holdfast.mesos.messages import Offer, TaskStatus
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.image_pins import with_pins
+from holdfast.service.model import ServiceSpec
 
 MULTI_PATH = "multi"
 """The record that says that these are the records of many services."""
@@ -54,14 +64,10 @@ LEADERS_PATH = "leaders"
 
 MOST_LEADERS = 100
 
-STEP_SECONDS = 1.0
-"""How long a service to which nothing happens is left alone."""
-
 REFUSE_SECONDS = 3600.0
-UPDATE_AGAIN_SECONDS = 1.0
-LATE_SECONDS = 120.0
-"""After which no call arrives any more that was given up: an UPDATE_FRAMEWORK that came late would
-take back the roles that were told meanwhile, so it is told once more then."""
+
+_FOR_ALL = ef.Reconcile(())
+"""The question for all tasks of the framework."""
 
 
 def leaders(stored: Stored) -> Sequence[str]:
@@ -100,6 +106,7 @@ class FrameworkScheduler:
         taken cannot be read any more.
         """
         self._config, self._start = framework, start
+        self._config_of: tuple[ServiceSpec | None, Framework] = None, framework
         self._settings, self._new_id, self._conduct = settings, new_id, conduct
         self._removal_timeout = removal_timeout
         self._subscription: ev.Subscribed | None = None
@@ -110,13 +117,11 @@ class FrameworkScheduler:
         self._clashes = StoredClashes(settings.domains)
         self._made: list[tuple[ef.Call, str]] = []
         self._orders: list[ev.DefineService | ev.SchedulerStarted] = []
-        self._kills = TaskKiller()
-        self._unrecorded = Unrecorded(begun=False)
+        self._strays = StrayTasks(stored)
         self._removed_services: dict[str, Uninstalling] = {}
-        self._given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
-        self._told: tuple[Framework, tuple[str, ...]] | None = None
-        self._tell_at = 0.0
-        self._surely_at: float | None = None
+        self._registration = Registration()
+        self._asked_for_all = False
+        """Whether the master was asked for all tasks since the subscription."""
         self._writes: dict[str, Record | None] = {}
         self._out: list[ef.Effect] = []
         self._ids = read_record(stored, FRAMEWORK_PATH, FRAMEWORK_IDS.from_json) or NONE_YET
@@ -132,18 +137,24 @@ class FrameworkScheduler:
         self._policy = FrameworkPolicy(stored)
         self._take_policy(policy)
         told, self._out = self._out, []
-        self._services: dict[str, HostedService] = {}
+        self._services = Services()
+        self._inboxes = Inboxes(self._services)
+        self._views: dict[str, View] = {}
+        self._viewed_by: object = None
+        self._growing: set[str] | None = None
+        self._held: frozenset[str] = frozenset()
+        self._copies = False
         self._drills = DrillRunner(self._services, new_id)
         only = with_pins(start.definition, start.images.pins) if start else None
         for ledger, hosted, records in open_services(
             stored, framework, only, self._ids, self._uninstall.record
         ):
             begin_from(ledger, sources)
-            self._services[ledger.service.name] = self._service(ledger, hosted, records)
+            self._add(ledger, hosted, records)
             self._drills.load(ledger.service.name, records)
         self._drills.hold(now)
-        self._note_roles()
-        self._warnings = [*told, *self._note_clashes()]
+        self._note_held()
+        self._warnings = [*told, *self._note_definitions()]
 
     def _begin(self, stored: Stored, scheduler: str) -> None:
         """Have it stored who leads, and of what kind the framework is."""
@@ -155,15 +166,13 @@ class FrameworkScheduler:
 
     def _take_policy(self, policy: PolicyInForce) -> None:
         self._out += self._policy.take(policy)
+        self._admission: Policy = replace(self._config.policy, site=policy.site)
+        """What the definition of a new service may do."""
+        self._knows_classes = False
         if self.launches:
             self._writes |= self._policy.writes()
 
-    @property
-    def _admission(self) -> Policy:
-        """What the definition of a new service may do."""
-        return replace(self._config.policy, site=self._policy.in_force.site)
-
-    def _service(self, ledger: Ledger, hosted: Hosted | None, stored: Stored) -> HostedService:
+    def _add(self, ledger: Ledger, hosted: Hosted | None, stored: Stored) -> HostedService:
         ledger.policy = self._policy.in_force
 
         def new_core(ledger: Ledger, refused: Sequence[str]) -> Core:
@@ -174,7 +183,7 @@ class FrameworkScheduler:
             return [event for event in last if event is not None]
 
         start = self._start if ledger.uninstalling is None else None
-        return HostedService(
+        service = HostedService(
             ledger,
             new_core,
             known,
@@ -183,33 +192,28 @@ class FrameworkScheduler:
             stored=stored,
             policy=self._config.policy,
         )
+        self._services.add(service)
+        self._inboxes.note(service)
+        return service
 
     # -- the way in ---------------------------------------------------------------------------
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         """As `Core.step`: each core concerned decides once, and so does each after a second."""
         self._out, self._warnings = [*self._warnings], []
-        inboxes: dict[str, list[ev.Event]] = {name: [] for name in self._services}
         for event in events:
-            self._take(event, inboxes, now)
+            self._take(event, now)
         self._made = []
-        tell_of_copies(self._ledgers())
-        if (site := self._policy.in_force.site).classes:
-            classes = classes_in(self._ledgers(), site)
-            for ledger in self._ledgers().values():
-                ledger.classes = classes
-        for name, service in self._services.items():
-            inbox = inboxes[name]
-            if inbox or service.core.unfinished or now - service.stepped >= STEP_SECONDS:
-                self._carry_out(service, service.step(inbox, now))
+        self._tell_of_each_other()
+        for service, inbox in self._inboxes.turns(now):
+            self._step(service, inbox, now)
         self._define(now)
         self._run_drills(now)
         self._take_turns()
         self._take_down(now)
         if self._subscription is not None:
             self._out.extend(self._failed_calls.step(now)[0])
-        self._note_roles()
-        self._out += self._note_clashes()
+        self._out += self._note_definitions()
         calls = [*self._update_framework(now), *_once(self._out)]
         if self._start is not None:  # what is told of the framework is told of its only service
             name = self._start.definition.name
@@ -221,15 +225,24 @@ class FrameworkScheduler:
 
     def view(self, now: float) -> FrameworkView:
         """A picture of all services; of each as it was after its last step."""
-        views = {n: self._drills.shown(n, each.view(now)) for n, each in self._services.items()}
-        for name, clashes in self._clashes.by_service.items():
-            views[name] = replace(views[name], clashes=clashes)
+        services, clashes = self._services, self._clashes.by_service
+        if self._viewed_by != (basis := (self._drills.site, clashes)):
+            self._viewed_by = basis
+            services.changed.update(dict.fromkeys(services))
+        for name in (*services.changed, *self._drills.changing):
+            if name not in services:
+                self._views.pop(name, None)
+                continue
+            view = self._drills.shown(name, services[name].view(now))
+            self._views[name] = replace(view, clashes=clashes[name]) if name in clashes else view
+        services.changed.clear()
+        views = dict(self._views)
         return FrameworkView(
             framework_id=self.framework_id,
             connected=self._subscription is not None,
             services=views,
-            hosted={name: each.hosted for name, each in self._services.items() if each.hosted},
-            held=frozenset(name for name in self._services if self._holds(name)),
+            hosted=services.hosted,
+            held=self._held,
             uninstall=self._uninstall.plan(views),
             removed=self._removed_services,
             policy=self._admission,
@@ -240,8 +253,22 @@ class FrameworkScheduler:
         """What the master is told of the framework now; safe from any thread, as what follows."""
         if self._start is None:
             return self._config
-        (service,) = self._services.values()
-        return framework_of(service.ledger.service)
+        (ledger,) = self._services.ledgers.values()
+        spec, known = self._config_of
+        if spec is not ledger.service:
+            spec = ledger.service
+            self._config_of = spec, (known := framework_of(spec))
+        return known
+
+    @property
+    def roles(self) -> tuple[str, ...]:
+        """The roles of all services."""
+        return self._services.roles
+
+    @property
+    def suppressed_roles(self) -> tuple[str, ...]:
+        """Those of them that want no offers."""
+        return self._services.suppressed_roles
 
     @property
     def framework_id(self) -> str | None:
@@ -265,8 +292,8 @@ class FrameworkScheduler:
 
     @property
     def unfinished(self) -> bool:
-        """Whether a service has offers left to use, so that the next step is wanted at once."""
-        return any(service.core.unfinished for service in self._services.values())
+        """Whether a service has work left, so that the next step is wanted at once."""
+        return self._inboxes.unfinished
 
     def journalled(self) -> Iterator[ef.Journalled | ef.Log]:
         """As `Core.journalled`, of all services, also of those that were removed."""
@@ -280,43 +307,26 @@ class FrameworkScheduler:
 
     # -- events -------------------------------------------------------------------------------
 
-    def _take(self, event: ev.Event, inboxes: dict[str, list[ev.Event]], now: float) -> None:
+    def _take(self, event: ev.Event, now: float) -> None:
         match event:
             case ev.OffersReceived(offers):
-                self._offers(offers, inboxes)
+                self._offers(offers)
                 return
             case ev.StatusReceived(status):
-                owner = self._owner_of(status.task_id)
+                owner = self._services.owner_of(status.task_id)
                 if owner is None:
                     self._stray(status, now)
                 else:
-                    inboxes[owner].append(event)
+                    self._inboxes.put(owner, event)
                 return
             case ev.OperationStatusReceived(status):
                 self._out.extend(operation_acknowledged(status))
                 return
             case ev.CallFailed():
-                self._call_failed(event, inboxes, now)
+                self._call_failed(event, now)
                 return
             case ev.Command():
-                signer = self._shortage.shortage.signer if self._shortage else None
-                refused = kept_for_others(self._ledgers(), event, signer)
-                if refused is None and event.service in inboxes:
-                    refused = self._services[event.service].refusal(event)
-                    refused = refused or self._drills.refusal(event)
-                if refused is not None:
-                    self._out.append(ef.Reply(event.id, Outcome.CONFLICT, {"message": refused}))
-                elif event.service in inboxes and isinstance(event, ev.SetLeader):
-                    service = self._services[event.service]
-                    self._carry_out(service, service.set_leader(event, now))
-                    inboxes[event.service].append(ev.Tick())  # stored before it is answered
-                elif event.service in inboxes and isinstance(event, ev.DrillCommand):
-                    self._drills.take(event)
-                elif event.service in inboxes:
-                    inboxes[event.service].append(event)
-                else:
-                    text = f"there is no service {event.service!r}; nothing was changed"
-                    self._out.append(ef.Reply(event.id, Outcome.NOT_FOUND, {"message": text}))
+                self._command(event, now)
                 return
             case (
                 ev.DrillReported() | ev.FaultCommandEnded() | ev.DrillTold() | ev.DrillSiteChanged()
@@ -333,8 +343,8 @@ class FrameworkScheduler:
                 | ev.RepositoriesChecked()
                 | ev.SwitchoverEnded()
             ):
-                if event.service in inboxes:
-                    inboxes[event.service].append(event)
+                if event.service in self._services:
+                    self._inboxes.put(event.service, event)
                 return
             case ev.DefineService() | ev.SchedulerStarted():
                 self._orders.append(event)
@@ -348,7 +358,8 @@ class FrameworkScheduler:
                 self._uninstall.subscribed()
                 self._failed_calls.clear()
                 self._votes.clear()
-                self._told = self._surely_at = None
+                self._registration.subscribed()
+                self._asked_for_all = False
                 if event.framework_id != self.framework_id:
                     self._ids = self._ids.renewed(event.framework_id)
                     self._writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
@@ -371,11 +382,29 @@ class FrameworkScheduler:
                 pass
             case ev.AgentInspected() | ev.QuotasTold() | ev.FetchErrorRead() | ev.VolumesMeasured():
                 pass
-        for inbox in inboxes.values():
-            inbox.append(event)
+        self._inboxes.put_all(event)
 
-    def _offers(self, offers: Iterable[Offer], inboxes: dict[str, list[ev.Event]]) -> None:
-        by_role = {role: name for name, its in self._services.items() for role in its.roles}
+    def _command(self, command: ev.Command, now: float) -> None:
+        signer = self._shortage.shortage.signer if self._shortage else None
+        service = self._services.get(command.service)
+        refused = kept_for_others(self._services.ledgers, command, signer)
+        if refused is None and service is not None:
+            refused = service.refusal(command) or self._drills.refusal(command)
+        if refused is not None:
+            self._out.append(ef.Reply(command.id, Outcome.CONFLICT, {"message": refused}))
+        elif service is None:
+            text = f"there is no service {command.service!r}; nothing was changed"
+            self._out.append(ef.Reply(command.id, Outcome.NOT_FOUND, {"message": text}))
+        elif isinstance(command, ev.SetLeader):
+            self._carry_out(service, service.set_leader(command, now))
+            self._inboxes.put(service.name, ev.Tick(), at_once=True)  # stored before its answer
+        elif isinstance(command, ev.DrillCommand):
+            self._drills.take(command)
+        else:
+            self._inboxes.put(service.name, command, at_once=True)
+
+    def _offers(self, offers: Iterable[Offer]) -> None:
+        by_role = self._services.by_role
         sorted_: dict[str, list[Offer]] = {}
         unwanted = []
         for offer in offers:
@@ -385,54 +414,31 @@ class FrameworkScheduler:
             else:
                 sorted_.setdefault(name, []).append(offer)
         for name, of_it in sorted_.items():
-            inboxes[name].append(ev.OffersReceived(tuple(of_it)))
+            self._inboxes.put(name, ev.OffersReceived(tuple(of_it)))
         if unwanted:
             self._out.append(ef.Decline(tuple(unwanted), REFUSE_SECONDS))
 
     def _voters(self) -> list[str]:
         """Return the services that say whether an agent may be serviced: not those that go
         anyway."""
-        return [
-            name for name, service in self._services.items() if service.ledger.uninstalling is None
-        ]
-
-    def _owner_of(self, task_id: str) -> str | None:
-        """Return the service whose records know the task; if none does, the one that its id
-        names."""
-        prefix = task_id.partition("__")[0]
-        named = [n for n in self._services if n.strip("/").replace("/", ".") == prefix]
-        for name in (*named, *self._services):
-            if self._services[name].ledger.owner_of(task_id) is not None:
-                return name
-        return named[0] if named else None
+        return [name for name in self._services if name not in self._services.going]
 
     def _stray(self, status: TaskStatus, now: float) -> None:
-        """A task of no service that is known here, as `Core` takes one that no record knows."""
-        id_ = status.task_id
-        if status.uuid and status.agent_id:
-            self._out.append(ef.Acknowledge(id_, status.agent_id, status.uuid))
-        if id_ not in self._given_up or not runs(status):
-            self._out.extend(self._unrecorded.heard(status))
-            return
-        if self._subscription is None or not self._kills.begin(id_, now):
-            return
-        self._writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(self._ids))
-        self._out.append(ef.Kill(id_, status.agent_id))
-        self._out.append(ef.Log(f"killing {id_}: its service was removed"))
+        effects = list(self._strays.heard(status, self._subscription is not None, now))
+        if any(isinstance(effect, ef.Kill) for effect in effects):  # a fenced scheduler finds out
+            self._writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(self._ids))
+        self._out += effects
 
-    def _call_failed(
-        self, event: ev.CallFailed, inboxes: dict[str, list[ev.Event]], now: float
-    ) -> None:
+    def _call_failed(self, event: ev.CallFailed, now: float) -> None:
         if isinstance(event.call, ef.TellExecutor):
             return  # it is repeated until a report shows it
         if isinstance(event.call, ef.AcceptInverse | ef.DeclineInverse):
             self._votes.ask(event.call.offer_ids, self._voters())  # each answers anew
-            for inbox in inboxes.values():
-                inbox.append(event)
+            self._inboxes.put_all(event)
             return
         maker = next((name for call, name in self._made if call == event.call), "")
-        if maker in inboxes:
-            inboxes[maker].append(event)
+        if maker in self._services:
+            self._inboxes.put(maker, event)
             return
         kind = type(event.call).__name__.upper()
         self._out.append(ef.Log(f"{kind} failed: {event.reason}"))
@@ -440,16 +446,38 @@ class FrameworkScheduler:
             case ef.Accept() | ef.Decline():
                 self._failed_calls.failed(event.call, (), now)
             case ef.UpdateFramework():
-                self._told = None
-                self._tell_at = now + UPDATE_AGAIN_SECONDS
-                if event.sent:
-                    self._surely_at = now + LATE_SECONDS
+                self._registration.failed(event.sent, now)
 
     # -- the cores ----------------------------------------------------------------------------
 
+    def _tell_of_each_other(self) -> None:
+        """Let each service know which of its backups others restore, and the classes of all."""
+        services, site = self._services, self._policy.in_force.site
+        if services.copying or self._copies:
+            self._copies = bool(services.copying)
+            tell_of_copies(services.ledgers)
+        if site.classes and not self._knows_classes:
+            self._knows_classes, classes = True, classes_in(services.ledgers, site)
+            for ledger in services.ledgers.values():
+                ledger.classes = classes
+
+    def _step(self, service: HostedService, inbox: Sequence[ev.Event], now: float) -> None:
+        effects = list(service.step(inbox, now))
+        if any(event is self._subscription for event in inbox):
+            # The master tells of the tasks of all services, whichever one asks.
+            if self._asked_for_all:
+                effects = [each for each in effects if each != _FOR_ALL]
+            self._asked_for_all = True
+        self._carry_out(service, effects)
+
+    def _catch_up(self, service: HostedService, now: float) -> None:
+        """Give the service the events that wait for it, before anything else is done with it."""
+        if self._inboxes.has_events(service.name):
+            self._step(service, self._inboxes.take(service.name), now)
+
     def _carry_out(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
         """Take on what a service wants done, as one of all."""
-        name = service.ledger.service.name
+        name = service.name
         for effect in effects:
             match effect:
                 case ef.Write():
@@ -468,6 +496,8 @@ class FrameworkScheduler:
                     self._call(effect, name)
                 case _:
                     self._out.append(effect)
+        self._services.note(service)
+        self._inboxes.note(service)
 
     def _run_drills(self, now: float) -> None:
         for name, effects, is_touched in list(self._drills.step(now)):
@@ -476,7 +506,7 @@ class FrameworkScheduler:
                 effects = [each for each in effects if not isinstance(each, ef.TellExecutor)]
             self._carry_out(service, effects)
             if is_touched:
-                self._carry_out(service, service.step((), now))
+                self._step(service, self._inboxes.take(name), now)
 
     def _call(self, call: ef.Call, name: str) -> None:
         self._out.append(call)
@@ -491,7 +521,8 @@ class FrameworkScheduler:
             definition = (
                 order.start.definition if isinstance(order, ev.SchedulerStarted) else order.spec
             )
-            service = self._services.get(definition.name)
+            if (service := self._services.get(definition.name)) is not None:
+                self._catch_up(service, now)
             if service is not None and service.core.withdrawing:
                 # What was sent for the former definition, and may still arrive, is settled first.
                 self._orders.append(order)
@@ -508,31 +539,28 @@ class FrameworkScheduler:
                     )
                 )
             elif service is not None:
-                warning = sharing_warning(definition, self._ledgers())
+                warning = sharing_warning(definition, self._services.ledgers)
                 self._carry_out(service, service.define(order, now, warning))
             else:
                 ledger = open_ledger({}, order.spec, self._ids)
                 begin_from(ledger, order.sources)
-                closed = close_as_others(ledger, self._ledgers().values())
-                service = self._service(ledger, order.hosted, {})
-                self._services[definition.name] = service
-                shared = sharing_warning(definition, self._ledgers())
+                closed = close_as_others(ledger, self._services.ledgers.values())
+                service = self._add(ledger, order.hosted, {})
+                shared = sharing_warning(definition, self._services.ledgers)
                 warning = "; ".join(filter(None, (shared, closed))) or None
                 self._carry_out(service, service.added(order, now, warning))
 
-    def _ledgers(self) -> dict[str, Ledger]:
-        return {name: service.ledger for name, service in self._services.items()}
-
     def _cannot_be_hosted(self, order: ev.DefineService, now: float) -> str | None:
         ending = self._uninstall.record is not None
-        ledgers = self._ledgers()
-        refused = cannot_be_hosted(order.hosted.name, order.spec, ledgers, ending)
+        ledgers = self._services.ledgers
+        rivals = self._services.rivals_of(claims_of(order.spec, roles(order.spec)))
+        refused = cannot_be_hosted(order.hosted.name, order.spec, ledgers, ending, rivals)
         refused = refused or not_admitted(order.spec, ledgers, self._admission)
         return refused or source_is_going(ledgers, order, now)
 
     def _take_down(self, now: float) -> None:
         """Bring removed services to their end after a time, and the framework to its own."""
-        going = [each for each in self._services.values() if each.ledger.uninstalling is not None]
+        going = [self._services[name] for name in self._services.in_order(self._services.going)]
         if going and self._start is not None:
             self._uninstall.begin(now)
         if self._uninstall.record is None:
@@ -557,11 +585,11 @@ class FrameworkScheduler:
             self._carry_out(service, service.core.end())
             text = "uninstalled: no reservations are left, and the records are deleted"
             self._out.append(ef.Log(text, name))
-            self._given_up = newest((*self._given_up, *service.ledger.given_up))
-            self._writes[GIVEN_UP_PATH] = {"ids": list(self._given_up)}
+            self._writes |= self._strays.give_up(service.ledger.given_up)
             gone = service.deletions()  # in this order
             self._writes = {p: data for p, data in self._writes.items() if p not in gone} | gone
-            del self._services[name]
+            self._services.remove(name)
+            self._inboxes.forget(name)
             self._drills.forget(name)
 
     def _removed(self) -> None:
@@ -572,38 +600,41 @@ class FrameworkScheduler:
         self._out.extend(self._uninstall.removed())
 
     def _take_turns(self) -> None:
-        before = self._discipline.selected
-        growing = [name for name, service in self._services.items() if service.grows]
-        for name in self._discipline.choose(growing):
+        if self._services.growing == self._growing:
+            return
+        self._growing, before = set(self._services.growing), self._discipline.selected
+        for name in self._discipline.choose(self._services.in_order(self._growing)):
             self._out.append(ef.Log("its deployment starts", name))
             if self._subscription is not None:
                 # What was offered to it until now was declined.
                 self._call(ef.Revive(self._services[name].roles), name)
         if self._discipline.selected != before:
             self._writes[SELECTED_PATH] = {"services": list(self._discipline.selected)}
+        self._note_held()
+
+    def _note_held(self) -> None:
+        self._held = frozenset(filter(self._holds, self._services.growing))
 
     def _holds(self, name: str) -> bool:
         return self._discipline.holds(name, self._services[name].grows)
 
-    def _note_clashes(self) -> list[ef.Log]:
-        return self._clashes.take([each.ledger.service for each in self._services.values()])
-
-    def _note_roles(self) -> None:
-        services = self._services.values()
-        self.roles = tuple(sorted(role for each in services for role in each.roles))
-        self.suppressed_roles = tuple(
-            sorted(role for each in services if each.core.suppressed for role in each.roles)
-        )
+    def _note_definitions(self) -> list[ef.Log]:
+        """Take in the services that came, went or changed. Return warnings of shared names."""
+        services = self._services
+        if not services.redefined:
+            return []
+        specs = {
+            n: services[n].ledger.service if n in services else None for n in services.redefined
+        }
+        services.redefined.clear()
+        self._knows_classes = False
+        return self._clashes.take(specs)
 
     def _update_framework(self, now: float) -> Iterator[ef.Effect]:
         """Goes before all other calls: those for a role that the master does not know are lost."""
-        if self._uninstall.deregisters:
+        if self._uninstall.deregisters or self._subscription is None:
             return
-        if self._surely_at is not None and now >= self._surely_at:
-            self._told = self._surely_at = None
-        now_so = self.config, self.roles
-        if self._subscription is not None and now_so != self._told and now >= self._tell_at:
-            self._told = now_so
+        if self._registration.tells(self.config, self.roles, now):
             yield ef.UpdateFramework()
 
 
@@ -611,7 +642,7 @@ def _once(effects: Iterable[ef.Effect]) -> Iterator[ef.Effect]:
     """Yield the effects, with the question for every task asked no more than once."""
     asked = False
     for effect in effects:
-        if effect == ef.Reconcile(()):
+        if effect == _FOR_ALL:
             if asked:
                 continue
             asked = True

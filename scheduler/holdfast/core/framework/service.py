@@ -71,6 +71,7 @@ class HostedService:
         it was given at the `start` of the scheduler that leads. `stored` are its records.
         """
         self.ledger = ledger
+        self.name = ledger.service.name
         self.hosted = hosted
         self.stepped = 0.0
         self._make = make
@@ -105,6 +106,7 @@ class HostedService:
         if former is not None:
             self.core.succeed(former)
         self.roles = subscribed_roles(self.ledger)
+        self._left_roles = set(self.ledger.index.left_roles)
         self._note_difference()
 
     def _refusals(self) -> list[str]:
@@ -167,7 +169,9 @@ class HostedService:
         if roles := self._leaders.roles(now):
             self.core.know_roles(roles)
         effects = self.core.step(events, now)
-        self.roles = subscribed_roles(self.ledger)
+        if self._left_roles != self.ledger.index.left_roles.keys():
+            self._left_roles = set(self.ledger.index.left_roles)
+            self.roles = subscribed_roles(self.ledger)
         self.stepped, self._view = now, None
         return [
             *self._keep_file_commands(),

@@ -1,6 +1,6 @@
 """Finds names that two services of a framework would share, although their own names differ."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 
 from holdfast.core import effects as ef
 from holdfast.service.external_volumes import external_volume_name
@@ -49,15 +49,28 @@ class StoredClashes:
 
     def __init__(self, domains: Domains) -> None:
         self._domains = domains
-        self._specs: Sequence[ServiceSpec] = ()
+        self._names: dict[str, list[tuple[str, str, str]]] = {}
+        self._users: dict[tuple[str, str], set[tuple[str, str]]] = {}
+        self._shared: dict[tuple[str, str], None] = {}
         self.by_service: Mapping[str, Mapping[str, str]] = {}
 
-    def take(self, specs: Sequence[ServiceSpec]) -> list[ef.Log]:
-        """Take in the definitions of all services. Return warnings of new clashes."""
-        if specs == self._specs:
-            return []
-        before, self._specs = self.by_service, specs
-        self.by_service = _clashes(specs, self._domains)
+    def take(self, specs: Mapping[str, ServiceSpec | None]) -> list[ef.Log]:
+        """Take in new definitions, None for a removed service. Return warnings of new clashes."""
+        for service, spec in specs.items():
+            for kind, name, owner in self._names.pop(service, ()):
+                self._users.get((kind, name), set()).discard((service, owner))
+                if not self._users.get((kind, name)):
+                    self._users.pop((kind, name), None)
+            if spec is not None:
+                self._names[service] = list(_client_names(spec, self._domains))
+            for kind, name, owner in self._names.get(service, ()):
+                owners = self._users.setdefault((kind, name), set())
+                owners.add((service, owner))
+                if len(owners) > 1:
+                    self._shared[kind, name] = None
+        self._shared = {key: None for key in self._shared if len(self._users.get(key, ())) > 1}
+        before = self.by_service
+        self.by_service = _clashes({key: self._users[key] for key in self._shared})
         return [
             ef.Log(alarm, service, warning=True)
             for service, alarms in self.by_service.items()
@@ -65,19 +78,14 @@ class StoredClashes:
         ]
 
 
-def _clashes(specs: Sequence[ServiceSpec], domains: Domains) -> dict[str, dict[str, str]]:
-    users: dict[tuple[str, str], set[tuple[str, str]]] = {}
-    for spec in specs:
-        for kind, name, owner in _client_names(spec, domains):
-            users.setdefault((kind, name), set()).add((spec.name, owner))
+def _clashes(shared: Mapping[tuple[str, str], set[tuple[str, str]]]) -> dict[str, dict[str, str]]:
     found: dict[str, dict[str, str]] = {}
     alarms: dict[tuple[str, str], str] = {}  # one for all tasks of two services
-    for (kind, name), owners in users.items():
-        if len(owners) > 1:
-            who = " and ".join(f"{owner} of {service}" for service, owner in sorted(owners))
-            text = f"{who} share {kind} {name}, so it leads to none of them. Rename or remove one"
-            for service, _ in owners:
-                found.setdefault(service, {})[name] = alarms.setdefault((kind, who), text)
+    for (kind, name), owners in shared.items():
+        who = " and ".join(f"{owner} of {service}" for service, owner in sorted(owners))
+        text = f"{who} share {kind} {name}, so it leads to none of them. Rename or remove one"
+        for service, _ in sorted(owners):
+            found.setdefault(service, {})[name] = alarms.setdefault((kind, who), text)
     return found
 
 

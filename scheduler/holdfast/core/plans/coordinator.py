@@ -111,6 +111,8 @@ class PlanCoordinator:
         self._gone: dict[str, None] = {}
         """What `moves` has yet to look at: a heap, its names, and those that nobody asks for."""
         self._may_take = self._may_decide = SLICE
+        self.work = 0
+        """How many events and instances this step has looked at."""
         self.behind = False
         """Whether the last `update` has left changes, so that the picture is not whole."""
         self.undecided = False
@@ -216,6 +218,7 @@ class PlanCoordinator:
     def begin_step(self, events: int) -> None:
         """Allow a slice of work, and what so many events bring: otherwise it might never end."""
         self._may_take = self._may_decide = SLICE + events
+        self.work = events
 
     def update(self, going: frozenset[str], now: float) -> bool:
         """Take in what changed, and end what no plan has any more; true if a place was given up.
@@ -284,6 +287,7 @@ class PlanCoordinator:
             wanted = [name for _, name in self._ranked(names)]
             self._changed_types.update(map(type_of, take(self._changes, len(self._changes))))
         self._may_take -= len(names)
+        self.work += len(names)
         self._situation = self.situation(now)
         self._enqueue(names)
         self._enqueue(self._progress.update(self._situation, wanted))
@@ -347,6 +351,7 @@ class PlanCoordinator:
             self._look_at(*entry, now)
             looked_at.append(entry[1])
         self.undecided = entry is not None
+        self.work += len(looked_at)
         for name in gone:
             self._outcomes.pop(name, None)
             self._for_writers.discard(name)

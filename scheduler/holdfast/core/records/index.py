@@ -103,6 +103,8 @@ class Index:
         """Those with a task that may run where the master cannot see it."""
         self.counts: Counter[str] = Counter()
         """By agent id how many pod instances hold a reservation there."""
+        self.left_roles: Counter[str | None] = Counter()
+        """By pre-reserved role how many retired reservations there are."""
         self._on_agent: dict[str, dict[str, None]] = {}
         self._left_on: dict[str, dict[str, None]] = {}
         self._peers: dict[str, Peers] = defaultdict(Peers)
@@ -155,6 +157,7 @@ class Index:
         self._left_by.setdefault(retired.pod, {})[retired.id] = number
         self.owners.update((task.id, retired.id) for task in retired.tasks)
         self.left.update((id_, retired.id) for id_ in retired.reservation.resource_ids)
+        self.left_roles[retired.reservation.pre_reserved_role] += 1
         self._left_on.setdefault(retired.reservation.agent_id, {})[retired.id] = None
         if any(task.live for task in retired.tasks):
             self._alive[retired.id] = number
@@ -169,6 +172,7 @@ class Index:
         if self._alive.pop(retired.id, None) is not None:
             self._peers[retired.former.type].remove(retired.id)
             self.superseded[retired.former.type].pop(retired.id, None)
+        self.left_roles -= Counter((retired.reservation.pre_reserved_role,))
         _discard(self._left_on, retired.reservation.agent_id, retired.id)
         _discard(self._left_by, retired.pod, retired.id)
         if for_good:
@@ -195,6 +199,10 @@ class Index:
     def left_on(self, agent_id: str) -> tuple[str, ...]:
         """Return the retired reservations there, by id."""
         return tuple(self._left_on.get(agent_id, ()))
+
+    def has_any_on(self, agent_id: str) -> bool:
+        """Return whether a pod instance holds a reservation there, or has left one."""
+        return agent_id in self._on_agent or agent_id in self._left_on
 
     def left_by(self, name: str) -> tuple[str, ...]:
         """Return the retired reservations that the pod instance left behind, by id."""

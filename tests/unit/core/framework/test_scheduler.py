@@ -11,7 +11,8 @@ from holdfast.core import events as ev
 from holdfast.core.events import Verb
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.offer_discipline import OfferDiscipline
-from holdfast.core.framework.scheduler import LATE_SECONDS, FrameworkScheduler
+from holdfast.core.framework.registration import LATE_SECONDS
+from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.uninstall import uninstalls_many
 from holdfast.core.records.load import BadRecord, is_being_uninstalled
 from holdfast.core.records.plan import Status

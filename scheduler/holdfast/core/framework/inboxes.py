@@ -1,0 +1,127 @@
+"""Holds the events of each service until its step, and tells whose step is due.
+
+A step of the framework does a limited amount of work. The services that are left go first in the
+next one. Each gets its events in their order.
+"""
+
+from collections.abc import Iterator
+from math import inf
+
+from holdfast.core import events as ev
+from holdfast.core.framework.service import HostedService
+from holdfast.core.framework.services import Services
+from holdfast.core.pacing import SLICE, Alarms
+
+STEP_SECONDS = 1.0
+"""How long a service to which nothing happens is left alone."""
+
+FEW = 20
+QUIET_SECONDS = 4.0
+"""Of more services than a few, a quiet one is left alone for so long. That is less than
+`PAUSE_SECONDS`, after which a core assumes that it has missed something."""
+
+ROUNDING_SECONDS = 1e-6
+
+MOST_WORK = 3 * SLICE
+WORK_OF_A_STEP = 5
+"""In the units of `Core.work`: what a step of the framework does, and what each core adds."""
+
+
+class Inboxes:
+    """Those of all services."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._events: dict[str, list[ev.Event]] = {}
+        self._woken: set[str] = set()
+        self._ordered: set[str] = set()
+        """Those with a command. It was checked against other services, so it must not wait."""
+        self._left: dict[str, None] = {}
+        self._quiet: set[str] = set()
+        self._alarms = Alarms()
+
+    @property
+    def unfinished(self) -> bool:
+        """Whether a service wants a step at once."""
+        return bool(self._left or self._woken)
+
+    def put(self, name: str, event: ev.Event, at_once: bool = False) -> None:
+        """Give the event to that service; `at_once` in this step, however long that gets."""
+        self._events.setdefault(name, []).append(event)
+        self._woken.add(name)
+        if at_once:
+            self._ordered.add(name)
+
+    def put_all(self, event: ev.Event) -> None:
+        """Give the event to all. Of many services, it wakes only those that it can concern."""
+        for name in self._services if len(self._services) <= FEW else self._concerned(event):
+            self.put(name, event)
+
+    def _concerned(self, event: ev.Event) -> Iterator[str]:
+        """Yield who needs the event now. The others get it with their next step, if at all."""
+        services, ledgers = self._services, self._services.ledgers
+        match event:
+            case ev.Tick():
+                pass
+            case ev.ChecksReported(tasks):
+                yield from set(filter(None, map(services.owner_of, tasks)))
+            case ev.ProgressReported() | ev.FetchErrorRead():
+                yield from filter(None, (services.owner_of(event.task_id),))
+            case ev.VolumesMeasured(volumes, states):
+                ids = {*volumes, *states}
+                for name, ledger in ledgers.items():
+                    replicated = ledger.replicated.volumes
+                    if not ledger.index.volumes.keys().isdisjoint(ids) or (
+                        replicated and not ids.isdisjoint(replicated)
+                    ):
+                        yield name
+            case ev.AgentFailed(agent_id, executor_id):
+                for name, ledger in ledgers.items():
+                    if name not in self._quiet or ledger.index.has_any_on(agent_id):
+                        yield name
+                    elif executor_id is None:
+                        self._events.setdefault(name, []).append(event)
+            case ev.OfferRescinded() | ev.AgentInspected() | ev.QuotasTold():
+                for name in services:
+                    if name in self._quiet:
+                        self._events.setdefault(name, []).append(event)
+                    else:
+                        yield name
+            case _:
+                yield from services
+
+    def turns(self, now: float) -> Iterator[tuple[HostedService, list[ev.Event]]]:
+        """Yield the services that make a step now, each with its events."""
+        self._woken.update(self._alarms.due(now))
+        self._left.update(dict.fromkeys(self._services.in_order(self._woken)))
+        self._woken, ordered, self._ordered = set(), self._ordered, set()
+        work = 0
+        for name in list(self._left):
+            if work < MOST_WORK or name in ordered:
+                service = self._services[name]
+                yield service, self.take(name)
+                work += WORK_OF_A_STEP + service.core.work
+
+    def take(self, name: str) -> list[ev.Event]:
+        """Return the events for a step of that service, and forget them."""
+        self._left.pop(name, None)
+        self._woken.discard(name)
+        return self._events.pop(name, [])
+
+    def has_events(self, name: str) -> bool:
+        return name in self._events
+
+    def note(self, service: HostedService) -> None:
+        """Take in when the service wants its next step."""
+        name, is_quiet = service.name, len(self._services) > FEW and service.core.is_quiet
+        (self._quiet.add if is_quiet else self._quiet.discard)(name)
+        pause = QUIET_SECONDS if is_quiet else STEP_SECONDS
+        self._alarms.set(name, service.stepped + pause - ROUNDING_SECONDS)
+        if service.core.unfinished:
+            self._woken.add(name)
+
+    def forget(self, name: str) -> None:
+        """The service is gone."""
+        self.take(name)
+        self._quiet.discard(name)
+        self._alarms.set(name, inf)

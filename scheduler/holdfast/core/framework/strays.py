@@ -1,0 +1,35 @@
+"""Answers the statuses of tasks that belong to no service of the framework."""
+
+from collections.abc import Iterable, Iterator
+
+from holdfast.core import effects as ef
+from holdfast.core.records.ledger import GIVEN_UP_PATH
+from holdfast.core.records.load import Record, Stored
+from holdfast.core.records.unrecorded import Unrecorded, newest, runs
+from holdfast.core.tasks.kills import TaskKiller
+from holdfast.mesos.messages import TaskStatus
+
+
+class StrayTasks:
+    """Treats them as a `Core` treats a task that no record knows."""
+
+    def __init__(self, stored: Stored) -> None:
+        self._kills = TaskKiller()
+        self._unrecorded = Unrecorded(begun=False)
+        self._given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
+
+    def heard(self, status: TaskStatus, subscribed: bool, now: float) -> Iterator[ef.Effect]:
+        """Yield what is done about the task. It is killed if its service has given it up."""
+        id_ = status.task_id
+        if status.uuid and status.agent_id:
+            yield ef.Acknowledge(id_, status.agent_id, status.uuid)
+        if id_ not in self._given_up or not runs(status):
+            yield from self._unrecorded.heard(status)
+        elif subscribed and self._kills.begin(id_, now):
+            yield ef.Kill(id_, status.agent_id)
+            yield ef.Log(f"killing {id_}: its service was removed")
+
+    def give_up(self, ids: Iterable[str]) -> dict[str, Record | None]:
+        """Remember what a removed service has given up, and return the record."""
+        self._given_up = newest((*self._given_up, *ids))
+        return {GIVEN_UP_PATH: {"ids": list(self._given_up)}}
