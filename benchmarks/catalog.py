@@ -27,6 +27,7 @@ BENCHMARKS: Mapping[str, Benchmark] = {
     "restart": Benchmark(10),
     "reads": Benchmark(10),
     "status": Benchmark(5),
+    "answers": Benchmark(30),
     "cli_start": Benchmark(5, from_outside=True),
     "logs": Benchmark(5, from_outside=True),
     "validate": Benchmark(5),

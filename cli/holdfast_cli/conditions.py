@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from holdfast_cli import clock, output
+from holdfast_cli import clock, output, paging
 from holdfast_cli.connection import Connection, Reply
 from holdfast_cli.errors import EXIT_ATTENTION, EXIT_TROUBLE, NotFound, Trouble
 
@@ -161,11 +161,17 @@ def folded(text: str, width: int, first: str = "", rest: str = "") -> list[str]:
 
 
 @click.command("conditions")
+@paging.options
 @output.json_option
 @click.pass_context
-def conditions_command(context: click.Context, as_json: bool) -> None:
-    """List all that needs a person or is under way. Exits as `holdfast status` does."""
-    reply = ask(context.obj, "conditions")
+def conditions_command(
+    context: click.Context, limit: int | None, offset: int, match: str, as_json: bool
+) -> None:
+    """List all that needs a person or is under way. Exits as `holdfast status` does.
+
+    --limit and --offset apply to each code. --match looks at codes, severities and subjects.
+    """
+    reply = ask(context.obj, "conditions", paging.Page(limit, offset, match).query)
     body = reply.data
     if as_json:
         output.show_json(reply)

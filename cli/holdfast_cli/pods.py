@@ -5,10 +5,11 @@ from typing import Any
 
 import click
 
-from holdfast_cli import causes, conditions, output, watched
+from holdfast_cli import causes, conditions, output, paging, watched
 from holdfast_cli.completion import completes_instance
 from holdfast_cli.connection import Connection, Query, Reply, reply_of
 from holdfast_cli.earlier_releases.names import has_exact_keys, pod_status
+from holdfast_cli.errors import ManyServices
 from holdfast_cli.output import Shown
 
 
@@ -342,26 +343,68 @@ def type_name(loss: dict[str, Any]) -> bool:
     return typed.strip() == str(pod)
 
 
+EXPLAINED, AGENTS_OF_EACH, AGENTS_OF_ONE = 20, 20, 100
+
+
 @click.command()
 @click.argument("pod", required=False, shell_complete=completes_instance)
+@click.option("--all", "whole", is_flag=True, help="List all instances, or all agents for POD.")
+@paging.options
 @click.pass_obj
 @output.reads
-def explain(api: Connection, pod: str | None) -> Shown:
+def explain(
+    api: Connection, pod: str | None, whole: bool, limit: int | None, offset: int, match: str
+) -> Shown:
     """Show why POD, or any pod instance, does not run or failed lately.
 
-    An instance without a place has the first failing rule on each agent.
+    An instance without a place has the first failing rule on each agent. It lists 20 instances
+    with 20 agents each, or 100 agents for POD, and counts the rest. --json alone has all.
     """
+    as_json = click.get_current_context().params["as_json"]
     if pod is not None:
-        return api.get("explain", pod), _explain_instance
-    return api.get("explain"), _explain_all
+        if limit is not None or offset or match:
+            raise click.UsageError("give either POD, or --limit, --offset and --match")
+        query = {} if whole or as_json else {"agents": str(AGENTS_OF_ONE)}
+        return api.get("explain", pod, query=query), _explain_instance
+    query = paging.chosen(None if whole or as_json else EXPLAINED, limit, offset, match).query
+    if query or not as_json:
+        query["agents"] = str(AGENTS_OF_EACH)
+    try:
+        return api.get("explain", query=query), _explain_all
+    except ManyServices as many:
+        if not (whole or as_json) and len(many.services) > EXPLAINED:
+            many.services = _unwell_services(api) or many.services
+        raise
+
+
+def _unwell_services(api: Connection) -> list[str]:
+    """Return the worst of many services, and tell of the others. Exit if all are healthy. A
+    scheduler before 0.16.0 counts none, and then there are none."""
+    from holdfast.service.instance_names import service_key
+
+    body = conditions.ask(api, "status", {"services": str(EXPLAINED)}).data
+    if "verdicts" not in body:
+        return []
+    count = sum(body["verdicts"].values())
+    unwell = [each["service"] for each in body["services"] if each["verdict"] != "healthy"]
+    rest = "`holdfast explain --all` explains each."
+    if not unwell:
+        click.echo(f"All {count} services are healthy. {rest}")
+        raise click.exceptions.Exit
+    verdicts = ", ".join(f"{number} {word}" for word, number in body["verdicts"].items())
+    click.echo(f"{count - len(unwell)} of {count} services are left out. In all: {verdicts}.")
+    click.echo(f"{rest}\n")
+    return [service_key(name) for name in unwell]
 
 
 def _explain_all(body: dict[str, Any]) -> None:
     waits = any(explanation["reason"] for explanation in body["pods"])
-    if not waits:
+    if not waits and not body.get("left_out"):
         click.echo("No pod instance waits for anything.")
     for explanation in body["pods"]:
         _explain_one(explanation)
+    if body.get("left_out"):  # before 0.16.0 a scheduler lists all
+        click.echo(f"and {body['left_out']} more: `holdfast explain --all` lists all")
     if waits and "conditions" not in body:  # before 0.5.0; since then each says what to type
         click.echo("\n`holdfast recover` shows what you can do.")
     _show_conditions(body, body["pods"])
@@ -386,4 +429,9 @@ def _explain_one(explanation: dict[str, Any]) -> None:
         click.echo(f"  {advice}")
     if explanation["agents"]:
         output.show_table(("agent", "first failing rule"), sorted(explanation["agents"].items()))
+        if by_rule := explanation.get("agents_by_rule"):
+            more = sum(by_rule.values()) - len(explanation["agents"])
+            click.echo(f"and {more} more: `holdfast explain {explanation['name']} --all` lists all")
+            rules = ", ".join(f"{rule} ({number})" for rule, number in by_rule.items())
+            click.echo(f"All agents by the first rule that they fail: {rules}")
         click.echo()

@@ -3,13 +3,13 @@
 import json
 import shutil
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from time import sleep, time
 from typing import Any
 
 import click
 
-from holdfast_cli import conditions, output, replicated
+from holdfast_cli import conditions, output, paging, replicated
 from holdfast_cli.conditions import WIDTH, Body, coloured, folded
 from holdfast_cli.connection import Connection
 from holdfast_cli.errors import Failure, Trouble, Unreachable
@@ -17,6 +17,8 @@ from holdfast_cli.outage import reading
 
 INSTANCES, ENTRIES = 10, 4
 """So many instances fit on the screen, and so many entries of each other list."""
+
+SERVICES = 50
 
 CONDITION_LINES = 16
 """Beyond so many, further conditions are only named."""
@@ -34,20 +36,34 @@ WATCH_SECONDS, ANSWER_SECONDS = 2.0, 10.0
 
 
 @click.command()
-@click.option("--all", "whole", is_flag=True, help="List all instances, not only ten.")
+@click.option(
+    "--all", "whole", is_flag=True, help="List all, not only 10 instances or 50 services."
+)
+@paging.options
 @click.option("--watch", is_flag=True, help="Keep it up to date until Ctrl-C.")
 @output.json_option
 @click.pass_context
-def status(context: click.Context, whole: bool, watch: bool, as_json: bool) -> None:
+def status(
+    context: click.Context,
+    whole: bool,
+    limit: int | None,
+    offset: int,
+    match: str,
+    watch: bool,
+    as_json: bool,
+) -> None:
     """Show the verdict, conditions, instances, backups, work in progress and how to connect.
 
     Exits with 0 if nobody is needed, 11 if the service needs attention, and 6 if something is down
     or waits for you. With --watch and --json it prints a line for each change.
 
-    For a scheduler started with --multi, shows a line for each service.
+    For a scheduler started with --multi, shows a line for each service. --match looks at names,
+    states, roles, agents, zones and verdicts.
     """
     api: Connection = context.obj
-    query = None if whole or as_json else {"limit": str(INSTANCES)}
+    query = paging.chosen(None if whole or as_json else INSTANCES, limit, offset, match).query
+    if "limit" in query:  # only the scheduler knows whether it has many services
+        query["services"] = str(SERVICES if limit is None else limit)
     if watch:
         _watch(api, query, as_json)
         return
@@ -59,7 +75,7 @@ def status(context: click.Context, whole: bool, watch: bool, as_json: bool) -> N
     context.exit(conditions.exit_code(reply.data))
 
 
-def _watch(api: Connection, query: dict[str, str] | None, as_json: bool) -> None:
+def _watch(api: Connection, query: dict[str, str], as_json: bool) -> None:
     """Never leave a former status on the screen as if it were the present one."""
     api.read_seconds = ANSWER_SECONDS
     redraws, before, lost = sys.stdout.isatty() and not as_json, None, None
@@ -192,7 +208,15 @@ def _instances(body: Body) -> Iterator[str]:
         ("instance", "state", "ready", "role", "zone", "agent", "volume"), rows, ("zone", "agent")
     )
     if body["left_out"]:
-        yield f"and {body['left_out']} more: `holdfast status --all` lists all"
+        yield from _rest(body["left_out"], body.get("states", {}))
+
+
+def _rest(left_out: int, counts: Mapping[str, int]) -> Iterator[str]:
+    """Tell of what is not listed. The `counts` are of all; before 0.16.0 there are none."""
+    yield f"and {left_out} more: `holdfast status --all` lists all"
+    if len(counts) > 1:
+        words = ", ".join(f"{number} {word}" for word, number in counts.items())
+        yield from folded(f"In all: {words}", WIDTH, "", "  ")
 
 
 def _fullest(volumes: Sequence[Body], now: float) -> str:
@@ -299,7 +323,7 @@ def _endpoint(endpoint: Body) -> str:
 
 def _services(body: Body) -> Iterator[str]:
     yield ""
-    if not body["services"]:
+    if not body["services"] and not body.get("left_out"):
         yield "There is no service yet. To add one, type `holdfast service add SVC_YML`."
         return
     order = ("critical", "failing", "attention", "changing", "healthy", "uninstalled")
@@ -307,6 +331,8 @@ def _services(body: Body) -> Iterator[str]:
     headings = ("service", "verdict", "ready", "leader", "backup", "conditions")
     rows = [_service(each) for each in services]
     yield from _table(headings, rows, ("backup", "leader", "conditions"))
+    if body.get("left_out"):
+        yield from _rest(body["left_out"], body["verdicts"])
     if any(each["conditions"] for each in services):
         yield "\n`holdfast conditions` explains the conditions."
 

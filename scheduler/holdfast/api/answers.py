@@ -2,13 +2,14 @@
 
 import hashlib
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Annotated, Any, TypeVar, get_args, get_origin, get_type_hints
 
 import orjson
 from fastapi import APIRouter, Request, Response
+from fastapi.responses import StreamingResponse
 from starlette.exceptions import HTTPException
 from typing_extensions import TypedDict  # pydantic needs this one before Python 3.12
 
@@ -31,10 +32,29 @@ _CONTROLS = re.compile(rb"\x7f|\xc2[\x80-\x9f]")
 
 
 def as_json(body: object, code: int = 200) -> Response:
-    content = orjson.dumps(body, option=INDENTED)
+    return Response(_encoded(body, INDENTED), code, media_type="application/json")
+
+
+def in_pieces(body: Mapping[str, Any], key: str) -> Response:
+    """Answer as `as_json` does, but encode the items of a huge list only as they are sent."""
+    line = b'\n  "%s": [' % key.encode()
+    head, _, tail = _encoded({**body, key: []}, INDENTED).partition(line)
+
+    def pieces() -> Iterator[bytes]:
+        yield head + line
+        for number, item in enumerate(body[key]):
+            piece = b"\n" + _encoded(item, orjson.OPT_INDENT_2)
+            yield (b"," if number else b"") + piece.replace(b"\n", b"\n    ")
+        yield b"\n  " + tail
+
+    return StreamingResponse(pieces(), media_type="application/json")
+
+
+def _encoded(body: object, option: int) -> bytes:
+    content = orjson.dumps(body, option=option)
     if b"\x7f" in content or b"\xc2" in content:
-        content = _CONTROLS.sub(lambda found: b"\\u%04x" % found[0][-1], content)
-    return Response(content, code, media_type="application/json")
+        return _CONTROLS.sub(lambda found: b"\\u%04x" % found[0][-1], content)
+    return content
 
 
 def if_changed(request: Request, content: bytes) -> Response:

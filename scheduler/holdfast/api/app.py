@@ -156,6 +156,7 @@ def create_app(
     app.state.launched_statuses = launched_statuses()
     app.state.detailed_statuses = detailed_statuses()
     app.state.full_statuses = full_statuses()
+    app.state.names = {}
     app.add_middleware(BodyLimit)
     app.add_middleware(Access, source=context, credentials=credentials, names=names)
     app.add_exception_handler(HTTPException, _http_error)

@@ -3,9 +3,11 @@
 import asyncio
 import contextlib
 from collections.abc import Callable, Collection, Mapping
-from concurrent.futures import CancelledError, Future
+from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor
+from contextvars import copy_context
 from dataclasses import dataclass, field, replace
-from typing import Annotated, Any, Protocol
+from functools import partial
+from typing import Annotated, Any, Protocol, TypeVar
 
 from fastapi import Depends, Response
 from starlette.requests import HTTPConnection
@@ -31,6 +33,8 @@ from holdfast.mesos.agents import NO_AGENTS, Agents
 from holdfast.mesos.inventory import Inventory, NoInventory
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
+
+T = TypeVar("T")
 
 STATUS = {
     Outcome.DONE: 200,
@@ -115,6 +119,7 @@ class Context:
     images: ImageChecker = field(default_factory=ImageChecker)
     streams: set[object] = field(default_factory=set)
     """The open streams of events."""
+    reader: Executor = field(default_factory=partial(ThreadPoolExecutor, 1, "reader"))
     service: str | None = None
     """The service that the request is about; None for all services. The application sets it."""
 
@@ -137,6 +142,11 @@ class Context:
     @property
     def events(self) -> EventLog:
         return self.source.events if self.service is None else self.source.events_of(self.service)
+
+    async def computed(self, work: Callable[[], T]) -> T:
+        """Return the result of work that reads every instance. One thread does all such work in
+        turn, so that commands are answered meanwhile, and readers cannot outnumber the engine."""
+        return await asyncio.wrap_future(self.reader.submit(copy_context().run, work))
 
     def send(self, command: Command, service: str = "") -> "Future[Reply]":
         """Send a command to the service of the request, or to one of `views`."""

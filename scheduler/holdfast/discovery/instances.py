@@ -61,16 +61,15 @@ class Listener:
 
 def _advertised(view: View, name: str, also_down: bool) -> Iterator[Listener]:
     """Yield the instances that listen on an advertised port, or `also_down` those that should."""
+    listening = {pod.type: list(_advertising(pod, name)) for pod in view.service.pods}
     for pod, index in view.service.instances():
-        record = view.pods.get(f"{pod.type}-{index}")
+        record = view.pods.get(f"{pod.type}-{index}") if listening[pod.type] else None
         if record is None or record.reservation is None:
             continue
-        for task in pod.tasks:
-            ports = pod.resources(task).ports
-            port = next((port for port in ports if port.name == name and port.advertise), None)
+        for task, port in listening[pod.type]:
             number = record.reservation.task_ports(task.name).get(name)
             runs = record.task(task.name)
-            if port is None or number is None:
+            if number is None:
                 continue
             if runs is not None and not runs.dead and not runs.stopping:
                 launched = view.launched_as(record, runs)  # Mesos uses the name from the launch
@@ -86,6 +85,13 @@ def _advertised(view: View, name: str, also_down: bool) -> Iterator[Listener]:
             fenced = is_fenced(view, record)
             if also_down or not fenced:
                 yield Listener(record.name, ip, number, host, runs, port, fenced)
+
+
+def _advertising(pod: PodSpec, name: str) -> Iterator[tuple[TaskSpec, PortSpec]]:
+    for task in pod.tasks:
+        ports = pod.resources(task).ports
+        if port := next((port for port in ports if port.name == name and port.advertise), None):
+            yield task, port
 
 
 def _of_endpoint(view: View, spec: EndpointSpec, also_down: bool) -> Iterator[Listener]:

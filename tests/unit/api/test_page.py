@@ -1,6 +1,5 @@
 """The operators' page in a real browser: what it shows, and the orders that it gives."""
 
-import time
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -28,6 +27,7 @@ from tests.unit.api.page_views import PANIC, ShownAgents, healthy, large, output
 from tests.unit.api.pictures import Source, all_well, answered, canary, task, well
 from tests.unit.api.serving import multi_app, serving, single_app
 from tests.unit.api.test_api_access import KEY, document, pem, write
+from tests.unit.api.test_api_paging import REFUSALS, many
 
 PLACES = ("", "instance/etcd-4", "machines", "volumes", "backups", "plans", "endpoints", "events")
 
@@ -238,33 +238,65 @@ def test_each_of_many_services_has_its_page(browser: Chrome) -> None:
     ]
 
 
-ALL_SHOWN = """
-const done = arguments[0];
-const look = () => document.querySelectorAll("tbody tr").length >= 1000 && done(performance.now());
-new MutationObserver(look).observe(document.body, { childList: true, subtree: true });
-look();
-"""
+def rows(page: Page) -> int:
+    return len(page.browser.find_elements(By.CSS_SELECTOR, "tbody tr"))
 
 
 @pytest.mark.slow
-def test_a_thousand_instances_are_shown_at_once(browser: Chrome) -> None:
-    """Half a second of the processor is enough on a quiet machine, but not beside other tests."""
-    browser.execute_cdp_cmd("Performance.enable", {"timeDomain": "threadTicks"})
+def test_a_thousand_instances_are_shown_in_pages(browser: Chrome) -> None:
     source = Source(large())
     with serving(single_app(source)) as url:
         page = Page(browser, url)
-        before = time.process_time()
         page.open()
-        browser.execute_async_script(ALL_SHOWN)
-        server = time.process_time() - before
-        metrics = browser.execute_cdp_cmd("Performance.getMetrics", {})["metrics"]
-        browser.execute_script("scrollTo(0, 5000)")
+        page.see("1000 instances", "1 to 100 of 1000", "etcd-900")
+        assert rows(page) == 100
+        browser.execute_script("scrollTo(0, 2000)")
         mended = replace(source.view.pods["etcd-900"], tasks=(task(),))
         source.view = replace(source.view, pods={**source.view.pods, "etcd-900": mended})
         page.see("991 of 1000")
-        assert browser.execute_script("return scrollY") == 5000, "the reader has lost the place"
-    client = next(one["value"] for one in metrics if one["name"] == "TaskDuration")
-    assert server + client < 4.0, (server, client)
+        moved = abs(browser.execute_script("return scrollY") - 2000)  # by the row that has left
+        assert moved < 100, "the reader has lost the place"
+        page.button("Next").click()
+        page.see("101 to 200 of 1000", "etcd-150")
+        browser.find_element(By.CSS_SELECTOR, "input[type=search]").send_keys("etcd-777")
+        page.see("1000 instances", "etcd-777")
+        assert rows(page) == 1
+        for place, texts in {
+            "instance/etcd-777": ("Volume", "Tasks"),
+            "volumes": ("1 to 100 of 1002", "retired", "quarantined"),
+            "machines": ("machines", "Without it"),
+            "plans": ("1000 of 1000 steps",),
+            "endpoints": ("more, which holdfast endpoints lists",),
+        }.items():
+            page.open(place)
+            page.see(*texts)
+
+
+@pytest.mark.slow
+def test_conditions_and_agents_that_are_not_listed_are_counted(browser: Chrome) -> None:
+    view = large(400)
+    why = Explanation("it waits until an offer fits", REFUSALS)
+    names = [f"etcd-{n}" for n in range(400)]
+    stalled = dict.fromkeys(names, view.at - 600)
+    view = replace(
+        view, pods={}, verdicts={}, explanations=dict.fromkeys(names, why), starting=stalled
+    )
+    with serving(single_app(Source(view))) as url:
+        page = Page(browser, url)
+        page.open()
+        page.see("Conditions: 400 error", "Not listed here: 300 instance-stalled")
+        page.open("instance/etcd-399")
+        page.see("etcd-399 has not started", "hostname:UNIQUE (200), cpus (1)")
+
+
+@pytest.mark.slow
+def test_many_services_are_shown_in_pages(browser: Chrome) -> None:
+    with serving(multi_app(ManySource(view=many(120, {117})))) as url:
+        page = Page(browser, url)
+        page.open()
+        page.see("120 services", "119 healthy", "Conditions of db117", "1 to 100 of 120")
+        page.button("Next").click()
+        page.see("101 to 120 of 120", "db119")
 
 
 @pytest.mark.slow

@@ -1,6 +1,7 @@
 """Builds the JSON of plans in the format of dcos-commons, and finds phases and steps by name."""
 
 import uuid
+from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Annotated, NotRequired
 
@@ -20,7 +21,8 @@ class StepBody(TypedDict):
 
 
 class PhaseBody(TypedDict):
-    """`interrupted`: paused by an operator. A phase with canaries also waits for the operator."""
+    """`interrupted`: paused by an operator. A phase with canaries also waits for the operator.
+    `counts` has the number of all its steps by status, if a page of them was asked for."""
 
     id: Annotated[str, Example("b1a5f0f3-6a9b-5a1d-8a54-1f4a0c7f9d02")]
     name: Annotated[str, Example("hello")]
@@ -28,6 +30,7 @@ class PhaseBody(TypedDict):
     strategy: Annotated[str, Example("serial")]
     status: Annotated[str, Example("COMPLETE")]
     interrupted: Annotated[bool, Example(False)]
+    counts: NotRequired[dict[str, int]]
 
 
 class PlanBody(TypedDict):
@@ -60,11 +63,21 @@ def paused_in(view: View) -> Paused:
     return shown
 
 
+Shown = Callable[[Sequence[Step]], Sequence[Step]]
+
+
 def plan_body(
-    service: str, plan: Plan, paused: Paused = lambda step: None, notes: Sequence[str] = ()
+    service: str,
+    plan: Plan,
+    paused: Paused = lambda step: None,
+    notes: Sequence[str] = (),
+    shown: Shown | None = None,
 ) -> PlanBody:
+    """Return the plan; with `shown`, only some steps of each phase."""
     body: PlanBody = {
-        "phases": [_phase(f"{service}\n{plan.name}", phase, paused) for phase in plan.phases],
+        "phases": [
+            _phase(f"{service}\n{plan.name}", phase, paused, shown) for phase in plan.phases
+        ],
         "errors": list(plan.errors),
         "notes": list(notes),
         "strategy": plan.strategy.value,
@@ -112,16 +125,20 @@ def find_step(service: str, plan: Plan, phase: Phase, given: str) -> Step:
     raise Unknown(f"step of {plan.name} {phase.name}", given, [step.name for step in phase.steps])
 
 
-def _phase(parent: str, phase: Phase, paused: Paused) -> PhaseBody:
+def _phase(parent: str, phase: Phase, paused: Paused, shown: Shown | None) -> PhaseBody:
     path = f"{parent}\n{phase.name}"
-    return {
+    steps = phase.steps if shown is None else shown(phase.steps)
+    body: PhaseBody = {
         "id": _id(path),
         "name": phase.name,
-        "steps": [_step(path, step, paused) for step in phase.steps],
+        "steps": [_step(path, step, paused) for step in steps],
         "strategy": phase.strategy.value,
         "status": phase.status.value,
         "interrupted": phase.interrupted,
     }
+    if shown is not None:
+        body["counts"] = Counter(step_status(step).value for step in phase.steps)
+    return body
 
 
 def _step(parent: str, step: Step, paused: Paused) -> StepBody:

@@ -7,13 +7,18 @@ from typing import Annotated
 from fastapi import Query, Response
 from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, as_json, documented, need, new_router, ok
-from holdfast.api.context import Current
+from holdfast.api.answers import Example, documented, need, new_router, ok
+from holdfast.api.context import Context, Current
 from holdfast.api.routes.drain_order import serving_in, told_of
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.hosts import ask_for_machines, reservations, with_disconnected
 from holdfast.api.routes.maintenance import OutageBody, maintenance_body, outage_bodies
 from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.server.paging import (
+    Page,
+    Paged,
+    counted,
+)
 from holdfast.core.disruption.outage import Serving
 from holdfast.core.view import View
 from holdfast.core.work.evacuations import copies_on
@@ -83,19 +88,36 @@ Host = Annotated[str | None, Query(description="Only this host, or the agent wit
 
 
 @router.get("/agents", responses=documented(ok(AgentsBody), 400, 404))
-async def list_agents(context: Current, own: OwnAnswer, host: Host = None) -> Response:
+async def list_agents(context: Current, own: OwnAnswer, page: Paged, host: Host = None) -> Response:
     """List the agents: what of the service is on each, its room, and what would be down without
     it."""
     if own is not None:
         return own
     machines, error = await ask_for_machines(context)
+    return await context.computed(lambda: _listed(context, machines, error, host, page))
+
+
+def _listed(
+    context: Context,
+    machines: Sequence[Machine] | None,
+    error: str | None,
+    host: str | None,
+    page: Page,
+) -> Response:
     agents = agent_bodies(with_disconnected(context.views, machines), machines)
     if host:
         if error is None:
             need("agent", host, {each[key] for each in agents for key in ("host", "id")})
         agents = [each for each in agents if host in (each["host"], each["id"])]
-    body: AgentsBody = {"agents": agents, "master_error": error}
-    return as_json(body)
+    agents = [a for a in agents if page.admits(a["instances"], a["host"], a["zone"], a["state"])]
+    body: AgentsBody = {"agents": list(page.first_by(_rank, agents)), "master_error": error}
+    return counted(body, len(agents))
+
+
+def _rank(agent: AgentBody) -> tuple[bool, bool]:
+    """Agents with something of the service come first, and of those the ones out of order."""
+    is_unused = not (agent["instances"] or agent["volumes"])
+    return is_unused, agent["state"] == AgentState.ACTIVE and not agent["maintenance"]
 
 
 def agent_bodies(views: Mapping[str, View], machines: Sequence[Machine] | None) -> list[AgentBody]:
@@ -117,10 +139,11 @@ def agent_bodies(views: Mapping[str, View], machines: Sequence[Machine] | None) 
             agents[agent_id]["volumes"].append(volume)
     serving = {service: serving_in(view) for service, view in views.items()}
     maintenance = _maintenance(views)
+    moving = {service: view for service, view in views.items() if view.moves}
     for agent in agents.values():
         agent["maintenance"] = maintenance.get(agent["host"])
         agent["without_it"] = _without(serving, on_host[agent["host"]])
-        for service, view in views.items():
+        for service, view in moving.items():
             for _, text in copies_on(view, agent["host"]):
                 agent["without_it"]["text"] += f"; but {told_of(service, text)}"
     return sorted(agents.values(), key=lambda each: (each["zone"] or "", each["host"], each["id"]))

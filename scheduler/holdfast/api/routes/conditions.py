@@ -7,9 +7,14 @@ from typing import Annotated
 from fastapi import Response
 from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, as_json, documented, new_router, ok
+from holdfast.api.answers import Example, documented, new_router, ok
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.endpoints import OwnAnswer
+from holdfast.api.server.paging import (
+    Page,
+    Paged,
+    counted,
+)
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.summary import Verdict, in_order, of_service, verdict
@@ -18,6 +23,8 @@ router = new_router("monitoring")
 
 MOST_OF_A_CODE = 20
 """Answers that are about more than conditions list so many of each code."""
+
+FIRST_OF_A_CODE = 3
 
 
 class ConditionBody(TypedDict):
@@ -56,9 +63,11 @@ class ConditionsBody(ListedBody):
 
 
 class AllConditionsBody(ConditionsBody):
-    """`service` is the name of the framework at its own address."""
+    """`service` is the name of the framework at its own address. The verdict, `counts` and
+    `severities` are of all conditions, also if only some are listed."""
 
     service: Annotated[str, Example("hello-world")]
+    severities: Annotated[dict[str, int], Example({"warning": 1})]
 
 
 Found = Sequence[tuple[str, Condition]]
@@ -84,7 +93,7 @@ def of_request(context: Context, own: Mapping[str, Iterable[Condition]] | None =
     return sorted(found, key=lambda each: -each[1].severity)
 
 
-def conditions_body(name: str, found: Found, most: int | None = MOST_OF_A_CODE) -> ConditionsBody:
+def conditions_body(name: str, found: Found, most: int = MOST_OF_A_CODE) -> ConditionsBody:
     """Return the verdict on the service or framework of that name, with its conditions."""
     result = verdict([each for _, each in found])
     if result is Verdict.UNINSTALLED and found[0][0] != name:  # only one of many services is
@@ -92,15 +101,29 @@ def conditions_body(name: str, found: Found, most: int | None = MOST_OF_A_CODE) 
     return {"verdict": result.value, "summary": f"{name} {result.words}", **listed(found, most)}
 
 
-def listed(found: Found, most: int | None = MOST_OF_A_CODE) -> ListedBody:
+def listed(found: Found, most: int = MOST_OF_A_CODE) -> ListedBody:
     """Return the conditions, at `most` so many of each code."""
     counts: Counter[str] = Counter()
     shown = []
     for service, each in found:
         counts[each.code.value] += 1
-        if most is None or counts[each.code.value] <= most:
+        if counts[each.code.value] <= most:
             shown.append(_body(service, each))
     return {"conditions": shown, "counts": dict(counts)}
+
+
+def troubled(found: Iterable[Condition]) -> list[str]:
+    """Return the instances that these conditions are about, the worst first. A few of each code
+    come before the rest: thousands with one problem must not hide another problem."""
+    counts: Counter[str] = Counter()
+    first: list[str] = []
+    rest: list[str] = []
+    for each in found:
+        room = max(FIRST_OF_A_CODE - counts[each.code], 0)
+        counts[each.code] += len(each.instances)
+        first += each.instances[:room]
+        rest += each.instances[room:]
+    return list(dict.fromkeys(first + rest))
 
 
 def with_service(service: str, found: Iterable[Condition]) -> Found:
@@ -123,9 +146,26 @@ def _body(service: str, condition: Condition) -> ConditionBody:
 
 
 @router.get("/conditions", responses=documented(ok(AllConditionsBody), 400))
-async def show_conditions(context: Current, own: OwnAnswer) -> Response:
-    """Show the verdict, and all that needs a person or is under way."""
-    if own is not None:
-        return own
-    name = context.service or context.framework.name
-    return as_json({"service": name, **conditions_body(name, of_request(context), most=None)})
+async def show_conditions(context: Current, own: OwnAnswer, page: Paged) -> Response:
+    """Show the verdict, and all that needs a person or is under way.
+
+    `limit` and `offset` apply to each code, so that no code is hidden.
+    """
+    return own or await context.computed(lambda: _all(context, page))
+
+
+def _all(context: Context, page: Page) -> Response:
+    name, found = context.service or context.framework.name, of_request(context)
+    by_code: dict[str, list[int]] = {}
+    for number, (service, each) in enumerate(found):
+        words = (each.code, str(each.severity), service, str(each.subject)) if page.match else ()
+        if page.admits(filter(None, [each.instance]), *words):
+            by_code.setdefault(each.code, []).append(number)
+    shown = sorted(number for numbers in by_code.values() for number in page.of(numbers))
+    body: AllConditionsBody = {
+        "service": name,
+        **conditions_body(name, found, most=0),
+        "conditions": [_body(*found[number]) for number in shown],
+        "severities": Counter(str(each.severity) for _, each in found),
+    }
+    return counted(body, sum(map(len, by_code.values())))

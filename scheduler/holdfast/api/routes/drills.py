@@ -23,6 +23,7 @@ from holdfast.api.routes.pod_bodies import need_instance
 from holdfast.api.server.parameters import between, in_path
 from holdfast.core import events as ev
 from holdfast.core.drills.prospect import prospect
+from holdfast.core.drills.rails import Moments
 from holdfast.core.errors import CommandRefused
 from holdfast.core.records.drills import KEPT_RUNS
 
@@ -96,8 +97,11 @@ Order = Annotated[ev.RunDrill, Depends(_order)]
 def _checked(context: Context, orders: list[ev.RunDrill]) -> list[DrillBody]:
     views, view = context.source.view.services, context.view
     assert context.service is not None
+    moments = Moments(views)
     try:
-        return [drill_body(view, prospect(views, context.service, each)) for each in orders]
+        return [
+            drill_body(view, prospect(views, context.service, each, moments)) for each in orders
+        ]
     except CommandRefused as refused:
         raise HTTPException(STATUS[refused.outcome], str(refused)) from None
 
@@ -109,11 +113,12 @@ async def list_drills(context: Current, own: OwnAnswer) -> Response:
         return own
     view = context.view
     known = view.service.drills.scenarios if view.service.drills else ()
+    orders = [ev.RunDrill(each.name) for each in known]
     body: DrillsBody = {
         "service": view.service.name,
         "at": view.at,
         **drill_status(view),
-        "drills": _checked(context, [ev.RunDrill(each.name) for each in known]),
+        "drills": await context.computed(lambda: _checked(context, orders)),
     }
     return as_json(body)
 
@@ -121,7 +126,7 @@ async def list_drills(context: Current, own: OwnAnswer) -> Response:
 @router.get("/drills/{name}/check", responses=documented(ok(DrillBody), 400, 404, 409))
 async def check_drill(context: Current, order: Order) -> Response:
     """Show what a drill would do now, and what forbids it. Nothing is changed."""
-    return as_json(_checked(context, [order])[0])
+    return await context.computed(lambda: as_json(_checked(context, [order])[0]))
 
 
 @router.post(

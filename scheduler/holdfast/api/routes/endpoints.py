@@ -24,6 +24,7 @@ from holdfast.core.framework.shared_names import backend_name
 from holdfast.core.records.addresses import values
 from holdfast.core.view import View
 from holdfast.discovery import forms, instances
+from holdfast.discovery.basis import Basis, basis_of
 from holdfast.discovery.forms import Form
 from holdfast.discovery.leader_watch import Leaders, waits_for_permission
 from holdfast.discovery.names import names_of
@@ -142,9 +143,21 @@ async def set_leader(context: Current, name: EndpointName, pod: PodName) -> Resp
 
 
 @shared.get("/names", responses={200: ok(NamesBody)})
-async def show_names(context: Current) -> Response:
+async def show_names(context: Current, request: Request) -> Response:
     """Show the DNS names of tasks and endpoints. `holdfast dns` answers for them."""
-    return as_json(names_of(context.views.values(), context.leaders))
+    known: dict[str | None, tuple[Basis, bytes]] = request.app.state.names
+
+    def content() -> bytes:
+        """It is asked for every second, so the answer is kept until something changes."""
+        views = list(context.views.values())
+        basis, before = basis_of(views, context.leaders), known.get(context.service)
+        if before is None or before[0] != basis:
+            for gone in known.keys() - {None, *context.source.view.services}:
+                del known[gone]
+            before = known[context.service] = basis, bytes(as_json(names_of(views, basis)).body)
+        return before[1]
+
+    return Response(await context.computed(content), media_type="application/json")
 
 
 def all_with_ports(views: Iterable[View], format: str) -> Iterator[tuple[View, str]]:

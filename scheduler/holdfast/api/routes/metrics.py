@@ -1,24 +1,28 @@
 """Routes for metrics. Those for Prometheus have the names of dcos-commons and a prefix."""
 
-import re
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from time import time
+from typing import Annotated
 
-from fastapi import Response
+from fastapi import Query, Response
 from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
-from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 
 from holdfast import __version__
-from holdfast.api.answers import as_json, new_router, ok, ok_text
+from holdfast.api.answers import as_json, documented, new_router, ok, ok_text
 from holdfast.api.context import Current
 from holdfast.api.dcos.codahale import MetricsBody, metrics_body, plan_status
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state
+from holdfast.api.routes.series import Families
 from holdfast.api.routes.storage_bodies import StorageHealth, storage_bodies
 from holdfast.api.routes.trigger_bodies import trigger_bodies
 from holdfast.api.routes.volume_bodies import VolumeState
 from holdfast.api.routes.volumes import volumes_body
+from holdfast.api.server.paging import (
+    NUMBER,
+)
 from holdfast.core.conditions.condition import Condition
 from holdfast.core.conditions.scheduler import of_scheduler
 from holdfast.core.conditions.summary import Verdict, of_service, verdict
@@ -36,6 +40,7 @@ from holdfast.core.view import View
 from holdfast.core.work.moves import copied
 from holdfast.core.work.replicated import volumes_of
 from holdfast.mesos.usage import MEGABYTE
+from holdfast_executor.contract.volume_use import VolumeUse
 
 router = new_router("monitoring")
 
@@ -45,20 +50,28 @@ CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 CERTIFICATE = "certificate_expiry_timestamp_seconds"
 CONDITION = "condition_since_timestamp_seconds"
 
-_PREFIX = "holdfast_"
 _FAILURES = "task_failures."
-_NOT_IN_NAME = re.compile(r"[^a-zA-Z0-9_]")
+
+MostSeries = Annotated[
+    int | None,
+    NUMBER,
+    Query(description="For each service, only the worst so many of what has series by instance."),
+]
 
 
 class Metrics:
     """All metrics of one scheduler with one or many services, read for each request."""
 
     def __init__(
-        self, views: Callable[[], Iterable[View]], vitals: Callable[[], Vitals] = Vitals
+        self,
+        views: Callable[[], Iterable[View]],
+        vitals: Callable[[], Vitals] = Vitals,
+        limit: int | None = None,
     ) -> None:
-        """`views` returns a view of each service, `vitals` the status of the process."""
+        """`views` returns a view of each service, `vitals` the status of the process. `limit` is
+        for the series that grow with the number of instances."""
         self._registry = CollectorRegistry()
-        self._registry.register(_Collector(views, vitals))
+        self._registry.register(_Collector(views, vitals, limit))
         ProcessCollector(registry=self._registry)
 
     def text(self) -> bytes:
@@ -66,12 +79,15 @@ class Metrics:
 
 
 class _Collector(Collector):
-    def __init__(self, views: Callable[[], Iterable[View]], vitals: Callable[[], Vitals]) -> None:
+    def __init__(
+        self, views: Callable[[], Iterable[View]], vitals: Callable[[], Vitals], limit: int | None
+    ) -> None:
+        self._limit = limit
         self._views = views
         self._vitals = vitals
 
     def collect(self) -> Iterable[Metric]:
-        families = _Families()
+        families = Families(self._limit)
         vitals, views = self._vitals(), list(self._views())
         _add_process(families, vitals)
         shared = list(of_scheduler(views, all(view.connected for view in views), vitals))
@@ -88,45 +104,7 @@ class _Collector(Collector):
         return families.all()
 
 
-class _Families:
-    """Metrics by name, each with one sample for every service that has it."""
-
-    def __init__(self) -> None:
-        self.service: str | None = None
-        """The service of the next samples; None for the process."""
-        self._by_name: dict[str, Metric] = {}
-
-    def gauge(self, name: str, text: str, value: float, **labels: str) -> None:
-        self._add(GaugeMetricFamily, name, text, value, labels)
-
-    def counter(self, name: str, text: str, value: float, **labels: str) -> None:
-        self._add(CounterMetricFamily, name, text, value, labels)
-
-    def by_state(self, name: str, text: str, states: Iterable[str], counts: Counter[str]) -> None:
-        for state in states:
-            self.gauge(name, text, counts[state], state=state)
-
-    def all(self) -> Iterable[Metric]:
-        return self._by_name.values()
-
-    def _add(
-        self,
-        kind: type[GaugeMetricFamily] | type[CounterMetricFamily],
-        name: str,
-        text: str,
-        value: float,
-        labels: Mapping[str, str],
-    ) -> None:
-        if self.service is not None:
-            labels = {"service": self.service, **labels}
-        family = self._by_name.get(name)
-        if family is None:
-            family = self._by_name[name] = kind(_name(name), text, labels=list(labels))
-        assert isinstance(family, kind)
-        family.add_metric(list(labels.values()), value)
-
-
-def _add_process(families: _Families, vitals: Vitals) -> None:
+def _add_process(families: Families, vitals: Vitals) -> None:
     families.gauge("build_info", "1, with the version of the scheduler", 1, version=__version__)
     text = "1 while connected to the ZooKeeper of the records"
     families.gauge("store_connected", text, vitals.store_lost is None)
@@ -140,18 +118,24 @@ def _add_process(families: _Families, vitals: Vitals) -> None:
         families.gauge("notifications_waiting", text, waiting, route=route)
 
 
-def _add_conditions(families: _Families, found: Iterable[Condition]) -> None:
+def _add_conditions(families: Families, found: Iterable[Condition]) -> None:
     """Texts can contain output of tasks, so they are no labels."""
-    began: dict[tuple[str, str, str], float] = {}
+    began: dict[tuple[str, str], dict[str, float]] = {}
     for each in found:
-        key = each.code.value, str(each.severity), str(each.subject)
-        began[key] = min(each.since, began.get(key, each.since))
-    for (code, severity, subject), since in began.items():
+        alike, subject = (
+            began.setdefault((each.code.value, str(each.severity)), {}),
+            str(each.subject),
+        )
+        alike[subject] = min(each.since, alike.get(subject, each.since))
+    for (code, severity), alike in began.items():
         text = "When a condition began, in seconds since the epoch; absent once it is over"
-        families.gauge(CONDITION, text, since, code=code, level=severity, subject=subject)
+        for subject in families.worst(f"{severity} {code}", alike, alike.__getitem__):
+            families.gauge(
+                CONDITION, text, alike[subject], code=code, level=severity, subject=subject
+            )
 
 
-def _add_service(families: _Families, view: View, now: float) -> None:
+def _add_service(families: Families, view: View, now: float) -> None:
     gauge, by_state = families.gauge, families.by_state
     for name, value in sorted(view.counters.items()):
         if name.startswith(_FAILURES):
@@ -191,8 +175,9 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     volumes = Counter(volume["state"] for volume in volumes_body(view, now))
     by_state("volumes", "Volumes by state", list(VolumeState), volumes)
     _add_triggers(gauge, view)
-    _add_volumes(gauge, view)
+    _add_volumes(families, view)
     _add_storages(gauge, view)
+    _add_snapshots(families, view)
     _add_moves(families, view)
     _add_drills(gauge, view)
     verdicts = Counter(each.choice.value for each in view.verdicts.values())
@@ -200,14 +185,12 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     text = "1 while automatic replacement is stopped because too much was lost at once"
     gauge("disaster", text, view.disaster is not None)
     text = "When the certificate of a task expires, in seconds since the epoch"
-    for name, instance in view.pods.items():
-        for task in instance.tasks:
-            expires = certificate_expiry(view.configs, instance.type, task)
-            if expires is not None and task.live:
-                gauge(CERTIFICATE, text, expires, pod_instance=name, task=task.name)
+    certificates = families.worst("certificates", _certificates(view), lambda each: each[0])
+    for expires, name, task in certificates:
+        gauge(CERTIFICATE, text, expires, pod_instance=name, task=task)
     text = "When the last good backup of an instance began, in seconds since the epoch"
     for backup, record in view.backups.items():
-        for name, made in record.existing.items():
+        for name, made in families.worst(backup, record.existing.items(), lambda each: each[1]):
             gauge("backup_timestamp_seconds", text, made, plan=backup, pod_instance=name)
     late = sum(each.plan in view.service.backups for each in view.backup_faults)
     gauge("backups_late", "Backups that are overdue", late)
@@ -225,13 +208,22 @@ def _add_service(families: _Families, view: View, now: float) -> None:
     gauge("quarantined", text, len(view.quarantined))
 
 
-def _add_moves(families: _Families, view: View) -> None:
+def _certificates(view: View) -> Iterator[tuple[float, str, str]]:
+    """Yield when the certificate of each live task expires, with its instance and its name."""
+    for name, instance in view.pods.items():
+        for task in instance.tasks:
+            expires = certificate_expiry(view.configs, instance.type, task)
+            if expires is not None and task.live:
+                yield expires, name, task.name
+
+
+def _add_moves(families: Families, view: View) -> None:
     phases = Counter(move.phase.value for move in view.moves.values())
     families.by_state("moves", "The last moves of instances by phase", list(MovePhase), phases)
     families.gauge(
         "evacuations", "Hosts that are closed and emptied by moves", len(view.evacuations)
     )
-    for name, move in view.moves.items():
+    for name, move in families.worst("moves", view.moves.items(), lambda each: not each[1].copies):
         numbers = copied(view, move)
         for metric, text, value in (
             ("move_done_bytes", "What the present pass of a move has copied", numbers.done),
@@ -280,22 +272,30 @@ def _add_triggers(gauge: Callable[..., None], view: View) -> None:
                 gauge(f"{metric}_timestamp_seconds", text, value, plan=plan)
 
 
-def _add_volumes(gauge: Callable[..., None], view: View) -> None:
+def _add_volumes(families: Families, view: View) -> None:
     """Add the use of volumes in use, as last measured."""
-    for name, pod in view.pods.items() if view.used else ():
-        for volume in volumes_of(view, pod) if pod.reservation else ():
-            use = view.used.get(volume.id)
-            if use is None:
-                continue
-            assert pod.reservation is not None
-            where = {"pod_instance": name, "path": volume.path, "agent": pod.reservation.hostname}
-            for metric, text, megabytes in (
-                ("volume_size_bytes", "Size of a volume", volume.size_mb),
-                ("volume_used_bytes", "Use of a volume", use.used),
-                ("volume_disk_size_bytes", "Size of the file system of a volume", use.disk),
-                ("volume_disk_free_bytes", "What is free on the file system", use.free),
-            ):
-                gauge(metric, text, megabytes * MEGABYTE, **where)
+    measured = (
+        (name, pod.reservation.hostname, volume, use)
+        for name, pod in (view.pods.items() if view.used else ())
+        if pod.reservation
+        for volume in volumes_of(view, pod)
+        if (use := view.used.get(volume.id)) is not None
+    )
+    fullest = families.worst("volumes", measured, lambda each: _room(each[2].size_mb, each[3]))
+    for name, host, volume, use in fullest:
+        where = {"pod_instance": name, "path": volume.path, "agent": host}
+        for metric, text, megabytes in (
+            ("volume_size_bytes", "Size of a volume", volume.size_mb),
+            ("volume_used_bytes", "Use of a volume", use.used),
+            ("volume_disk_size_bytes", "Size of the file system of a volume", use.disk),
+            ("volume_disk_free_bytes", "What is free on the file system", use.free),
+        ):
+            families.gauge(metric, text, megabytes * MEGABYTE, **where)
+
+
+def _room(size_mb: float, use: VolumeUse) -> float:
+    """Return the free share of a volume or of its file system, whichever is less."""
+    return min(1 - use.used / (size_mb or 1), use.free / use.disk if use.disk else 1.0)
 
 
 def _add_storages(gauge: Callable[..., None], view: View) -> None:
@@ -313,40 +313,34 @@ def _add_storages(gauge: Callable[..., None], view: View) -> None:
         ):
             if value is not None:
                 gauge(metric, text, value, storage=name)
+
+
+def _add_snapshots(families: Families, view: View) -> None:
     text = "When the latest snapshot of a volume in use was taken, in seconds since the epoch"
-    for volume in view.replicas.volumes.values():
-        image = view.replicas.image_of(volume)
-        if volume.left is None and image is not None and image.snapshots:
-            latest = max(each.at for each in image.snapshots)
-            gauge(
-                "snapshot_timestamp_seconds",
-                text,
-                latest,
-                pod_instance=volume.pod,
-                path=volume.path,
-            )
-
-
-def _name(name: str) -> str:
-    return _PREFIX + _NOT_IN_NAME.sub("_", name)
+    taken = (
+        (max(each.at for each in image.snapshots), volume)
+        for volume in view.replicas.volumes.values()
+        if volume.left is None and (image := view.replicas.image_of(volume)) and image.snapshots
+    )
+    for latest, volume in families.worst("snapshots", taken, lambda each: each[0]):
+        where = {"pod_instance": volume.pod, "path": volume.path}
+        families.gauge("snapshot_timestamp_seconds", text, latest, **where)
 
 
 @router.get("/metrics", responses={200: ok(MetricsBody)})
 async def show_metrics(context: Current) -> Response:
     """Counters, gauges and timers in Codahale's JSON, under the names of dcos-commons."""
-    body = metrics_body(
-        context.views, context.subject.connected, context.source.offers_timer, time()
-    )
-    return as_json(body)
+    known = context.views, context.subject.connected, context.source.offers_timer
+    return as_json(await context.computed(lambda: metrics_body(*known, time())))
 
 
 @router.get(
     "/metrics/prometheus",
-    responses={
-        200: ok_text("Prometheus text format", 'holdfast_connected{service="hello-world"} 1.0')
-    },
+    responses=documented(
+        ok_text("Prometheus text format", 'holdfast_connected{service="hello-world"} 1.0'), 400
+    ),
 )
-async def show_prometheus_metrics(context: Current) -> Response:
+async def show_prometheus_metrics(context: Current, limit: MostSeries = None) -> Response:
     """Counters and gauges for Prometheus, each of a service with the label `service`."""
-    metrics = Metrics(context.views.values, context.vitals)
-    return Response(metrics.text(), media_type=CONTENT_TYPE)
+    metrics = Metrics(context.views.values, context.vitals, limit)
+    return Response(await context.computed(metrics.text), media_type=CONTENT_TYPE)

@@ -1,5 +1,6 @@
 """Routes that show and control plans."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Annotated, Any, NotRequired
@@ -8,16 +9,22 @@ import orjson
 from fastapi import Depends, Query, Request, Response
 from starlette.exceptions import HTTPException
 
-from holdfast.api.answers import as_json, commanded, documented, new_router, ok, said
+from holdfast.api.answers import BAD_REQUEST, as_json, commanded, documented, new_router, ok, said
 from holdfast.api.context import Context, Current
 from holdfast.api.dcos import plans
 from holdfast.api.routes.backups import need_backup_to_verify
 from holdfast.api.routes.trigger_bodies import TriggersBody, trigger_bodies, trigger_notes
 from holdfast.api.server.bodies import bad_body, json_body, json_of
+from holdfast.api.server.paging import (
+    WHOLE,
+    Page,
+    Paged,
+)
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
 from holdfast.core.commands.plans import PARAMETER
 from holdfast.core.plans.derive import DEPLOY
+from holdfast.core.records.plan import Status, Step
 
 router = new_router("plans")
 
@@ -83,13 +90,13 @@ async def list_plans(context: Current) -> Response:
     """List the names of all plans: deploy, recovery, your own, and decommission while it
     exists.
     """
-    return as_json([plan.name for plan in context.view.plans])
+    return as_json(await context.computed(lambda: [plan.name for plan in context.view.plans]))
 
 
-@router.get("/plans/{plan}", responses=SHOWN)
-async def show_plan(context: Current, plan: PlanName) -> Response:
-    """Show a plan with its phases and steps."""
-    return _shown(context, plan)
+@router.get("/plans/{plan}", responses=SHOWN | {400: BAD_REQUEST})
+async def show_plan(context: Current, plan: PlanName, page: Paged) -> Response:
+    """Show a plan with its phases and steps. `limit` and `offset` apply to each phase."""
+    return await context.computed(lambda: _shown(context, plan, page))
 
 
 @_command("/plans/{plan}/start", openapi_extra=PARAMETERS_BODY)
@@ -143,7 +150,7 @@ async def restart_plan(
 @router.get("/plan", responses=SHOWN, deprecated=True)
 async def show_deploy(context: Current) -> Response:
     """Show the deploy plan. Same as `/v1/plans/deploy`."""
-    return _shown(context, DEPLOY)
+    return await context.computed(lambda: _shown(context, DEPLOY))
 
 
 @_command("/plan/continue", deprecated=True)
@@ -191,12 +198,20 @@ async def _run(context: Context, command: ev.PlanCommand) -> Response:
     return as_json({"message": answer.body["message"]}, answer.status)
 
 
-def _shown(context: Context, name: str) -> Response:
+def _steps_of(page: Page, steps: Sequence[Step]) -> Sequence[Step]:
+    """Return a page of the steps: those at work or held up, those to come, then complete ones."""
+    later = {Status.PENDING: 1, Status.COMPLETE: 2}
+    found = [step for step in steps if page.admits([step.pod], step.name, plans.step_status(step))]
+    return page.first_by(lambda step: later.get(step.status, 0), found)
+
+
+def _shown(context: Context, name: str, page: Page = WHOLE) -> Response:
     view = context.view
     plan = plans.find_plan(view, name)
     own = (each.text for each in view.findings if each.of.plan == name)
     notes = view.notes if name == DEPLOY else tuple(own)
-    body = plans.plan_body(view.service.name, plan, plans.paused_in(view), notes)
+    shown = None if page.is_whole else partial(_steps_of, page)
+    body = plans.plan_body(view.service.name, plan, plans.paused_in(view), page.notes(notes), shown)
     if (triggers := trigger_bodies(view).get(name)) is not None:
         body["notes"] += trigger_notes(triggers)
         return as_json({**body, "triggers": triggers}, plans.plan_code(plan))

@@ -1,6 +1,6 @@
 """Builds the JSON of pod instances and their tasks."""
 
-from collections.abc import Container, Iterator
+from collections.abc import Collection, Container, Iterator
 from enum import StrEnum
 from typing import Annotated, Any, NotRequired
 
@@ -252,6 +252,9 @@ def pod_state(view: View, name: str) -> PodState:
     pod = view.pods.get(name)
     if pod is None or pod.reservation is None:
         return PodState.UNPLACED
+    is_deployed = pod.tasks and pod.deployed is not None and pod.replaced is None
+    if is_deployed and all(task.running for task in pod.tasks):
+        return PodState.RUNNING  # as most are, which needs no look at the definition
     if any(task.uncertain for task in pod.tasks):
         return PodState.UNREACHABLE
     is_serving = bool(pod.tasks) and _serves(view, pod)
@@ -303,7 +306,8 @@ def instance_names(view: View) -> list[str]:
 
 def need_instance(view: View, name: str) -> None:
     """Raise Unknown if the service has no such pod instance."""
-    need("pod instance", name, instance_names(view))
+    if name not in view.pods:
+        need("pod instance", name, instance_names(view))
 
 
 def launched_names(view: View) -> list[str]:
@@ -481,9 +485,10 @@ def failures_body(view: View) -> FailuresBody:
     return body
 
 
-def loss_body(view: View, name: str, now: float) -> LossBody:
-    """Return what replacing the instance would lose at `now`, in seconds since the epoch."""
-    down = {*view.upkeep.down, *view.upkeep.going}
+def loss_body(view: View, name: str, now: float, down: Collection[str] | None = None) -> LossBody:
+    """Return what replacing the instance would lose at `now`, in seconds since the epoch. `down`
+    are the instances that are down or going, if the caller has them."""
+    down = {*view.upkeep.down, *view.upkeep.going} if down is None else down
     loss = loss_of(view.service, view.pods, down, view.away, name, view.replicas)
     writers = unreachable_writers(view, name, view.away)
     at_risk = sorted({volume for writer in writers for volume in writer.volumes})

@@ -8,12 +8,17 @@ import orjson
 
 from holdfast.api.answers import INDENTED
 from holdfast.api.routes.pod_bodies import (
+    PodState,
     instance_body,
     instance_names,
     launched,
     launched_names,
     move_in_words,
+    pod_state,
     status_body,
+)
+from holdfast.api.server.paging import (
+    Page,
 )
 from holdfast.core.records.pods import Pod
 from holdfast.core.recovery.decision import RecoveryDecision
@@ -98,6 +103,25 @@ def launched_statuses() -> PodStatuses:
 def full_statuses() -> PodStatuses:
     """Return the full status of every instance."""
     return PodStatuses(instance_names, instance_body, _head)
+
+
+def page_of_statuses(view: View, page: Page) -> tuple[dict[str, Any], int]:
+    """Return the full status of some instances, and how many pass the filters."""
+
+    def place(name: str) -> tuple[str | None, ...]:
+        held = view.pods[name].reservation if name in view.pods else None
+        return (held.hostname, held.zone) if held else ()
+
+    def is_well(name: str) -> bool:
+        return states[name] is PodState.RUNNING and not view.upkeep.doubts(name)
+
+    states = {name: pod_state(view, name) for name in instance_names(view)}
+    found = [name for name, state in states.items() if page.admits([name], state, *place(name))]
+    groups: dict[str, list[Mapping[str, Any]]] = {}
+    for name in page.first_by(is_well, found):
+        groups.setdefault(type_of(name), []).append(instance_body(view, name))
+    pods = [{"name": type_, "instances": group} for type_, group in groups.items()]
+    return {**_head(view), "pods": pods}, len(found)
 
 
 def _by_index(view: View) -> list[str]:

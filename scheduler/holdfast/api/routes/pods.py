@@ -22,7 +22,12 @@ from holdfast.api.routes.pod_bodies import (
     PodStatusesBody,
     TaskInfoBody,
 )
+from holdfast.api.routes.pod_statuses import page_of_statuses
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
+from holdfast.api.server.paging import (
+    Paged,
+    counted,
+)
 from holdfast.api.server.parameters import Flag, Force, PodName
 from holdfast.core import events as ev
 
@@ -122,7 +127,8 @@ async def show_pods(context: Current, request: Request, details: Details = False
     """Show the tasks of each launched pod instance. `/v1/instances` has more details."""
     more = details or earlier_releases.is_earlier_command_line(request)
     chosen = request.app.state.detailed_statuses if more else request.app.state.launched_statuses
-    return Response(chosen.content(context.view), media_type="application/json")
+    content = await context.computed(lambda: chosen.content(context.view))
+    return Response(content, media_type="application/json")
 
 
 @router.get("/pod/{name}/status", responses=documented(ok(PodStatusBody), 400, 404))
@@ -135,10 +141,13 @@ async def show_pod(
     return as_json(pod_bodies.status_body(context.view, name))
 
 
-@router.get("/instances", responses={200: ok(PodsBody)})
-async def show_instances(context: Current, request: Request) -> Response:
+@router.get("/instances", responses=documented(ok(PodsBody), 400))
+async def show_instances(context: Current, request: Request, page: Paged) -> Response:
     """Show all pod instances: tasks, agent, volumes, and why they do not run."""
-    return if_changed(request, request.app.state.full_statuses.content(context.view))
+    if not page.is_whole:
+        return await context.computed(lambda: counted(*page_of_statuses(context.view, page)))
+    statuses = request.app.state.full_statuses
+    return await context.computed(lambda: if_changed(request, statuses.content(context.view)))
 
 
 @router.get("/instances/{name}", responses=documented(ok(InstanceBody), 404))

@@ -1,7 +1,7 @@
 """Routes that show problems and run the commands that fix them."""
 
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 from typing import Annotated, NotRequired
 
@@ -17,6 +17,11 @@ from holdfast.api.routes.health import state_of
 from holdfast.api.routes.pod_bodies import FailuresBody, LossBody
 from holdfast.api.routes.pods import Empty, Stopped, names_in
 from holdfast.api.server.bodies import bad_body, json_body, json_of, texts_in
+from holdfast.api.server.paging import (
+    WHOLE,
+    Instances,
+    Page,
+)
 from holdfast.core import events as ev
 from holdfast.core.backups.way_back import failing_restore
 from holdfast.core.conditions.plans import unfinished
@@ -84,19 +89,26 @@ _bad = partial(bad_body, 'a JSON list of actions such as ["pod replace node-0"]'
 _UNDER_WAY = (Status.IN_PROGRESS, Status.PREPARED, Status.STARTING, Status.STARTED)
 
 
-def recover_body(view: View, now: float, vitals: Vitals = UNKNOWN) -> RecoverBody:
-    """Return all problems at `now`, in seconds since the epoch."""
+def recover_body(
+    view: View, now: float, vitals: Vitals = UNKNOWN, page: Page = WHOLE
+) -> RecoverBody:
+    """Return all problems at `now`, in seconds since the epoch. The `page` filters the lists."""
     orders = view.orders.get(RECOVERY) if view.uninstalling is None else None
     actions = proposal(view.verdicts.values(), orders, view.growth)
     found = conditions(view, vitals)
     _, status, message = state_of(view, found)
     mended = {action.target for action in actions}
+    down = {*view.upkeep.down, *view.upkeep.going}
+    failures = pod_bodies.failures_body(view)
+    failures["failures"] = [each for each in failures["failures"] if page.admits([each["pod"]])]
     return {
-        **pod_bodies.failures_body(view),
-        "actions": [_action(view, action, now) for action in actions],
+        **failures,
+        "actions": [
+            _action(view, each, now, down) for each in actions if page.admits([each.target])
+        ],
         "dangers": list(earlier_releases.dangers(view, actions)),
-        "waiting": [each for each in _waiting(view) if each["name"] not in mended],
-        "recovered": recovered(view, now, found),
+        "waiting": [each for each in _waiting(view, page) if each["name"] not in mended],
+        "recovered": [each for each in recovered(view, now, found) if page.admits([each["name"]])],
         **conditions_body(view.service.name, with_service(view.service.name, found)),
         "status": status,
         "message": message,
@@ -114,22 +126,26 @@ def _retired_volumes(view: View) -> int:
     )
 
 
-def _action(view: View, action: ProposedCommand, now: float) -> ActionBody:
+def _action(view: View, action: ProposedCommand, now: float, down: Collection[str]) -> ActionBody:
     body: ActionBody = {"action": action.name, "why": action.why}
     if action.order == REPLACE_POD:
-        body["loss"] = pod_bodies.loss_body(view, action.target, now)
+        body["loss"] = pod_bodies.loss_body(view, action.target, now, down)
     return body
 
 
-def _waiting(view: View) -> Iterator[WaitingBody]:
+def _waiting(view: View, page: Page) -> Iterator[WaitingBody]:
     """Yield the instances that do not run completely, and the plans that do not continue."""
     plans = unfinished(view)
-    steps = [step for plan in plans for step in _steps(plan)]
+    steps: dict[str, list[Step]] = {}
+    for step in (step for plan in plans for step in _steps(plan)):
+        steps.setdefault(step.pod, []).append(step)
     # During an uninstall instances need not run; its plan shows the progress.
     for name in pod_bodies.instance_names(view) if view.uninstalling is None else ():
+        if not page.admits([name]):
+            continue
         state = pod_bodies.pod_state(view, name)
         if state is not pod_bodies.PodState.RUNNING or view.upkeep.doubts(name):
-            told = _told(step for step in steps if step.pod == name)
+            told = _told(steps.get(name, ()))
             why = _decided(view, name) or pod_bodies.explained(view, name) or told
             shown = pod_bodies.state_in_words(view, name, state)
             yield {"kind": "pod", "name": name, "state": shown, "reason": why}
@@ -160,9 +176,12 @@ def _steps(plan: Plan) -> list[Step]:
 
 
 @router.get("/recover", responses={200: ok(RecoverBody)})
-async def show_recovery(context: Current) -> Response:
+async def show_recovery(context: Current, instance: Instances = None) -> Response:
     """Show all problems, and the commands that fix them."""
-    return as_json(recover_body(context.view, time.time(), context.vitals()))
+    view, page = context.view, Page(instances=frozenset(instance or ()))
+    return await context.computed(
+        lambda: as_json(recover_body(view, time.time(), context.vitals(), page))
+    )
 
 
 @router.post(

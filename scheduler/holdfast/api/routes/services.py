@@ -9,7 +9,7 @@ from typing_extensions import TypedDict
 
 from holdfast.api.answers import Example, Unknown, as_json, commanded, documented, new_router, ok
 from holdfast.api.auth.access import caller, may_read
-from holdfast.api.context import Current, answered
+from holdfast.api.context import Context, Current, answered
 from holdfast.api.dcos import plans
 from holdfast.api.routes import pod_bodies
 from holdfast.api.routes.conditions import ConditionsBody, conditions_body, of_request
@@ -84,7 +84,9 @@ async def list_services(context: Current) -> Response:
     """Every service of the framework."""
     view = context.source.view
     vitals = context.vitals()
-    return as_json([_summary(view, name, vitals) for name in view.services])
+    return await context.computed(
+        lambda: as_json([_summary(view, n, vitals) for n in view.services])
+    )
 
 
 @router.get("/multi/{name}", tags=["services"], responses=documented(ok(HostedInFullBody), 404))
@@ -216,6 +218,10 @@ async def show_health(context: Current) -> Response:
 
     While the framework is uninstalled, the code of its plan.
     """
+    return await context.computed(lambda: _health(context))
+
+
+def _health(context: Context) -> Response:
     vitals, views = context.vitals(), context.views.values()
     own = {view.service.name: of_service(view, vitals) for view in views}
     bodies = [health(view, vitals, own[view.service.name]) for view in views]
@@ -281,8 +287,13 @@ def _summary(view: FrameworkView, name: str, vitals: Vitals) -> HostedBody:
         "verdict": body["verdict"],
         "message": body["message"],
         "held": name in view.held,
-        "path": f"{SERVICE_PREFIX}{service_key(name)}/",
+        "path": path_of(name),
     }
+
+
+def path_of(name: str) -> str:
+    """Return the path of the API of one of many services."""
+    return f"{SERVICE_PREFIX}{service_key(name)}/"
 
 
 def known_name(view: FrameworkView, given: str) -> str:

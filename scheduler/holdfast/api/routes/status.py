@@ -1,12 +1,13 @@
 """The route for everything that an operator wants to see first."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections import Counter
+from collections.abc import Iterator, Mapping
 from typing import Annotated, NotRequired
 
 from fastapi import Query, Response
 from typing_extensions import TypedDict
 
-from holdfast.api.answers import Example, as_json, documented, new_router, ok
+from holdfast.api.answers import Example, documented, new_router, ok
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.conditions import (
     ConditionsBody,
@@ -14,18 +15,30 @@ from holdfast.api.routes.conditions import (
     conditions_body,
     of_request,
     of_the_scheduler,
+    troubled,
 )
 from holdfast.api.routes.connect import client_names
 from holdfast.api.routes.drill_bodies import DrillStatusBody, drill_status
 from holdfast.api.routes.endpoints import OwnAnswer
 from holdfast.api.routes.pod_bodies import PodState, instance_names, pod_state, state_in_words
+from holdfast.api.routes.services import path_of
 from holdfast.api.routes.storage_bodies import StorageBody, storage_bodies
 from holdfast.api.routes.trigger_bodies import TriggersBody, trigger_bodies
 from holdfast.api.routes.volume_bodies import used_as_of
 from holdfast.api.routes.work import WorkBody, work_in_progress
-from holdfast.api.server.parameters import between
+from holdfast.api.server.paging import (
+    NUMBER,
+    WHOLE,
+    Match,
+    Offset,
+    Page,
+    Paged,
+    counted,
+)
 from holdfast.core.backups.faults import last_made
 from holdfast.core.conditions.checks import still_ready
+from holdfast.core.conditions.condition import Condition
+from holdfast.core.conditions.summary import Verdict, of_service
 from holdfast.core.records.pods import Volume
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.view import View
@@ -137,51 +150,64 @@ class DrilledBody(TypedDict):
 
 
 class StatusBody(ServiceSummaryBody, StoragesBody, TriggeredBody, DrilledBody):
-    """`left_out` is the number of instances beyond the `limit`. `clients` are the names for
-    `holdfast connect`. `storages` is present if the service has replicated volumes, `triggers`
-    if it has plans that start by themselves, `drills` if it has drills or runs of them."""
+    """`left_out` is the number of instances that are not listed, and `states` counts all by their
+    state in `/v1/instances`. `clients` are the names for `holdfast connect`. `storages` is present
+    if the service has replicated volumes, `triggers` if it has plans that start by themselves,
+    `drills` if it has drills or runs of them."""
 
     instances: list[InstanceStatusBody]
     left_out: Annotated[int, Example(0)]
+    states: Annotated[dict[str, int], Example({"running": 2, "starting": 1})]
     work: list[WorkBody]
     endpoints: list[EndpointStatusBody]
     clients: Annotated[list[str], Example(["psql"])]
 
 
+class HostedSummaryBody(ServiceSummaryBody):
+    """`path` and `held` are as in `/v1/multi`."""
+
+    path: Annotated[str, Example("/v1/service/hello-world/")]
+    held: Annotated[bool, Example(False)]
+
+
 class FrameworkStatusBody(ConditionsBody):
-    """The verdict is on all services. The conditions are those of the scheduler alone."""
+    """The verdict is on all services, and `verdicts` counts them by theirs. The conditions are
+    those of the scheduler alone. `left_out` is the number of services that are not listed."""
 
     framework: Annotated[str, Example("data")]
     at: Annotated[float, Example(1800001000.0)]
-    services: list[ServiceSummaryBody]
+    services: list[HostedSummaryBody]
+    verdicts: Annotated[dict[str, int], Example({"attention": 1})]
+    left_out: Annotated[int, Example(0)]
 
 
-Limit = Annotated[
-    int | None,
-    between(0, 1_000_000),
-    Query(description="List only so many instances: those with conditions and leaders first."),
+MostServices = Annotated[
+    int | None, NUMBER, Query(description="List only so many services, the worst first.")
 ]
 
+_WORST_FIRST = (
+    *(Verdict.CRITICAL, Verdict.FAILING, Verdict.ATTENTION),
+    *(Verdict.CHANGING, Verdict.HEALTHY, Verdict.UNINSTALLED),
+)
 
-def status_body(context: Context, limit: int | None = None) -> StatusBody:
-    """Return the status of the service of the request."""
+
+def status_body(context: Context, page: Page = WHOLE) -> tuple[StatusBody, int]:
+    """Return the status of the service of the request, and how many instances pass the filters."""
     view, found = context.view, of_request(context)
     states, stays = _states(view), view.uninstalling is None
-    shown: Collection[str] = states
-    if limit is not None and len(states) > limit:
-        leaders = (role.leader for role in view.roles.values() if role.leader)
-        first = [*(name for _, each in found for name in each.instances), *leaders, *states]
-        shown = set([name for name in dict.fromkeys(first) if name in states][:limit])
+    ranked = list(states) if page.is_whole else _ranked(view, found, states, page)
+    shown = set(page.of(ranked))
     storages = storage_bodies(view) if stays else []
     more: StoragesBody = {"storages": storages} if storages else {}
     triggers = list(trigger_bodies(view).values())
     plans: TriggeredBody = {"triggers": triggers} if triggers else {}
     has_drills = stays and (view.service.drills or view.drills)
     drills: DrilledBody = {"drills": drill_status(view)} if has_drills else {}
-    return {
+    body: StatusBody = {
         **_summary(view, found, states),
         "instances": [_instance(view, name, states[name]) for name in states if name in shown],
         "left_out": len(states) - len(shown),
+        "states": Counter(state.value for state in states.values()),
         "work": work_in_progress(view),
         "endpoints": list(_endpoints(view, context.leaders)) if stays else [],
         "clients": client_names(view) if stays else [],
@@ -189,25 +215,58 @@ def status_body(context: Context, limit: int | None = None) -> StatusBody:
         **plans,
         **drills,
     }
+    return body, len(ranked)
 
 
-def framework_status_body(context: Context) -> FrameworkStatusBody:
-    """Return the status of a framework of many services."""
-    name, found, views = context.framework.name, of_request(context), context.views.values()
-    by_service: dict[str, Found] = {}
-    for service in ("", *(view.service.name for view in views)):
-        by_service[service] = [each for each in found if each[0] in ("", service)]
-    whole = conditions_body(name, found, most=0)
-    return {
+def _ranked(view: View, found: Found, states: Mapping[str, PodState], page: Page) -> list[str]:
+    """Return the instances that pass the filters, the most important first."""
+
+    def is_admitted(name: str) -> bool:
+        pod, state = view.pods.get(name), states[name]
+        held = pod.reservation if pod else None
+        place = (held.hostname, held.zone) if held else ()
+        words = (state_in_words(view, name, state), _role(view, name, state)) if page.match else ()
+        return page.admits([name], *words, *place)
+
+    leaders = (role.leader for role in view.roles.values() if role.leader)
+    idle = (name for name, state in states.items() if state is not PodState.RUNNING)
+    order = dict.fromkeys([*troubled(each for _, each in found), *leaders, *idle, *states])
+    return [name for name in order if name in states and (not page.filters or is_admitted(name))]
+
+
+def framework_status_body(context: Context, page: Page = WHOLE) -> tuple[FrameworkStatusBody, int]:
+    """Return the status of a framework of many services, and how many of them pass the filters."""
+    name, whole, vitals = context.framework.name, context.source.view, context.vitals()
+    views = whole.services
+    found = of_request(context, {each: of_service(views[each], vitals) for each in views})
+    by_service: dict[str, list[tuple[str, Condition]]] = {each: [] for each in views}
+    for service, each in found:
+        for concerned in [service] if service else views:
+            by_service[concerned].append((service, each))
+    verdicts = {each: conditions_body(each, by_service[each], most=0)["verdict"] for each in views}
+    ranked = [each for each in views if page.admits((), each, verdicts[each])]
+    if not page.is_whole:
+        ranked.sort(key=lambda each: _WORST_FIRST.index(verdicts[each]))
+    services: list[HostedSummaryBody] = [
+        {
+            **_summary(views[each], by_service[each], _states(views[each])),
+            "path": path_of(each),
+            "held": each in whole.held,
+        }
+        for each in page.of(ranked)
+    ]
+    of_all = conditions_body(name, found, most=0)
+    body: FrameworkStatusBody = {
         "framework": name,
-        "at": max((view.at for view in views), default=context.vitals().now or 0.0),
+        "at": max((view.at for view in views.values()), default=vitals.now or 0.0),
         **conditions_body(name, of_the_scheduler(context)),
-        "verdict": whole["verdict"],
-        "summary": whole["summary"],
-        "services": [
-            _summary(view, by_service[view.service.name], _states(view)) for view in views
-        ],
+        "verdict": of_all["verdict"],
+        "summary": of_all["summary"],
+        "services": services,
+        "verdicts": Counter(sorted(verdicts.values(), key=_WORST_FIRST.index)),
+        "left_out": len(views) - len(services),
     }
+    return body, len(ranked)
 
 
 def _states(view: View) -> dict[str, PodState]:
@@ -349,13 +408,16 @@ def _endpoints(view: View, leaders: Leaders) -> Iterator[EndpointStatusBody]:
 
 
 @router.get("/status", responses=documented(ok(StatusBody), 400))
-async def show_status(context: Current, own: OwnAnswer, limit: Limit = None) -> Response:
+async def show_status(context: Current, own: OwnAnswer, page: Paged) -> Response:
     """Show the verdict with its conditions, the instances, backups, work in progress, and how to
     connect."""
-    return own or as_json(status_body(context, limit))
+    return own or await context.computed(lambda: counted(*status_body(context, page)))
 
 
-@of_framework.get("/status", responses={200: ok(FrameworkStatusBody)})
-async def show_framework_status(context: Current) -> Response:
+@of_framework.get("/status", responses=documented(ok(FrameworkStatusBody), 400))
+async def show_framework_status(
+    context: Current, services: MostServices = None, offset: Offset = 0, match: Match = ""
+) -> Response:
     """Show the verdict on all services, and a summary of each."""
-    return as_json(framework_status_body(context))
+    page = Page(services, offset, match)
+    return await context.computed(lambda: counted(*framework_status_body(context, page)))

@@ -11,6 +11,9 @@ from holdfast.api.answers import Example, as_json, new_router, ok
 from holdfast.api.context import Current
 from holdfast.api.routes import pod_bodies
 from holdfast.api.routes.volume_bodies import InodesBody, inodes_body, used_as_of
+from holdfast.api.server.paging import (
+    Instances,
+)
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.view import View
 from holdfast.core.work.replicated import volumes_of
@@ -59,14 +62,15 @@ NOTHING = Usage(None, None, {})
 
 
 @router.get("/usage", responses={200: ok(UsagesBody)})
-async def show_usage(context: Current) -> Response:
+async def show_usage(context: Current, instance: Instances = None) -> Response:
     """What each pod instance uses now of what it reserves, as its agent measures it.
 
     The answer takes a second, over which the use of cpus is measured. Everybody who asks within
     a few seconds gets the same measurement.
     """
     view = context.view
-    known = [view.pods[name] for name in pod_bodies.instance_names(view) if name in view.pods]
+    names = dict.fromkeys(instance) if instance else pod_bodies.instance_names(view)
+    known = [view.pods[name] for name in names if name in view.pods]
     placed = [(pod, pod.reservation) for pod in known if pod.reservation is not None]
     asked = {held.agent_id for pod, held in placed if pod.has_live_tasks}
     used, silent = await asyncio.to_thread(context.agents.usage, asked, view.framework_id or "")

@@ -8,8 +8,14 @@ from fastapi import Response
 from typing_extensions import TypedDict
 
 from holdfast import __version__
-from holdfast.api.answers import Example, as_json, new_router, ok
+from holdfast.api.answers import Example, documented, new_router, ok
 from holdfast.api.context import Current
+from holdfast.api.server.paging import (
+    Limit,
+    Offset,
+    Page,
+    counted,
+)
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.view import View
 from holdfast.releases import FORMAT
@@ -39,10 +45,11 @@ class VersionBody(TypedDict):
     older: list[OlderExecutorBody]
 
 
-@router.get("/version", responses={200: ok(VersionBody)})
-async def show_version(context: Current) -> Response:
+@router.get("/version", responses=documented(ok(VersionBody), 400))
+async def show_version(context: Current, limit: Limit = None, offset: Offset = 0) -> Response:
     """Show the versions of the scheduler and of the running executors."""
-    return as_json(version_body(context.views.values()))
+    body = await context.computed(lambda: version_body(context.views.values()))
+    return counted({**body, "older": Page(limit, offset).of(body["older"])}, len(body["older"]))
 
 
 def version_body(views: Iterable[View]) -> VersionBody:

@@ -30,6 +30,12 @@ from holdfast.api.routes.volume_bodies import (
     add_use,
     encryption_body,
 )
+from holdfast.api.server.paging import (
+    Instances,
+    Page,
+    Paged,
+    counted,
+)
 from holdfast.api.server.parameters import Force, in_path, required_number
 from holdfast.core import events as ev
 from holdfast.core.commands.restore import gives_up
@@ -41,6 +47,7 @@ from holdfast.core.records.moves import MovePhase
 from holdfast.core.records.pods import Pod, Retired
 from holdfast.core.view import View
 from holdfast.core.work.moves import source_left
+from holdfast.core.work.replicated import volumes_of
 from holdfast.inputs.units import MEGABYTES
 from holdfast.mesos.inventory import NoInventory
 from holdfast.service.instance_names import type_and_index
@@ -138,24 +145,43 @@ def _with_snapshots(context: Context, id: str) -> VolumeBody:
     return _volume(context, own if own in known.volumes or own in known.foreign() else id)
 
 
-@router.get("/volumes", responses={200: ok(list[VolumeBody])})
-async def list_volumes(context: Current) -> Response:
+@router.get("/volumes", responses=documented(ok(list[VolumeBody]), 400))
+async def list_volumes(context: Current, page: Paged) -> Response:
     """List all volumes, local and replicated: in use, being copied to, kept after their pod
     instance left them, or quarantined."""
-    return as_json(volumes_body(context.view, time.time()))
+    return await context.computed(lambda: _page_of_volumes(context.view, page))
+
+
+def _page_of_volumes(view: View, page: Page) -> Response:
+    def rank(each: VolumeBody) -> tuple[bool, float]:
+        return each["state"] == VolumeState.IN_USE, -(each["used"] or 0) / (each["size"] or 1)
+
+    found = [
+        each
+        for each in volumes_body(view, time.time())
+        if page.admits([each["pod"]], each["id"], each["state"], each["agent"], each["path"])
+    ]
+    return counted(page.first_by(rank, found), len(found))
 
 
 @router.get(
     "/volumes/history",
     responses={200: ok(Annotated[dict[str, list[list[float]]], Example(_HISTORY)])},
 )
-async def show_history(context: Current) -> Response:
+async def show_history(context: Current, instance: Instances = None) -> Response:
     """Show the use of each volume in the last 6 hours: pairs of seconds since the epoch and MB.
 
     They are 5 minutes apart, and begin with the start of this scheduler.
     """
     view = context.view
-    return await asyncio.to_thread(lambda: as_json(view.use_history))
+    if instance:
+        pods = (view.pods[name] for name in instance if name in view.pods)
+        ids = {volume.id for pod in pods for volume in volumes_of(view, pod)}
+        known = view.evidence.volumes
+        return as_json(
+            {id_: tuple(known[id_].history.uses()) for id_ in sorted(ids) if id_ in known}
+        )
+    return await context.computed(lambda: as_json(view.use_history))
 
 
 @router.get("/volumes/{id:path}", responses=documented(ok(VolumeBody), 404))

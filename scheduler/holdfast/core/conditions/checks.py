@@ -20,7 +20,7 @@ from holdfast_executor.contract.report import HEALTH, READINESS
 def of_checks(view: View) -> Iterator[Condition]:
     """Yield the instances with a check that fails, warns, has never passed, or is not heard of."""
     evidence = view.evidence
-    for name, pod in view.pods.items():
+    for name, pod in _doubtful(view):
         # An instance has each condition once: that of its first task.
         found: dict[Code, Condition] = {}
         for task in pod.tasks:
@@ -42,6 +42,23 @@ def of_checks(view: View) -> Iterator[Condition]:
             yield from _warns(view, pod)
 
 
+def _doubtful(view: View) -> Iterator[tuple[str, Pod]]:
+    """Yield the instances with a task of which the evidence is bad, old or missing."""
+    evidence, now = view.evidence, view.at
+    ids = {*evidence.failing, *evidence.warned}
+    ids.update(id_ for id_, health in evidence.health.items() if health is Health.NOT_PASSED)
+    ids.update(id_ for id_, checked in evidence.checked.items() if now >= checked.expires)
+    specs = (
+        t for each in (view.service, *view.configs.values()) for p in each.pods for t in p.tasks
+    )
+    with_checks = {spec.name for spec in specs if spec.readiness_check or spec.health_check}
+    for name, pod in view.pods.items() if ids or with_checks else ():
+        for task in pod.tasks:
+            if task.id in ids or (task.name in with_checks and task.id not in evidence.checked):
+                yield name, pod
+                break
+
+
 def awaits_report(view: View, name: str) -> bool:
     """Return whether an instance has a task whose checks this scheduler has yet to hear of."""
     pod = view.pods.get(name)
@@ -59,6 +76,8 @@ def still_ready(view: View, name: str) -> bool:
 
 def waits_for_health_check(view: View, pod: Pod) -> bool:
     """Return whether a task that the instance needs has not passed its health check yet."""
+    if not view.evidence.health:
+        return False
     waiting = (t for t in pod.tasks if view.evidence.health.get(t.id) is Health.NOT_PASSED)
     return any(task.name in vital_tasks(view.launched_as(pod, task)) for task in waiting)
 

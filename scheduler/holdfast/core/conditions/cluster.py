@@ -26,7 +26,8 @@ QUARANTINE_SECONDS = 30.0
 WINDOW_SECONDS = 3600.0
 """So long before its window, maintenance that the service has declined needs attention."""
 
-_COUNTING = (Operator.UNIQUE, Operator.MAX_PER, Operator.GROUP_BY, Operator.CLUSTER)
+_LIMITING = (Operator.UNIQUE, Operator.MAX_PER)
+_COUNTING = (*_LIMITING, Operator.GROUP_BY, Operator.CLUSTER)
 
 
 def of_cluster(view: View) -> Iterator[Condition]:
@@ -112,7 +113,9 @@ def _breaking(
     by_values: dict[tuple[str, ...], list[str]] = {}
     for name, place in places.items():
         by_values.setdefault(values_at(place, rule.field), []).append(name)
-    alone, groups = Peers(), by_values.values()
+    alone, groups = Peers(), list(by_values.values())
+    if rule.operator in _LIMITING:  # they forbid no value, only a place without any
+        groups = [by_values[()]] if () in by_values else []
     refusals = ((names, first_refusal([rule], places[names[0]], alone)) for names in groups)
     if refused := [(names, refusal.detail) for names, refusal in refusals if refusal is not None]:
         return [name for names, _ in refused for name in names], refused[0][1]
@@ -132,6 +135,8 @@ def _breaking(
         limit = (0 if unused else min(counts.values())) + 1 if complete else most
     else:
         limit = rule.limit
+    if most <= limit:
+        return [], ""
     crowded = {each for each, number in counts.items() if number > limit}
     there = [name for values, names in by_values.items() if crowded & {*values} for name in names]
     return there, f"{rule.field} {value} has {most} instances"

@@ -84,10 +84,10 @@ def of_instances(view: View) -> list[Condition]:
 
 
 def _is_suspect(pod: Pod) -> bool:
-    return pod.replaced is not None or any(
-        task.failed or task.failures or not (task.running or task.state is TaskState.FINISHED)
-        for task in pod.tasks
-    )
+    for task in pod.tasks:
+        if task.failed or task.failures or not (task.running or task.state is TaskState.FINISHED):
+            return True
+    return pod.replaced is not None
 
 
 def _lost_host(view: View, pod: Pod) -> str:

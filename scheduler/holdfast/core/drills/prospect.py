@@ -38,8 +38,13 @@ class Prospect:
     notes: tuple[str, ...] = ()
 
 
-def prospect(views: Mapping[str, View], service: str, order: RunDrill) -> Prospect:
-    """Return what the order would lead to. Raises CommandRefused if it cannot be meant."""
+def prospect(
+    views: Mapping[str, View], service: str, order: RunDrill, moments: rails.Moments | None = None
+) -> Prospect:
+    """Return what the order would lead to. Raises CommandRefused if it cannot be meant.
+
+    Several calls with the same views can share their `moments`.
+    """
     view = views[service]
     drills = view.service.drills
     if drills is None:
@@ -56,7 +61,8 @@ def prospect(views: Mapping[str, View], service: str, order: RunDrill) -> Prospe
             targets = choose(view, spec)
         except NoTarget as lack:
             found.append(Obstacle(Kind.NOT_NOW if lack.for_now else Kind.IMPOSSIBLE, str(lack)))
-        found += _obstacles(views, service, spec, targets, {*order.only_copy, *drills.only_copy})
+        named = {*order.only_copy, *drills.only_copy}
+        found += _obstacles(views, service, spec, targets, named, moments or rails.Moments(views))
     names = [place.instance for place in targets.places]
     outages = rails.outages(view, names) if spec.fault is not Fault.CRASH_AGENT else []
     return Prospect(
@@ -93,7 +99,12 @@ def _ordered(view: View, drills: DrillsSpec, order: RunDrill) -> DrillSpec:
 
 
 def _obstacles(
-    views: Mapping[str, View], service: str, spec: DrillSpec, targets: Targets, named: set[str]
+    views: Mapping[str, View],
+    service: str,
+    spec: DrillSpec,
+    targets: Targets,
+    named: set[str],
+    moments: rails.Moments,
 ) -> Iterator[Obstacle]:
     view = views[service]
     assert view.service.drills is not None
@@ -118,8 +129,8 @@ def _obstacles(
             text = f"the fault of the drill {stuck.name} of {name} is not undone (drill-not-undone)"
             yield Obstacle(Kind.NOT_NOW, text)
     yield from rails.of_the_loss(view, spec, targets, named)
-    yield from rails.of_the_moment(view)
-    yield from rails.of_other_services(views, service, spec, targets)
+    yield from moments.of(service)
+    yield from rails.of_other_services(views, service, spec, targets, moments)
     for trouble in view.drill_site.troubles[:1]:
         yield Obstacle(Kind.NOT_NOW, f"the scheduler has the condition {trouble}")
 

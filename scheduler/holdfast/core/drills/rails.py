@@ -71,6 +71,19 @@ def of_the_moment(view: View) -> Iterator[Obstacle]:
         yield Obstacle(Kind.NOT_NOW, work)
 
 
+class Moments:
+    """Keeps the result of `of_the_moment` for each service: it reads every instance."""
+
+    def __init__(self, views: Mapping[str, View]) -> None:
+        self._views = views
+        self._known: dict[str, tuple[Obstacle, ...]] = {}
+
+    def of(self, service: str) -> tuple[Obstacle, ...]:
+        if service not in self._known:
+            self._known[service] = tuple(of_the_moment(self._views[service]))
+        return self._known[service]
+
+
 def _work(view: View) -> Iterator[str]:
     for (plan, instance), results in view.results.items():
         if results.running is not None:
@@ -161,7 +174,7 @@ def bystanders(
 
 
 def of_other_services(
-    views: Mapping[str, View], service: str, spec: DrillSpec, targets: Targets
+    views: Mapping[str, View], service: str, spec: DrillSpec, targets: Targets, moments: Moments
 ) -> Iterator[Obstacle]:
     """Yield what forbids it in the services that it would touch, too."""
     hit = bystanders(views, service, spec, targets.hosts, targets.zone)
@@ -173,14 +186,15 @@ def of_other_services(
             yield Obstacle(Kind.IMPOSSIBLE, text)
     for name in views if spec.fault in kinds.OF_THE_FRAMEWORK else hit:
         if name != service:
-            yield from of_the_moment(views[name])
+            yield from moments.of(name)
 
 
 def of_the_order(views: Mapping[str, View], service: str, run: DrillRun) -> str:
     """Return what has come to forbid the fault since the drill began; "" if nothing has."""
     view, spec = views[service], run.spec
     targets = Targets(places=run.targets, hosts=run.hosts, zone=run.zone)
-    for found in chain(of_the_moment(view), of_other_services(views, service, spec, targets)):
+    others = of_other_services(views, service, spec, targets, Moments(views))
+    for found in chain(of_the_moment(view), others):
         return found.text
     for trouble in view.drill_site.troubles:
         return f"the scheduler has the condition {trouble}"

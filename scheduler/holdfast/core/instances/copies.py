@@ -1,6 +1,7 @@
 """Checks whether other instances have copies of an instance's data."""
 
 from collections.abc import Container, Mapping
+from itertools import islice
 
 from holdfast.core.records.pods import Pod
 from holdfast.service.model import PodSpec
@@ -17,6 +18,14 @@ def serving(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str]) -> int
     return sum(
         name not in down and (pod := pods.get(name)) is not None and has_copy(pod) for name in names
     )
+
+
+def others_serving(spec: PodSpec, pods: Mapping[str, Pod], down: Container[str], name: str) -> int:
+    """Count the other instances that serve, but only as far as `only_copy` needs to know."""
+    names = (f"{spec.type}-{index}" for index in range(spec.count))
+    others = (pods.get(other) for other in names if other != name and other not in down)
+    copies = (pod for pod in others if pod is not None and has_copy(pod))
+    return sum(1 for _ in islice(copies, spec.min_serving_copies or 0))
 
 
 def only_copy(spec: PodSpec, others: int) -> str | None:

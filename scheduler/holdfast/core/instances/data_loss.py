@@ -7,7 +7,7 @@ from immutables import Map
 
 from holdfast.core.errors import Conflict
 from holdfast.core.instances.availability import away_since, never_started
-from holdfast.core.instances.copies import only_copy, serving
+from holdfast.core.instances.copies import only_copy, others_serving
 from holdfast.core.records.half_restored import MARKED, is_half_restored
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
@@ -99,7 +99,7 @@ def loss_of(
         hostname=held.hostname,
         volumes=tuple(volume.id for volume in held.volumes),
         away_since=away_since(pod, away),
-        only_copy=only_copy(spec, serving(spec, pods, {*down, name})),
+        only_copy=only_copy(spec, others_serving(spec, pods, down, name)),
     )
 
 

@@ -95,6 +95,7 @@ class AbsentAgents:
         return found
 
 
+SHOWN_HOSTS = 10
 SHOWN_RULES = 3
 """How many of the rules that agents fail are told where there is one line for an instance."""
 
@@ -157,9 +158,9 @@ class Explanations(Mapping[str, Explanation]):
         agents = {**agents, **{host: str(rule or UNREACHABLE) for host, rule in absent.items()}}
         could = sorted(host for host, rule in absent.items() if rule is None)
         if could:
-            return Explanation(
-                f"; it could start on {', '.join(could)}, which is unreachable", agents
-            )
+            more = f" and {len(could) - SHOWN_HOSTS} more" if could[SHOWN_HOSTS:] else ""
+            hosts = ", ".join(could[:SHOWN_HOSTS]) + more
+            return Explanation(f"; it could start on {hosts}, which is unreachable", agents)
         if not agents:
             return Explanation("", agents)
         reasons = (

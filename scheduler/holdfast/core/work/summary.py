@@ -16,4 +16,5 @@ def all_work(view: View) -> list[WorkItem]:
     for plan in plans_under_way(view):
         own = [each for each in tasks if each.plan == plan.plan]
         found += own if own and plan.total == 1 else [plan, *own]
-    return found + [each for each in tasks if each not in found] + list(moves_under_way(view))
+    listed = {each.plan for each in found}
+    return found + [each for each in tasks if each.plan not in listed] + list(moves_under_way(view))

@@ -19,6 +19,11 @@ export const part = encodeURIComponent;
 // Without a limit, a scheduler that hangs would leave its last verdict on the page.
 const ANSWER_SECONDS = 20;
 
+const totals = new WeakMap();
+
+// How long the whole list is of which an answer has a page.
+export const totalOf = (body) => totals.get(body) ?? 0;
+
 export async function ask(path, { method = "GET", seconds = ANSWER_SECONDS } = {}) {
   let answer, text, body;
   try {
@@ -38,6 +43,7 @@ export async function ask(path, { method = "GET", seconds = ANSWER_SECONDS } = {
   }
   // The state of a service or plan that has a problem is no success to HTTP, and an answer all the same.
   if (!answer.ok && !("status" in body)) throw new Problem(body.message, answer.status);
+  if (answer.headers.has("x-total-count")) totals.set(body, Number(answer.headers.get("x-total-count")));
   return body;
 }
 
@@ -67,18 +73,22 @@ export function keep(load, draw) {
 // After a failure `body` is null, so that an old answer is never taken for a new one.
 export function occasional(path, everySeconds, options) {
   let next = 0;
+  let asked = "";
+  let wanted = "";
   const known = {
     body: null,
     problem: null,
     at: null,
     isAsking: false,
-    // Asks if it is time to, and calls `draw` once there is an answer.
-    async renew(draw, atOnce = false) {
+    // Asks if it is time to or the `query` is another one, and calls `draw` once there is an answer.
+    async renew(draw, atOnce = false, query = "") {
       const began = performance.now();
-      if (known.isAsking || (began < next && !atOnce)) return;
+      wanted = String(query);
+      if (known.isAsking || (began < next && !atOnce && wanted === asked)) return;
       known.isAsking = true;
+      asked = wanted;
       try {
-        Object.assign(known, { body: await ask(path, options), problem: null, at: Date.now() / 1000 });
+        Object.assign(known, { body: await ask(asked ? `${path}?${asked}` : path, options), problem: null, at: Date.now() / 1000 });
       } catch (problem) {
         Object.assign(known, { body: null, problem });
       }
@@ -86,6 +96,7 @@ export function occasional(path, everySeconds, options) {
       const pause = known.problem ? Math.min(everySeconds, 10) : everySeconds;
       next = performance.now() + Math.max(pause * 1000, 10 * (performance.now() - began));
       draw();
+      if (wanted !== asked) known.renew(draw, false, wanted);
     },
   };
   return known;

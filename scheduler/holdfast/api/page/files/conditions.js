@@ -25,7 +25,26 @@ export const severityOf = (subject, conditions) => conditions.find((one) => one.
 // An answer lists only some conditions of each code, and counts all.
 export const total = ({ counts }) => Object.values(counts).reduce((sum, number) => sum + number, 0);
 
-export const tally = (conditions) =>
+const WORST_FIRST = Object.values(VERDICTS);
+
+// The conditions of two answers, each once.
+export function merged(some, others) {
+  const all = new Map([...some, ...others].map((one) => [`${one.code} ${one.subject} ${one.instance ? "" : one.text}`, one]));
+  return [...all.values()].sort((a, b) => WORST_FIRST.indexOf(a.severity) - WORST_FIRST.indexOf(b.severity));
+}
+
+// What the page has not loaded, by code.
+export function unlisted({ conditions, counts }) {
+  const listed = Map.groupBy(conditions, (one) => one.code);
+  const more = Object.entries(counts).map(([code, number]) => [code, number - (listed.get(code)?.length ?? 0)]);
+  const words = more.filter(([, number]) => number > 0).map(([code, number]) => `${number} ${code}`);
+  return words.length > 0 && el("p.quiet", prose(`Not listed here: ${words.join(", ")}. \`holdfast conditions\` lists all.`));
+}
+
+export const tallyOfAll = ({ conditions, severities }) =>
+  severities ? Object.entries(severities).map(([severity, number]) => `${number} ${severity}`).join(", ") : tally(conditions);
+
+const tally = (conditions) =>
   [...Map.groupBy(conditions, (one) => one.severity)].map(([severity, some]) => `${some.length} ${severity}`).join(", ");
 
 // `url` is that of their service, if this is not its page.

@@ -4,6 +4,7 @@ import { command } from "./copy.js";
 import { el } from "./dom.js";
 import { card } from "./layout.js";
 import { connectCommands } from "./overview.js";
+import { ROWS } from "./paging.js";
 
 export async function load() {
   const names = await ask("endpoints");
@@ -26,6 +27,7 @@ function content({ body, problem }) {
   // An endpoint that the service defines itself may be a text.
   if (typeof body === "string") return command(body.trim());
   const names = [body.vip, ...(body.dns ?? [])].filter(Boolean);
-  const list = (title, lines) => el("div", el("h3.quiet", title), lines.length ? command(lines.join("\n")) : "none");
+  const more = (lines) => lines.length > ROWS && el("p.quiet", `and ${lines.length - ROWS} more, which `, el("code", "holdfast endpoints"), " lists");
+  const list = (title, lines) => el("div", el("h3.quiet", title), lines.length ? command(lines.slice(0, ROWS).join("\n")) : "none", more(lines));
   return el("div.addresses", list("Addresses", body.address), names.length > 0 && list("DNS names", names));
 }

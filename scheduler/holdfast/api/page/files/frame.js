@@ -1,8 +1,9 @@
 // What the page of a service and the list of services share: loading, the head and the foot.
-import { OWN_URL, ask, keep } from "./api.js";
-import { total, verdict } from "./conditions.js";
+import { OWN_URL, ask, keep, totalOf } from "./api.js";
+import { merged, total, verdict } from "./conditions.js";
 import { el, render } from "./dom.js";
 import { problem } from "./layout.js";
+import { about } from "./paging.js";
 import { count, moment } from "./words.js";
 
 const NAMED = 20;
@@ -10,14 +11,17 @@ const IS_OF_MANY = "many" in document.documentElement.dataset;
 
 // Keeps the page up to date, and returns its state. `loadMore` asks for what `show` needs besides
 // the status. `show` returns the page's `name` and `summary`, the `title` of the view, `nav`, `main` and a `dialog`.
-export function start(show, loadMore = () => null) {
+// `statusQuery` chooses the instances or services in the status.
+export function start(show, statusQuery, loadMore = () => null) {
   // `choices` are what the reader has opened, filtered and typed: they outlive what is loaded anew.
-  const page = { caller: null, status: null, version: null, problem: null, at: null, choices: {}, loaded: {}, draw };
+  // `long` has the keys of the lists that have several pages.
+  const page = { caller: null, status: null, version: null, problem: null, at: null, choices: {}, loaded: {}, long: new Set(), draw };
 
   async function load() {
     try {
       page.caller = await ask("caller");
-      const [status, version] = await Promise.all([askStatus(), ask("version"), loadMore(page)]);
+      const [status, version] = await Promise.all([askStatus(statusQuery(page)), ask(`version?limit=${NAMED}`)]);
+      await loadMore(page, status);
       Object.assign(page, { status, version, problem: null, at: Date.now() / 1000 });
     } catch (error) {
       page.problem = error;
@@ -56,10 +60,12 @@ export function start(show, loadMore = () => null) {
   return page;
 }
 
-async function askStatus() {
-  const status = await ask("status?builtin=true");
-  const isWhole = IS_OF_MANY || total(status) === status.conditions.length;
-  return isWhole ? status : { ...status, ...(await ask("conditions?builtin=true")) };
+// A status has only some conditions of each code. Those of the instances in it are added.
+async function askStatus(query) {
+  const status = await ask(`status?builtin=true&${query}`);
+  if (IS_OF_MANY || total(status) === status.conditions.length) return status;
+  const more = await ask(`conditions?builtin=true&${status.left_out ? about(status.instances.map((one) => one.name)) : ""}`);
+  return Object.assign(status, more, status.left_out && { conditions: merged(status.conditions, more.conditions) });
 }
 
 const head = (name, word, summary, page) => [
@@ -84,11 +90,11 @@ function versions(body) {
   if (!body) return null;
   const { scheduler, executors, older } = body;
   const counts = Object.entries(executors).map(([version, number]) => `${number} of ${version}`);
-  const names = older.slice(0, NAMED).map((one) => `${IS_OF_MANY ? `${one.service}/` : ""}${one.pod} (${one.version})`);
-  const more = older.length > NAMED ? ", and more" : "";
+  const names = older.map((one) => `${IS_OF_MANY ? `${one.service}/` : ""}${one.pod} (${one.version})`);
+  const more = totalOf(body) > NAMED ? ", and more" : "";
   return el(
     "footer.quiet",
     el("p", `Scheduler ${scheduler}. Executors: ${counts.join(", ") || "none runs"}.`),
-    older.length > 0 && el("p", `Older executor until the next restart, in ${count(older.length, "instance")}: ${names.join(", ")}${more}.`),
+    older.length > 0 && el("p", `Older executor until the next restart, in ${count(totalOf(body), "instance")}: ${names.join(", ")}${more}.`),
   );
 }

@@ -6,6 +6,7 @@ import { el } from "./dom.js";
 import { card, heading, picker, row, table } from "./layout.js";
 import { buttons, failOver, pause, replace, restart, resume } from "./orders.js";
 import { remarks, role, workInProgress } from "./overview.js";
+import { about, ROWS } from "./paging.js";
 import { cpus, measure, memory, plot, usageOf, volumeBar } from "./usage.js";
 import { quiet, state } from "./words.js";
 
@@ -13,10 +14,13 @@ const LINES = 200;
 const MOST_CHARACTERS = 500_000;
 const TOO_FAST = "output is skipped: it is too much for this page. Use `holdfast logs -f`";
 
-export async function load(name, page) {
-  measure(page.draw);
-  const [instance, explained] = await Promise.all([ask(`instances/${part(name)}`), ask(`explain/${part(name)}`)]);
-  return { instance, agents: Object.entries(explained.agents), copies: explained.copies ?? [], output: await outputOf(instance, page) };
+// Before the first answer, the service may be large.
+export const statusQuery = (name, { status }) => (status && status.instances.length + status.left_out <= ROWS ? null : about([name]));
+
+export async function load(name, page, status) {
+  measure(page.draw, status.left_out ? about([name]) : "");
+  const [instance, explained] = await Promise.all([ask(`instances/${part(name)}`), ask(`explain/${part(name)}?agents=${ROWS}`)]);
+  return { instance, agents: Object.entries(explained.agents), byRule: explained.agents_by_rule, copies: explained.copies ?? [], output: await outputOf(instance, page) };
 }
 
 // What tasks wrote may have secrets: only operators read it.
@@ -46,7 +50,7 @@ async function outputOf(instance, { caller, choices, loaded }) {
   }
 }
 
-export function show({ instance, agents, copies, output }, page) {
+export function show({ instance, agents, byRule, copies, output }, page) {
   const { name, agent, zone } = instance;
   const listed = page.status.instances.find((one) => one.name === name);
   const conditions = page.status.conditions.filter((one) => one.instance === name);
@@ -63,12 +67,17 @@ export function show({ instance, agents, copies, output }, page) {
     conditionList(conditions, page),
     workInProgress(page.status.work.filter((one) => one.kind === "move" && one.instance === name)),
     told.length > 0 && card("Details", told.map((content) => el("p", content))),
-    agents.length > 0 && card("Placement", table(["Agent", "Why it does not fit"], agents.map(([host, rule]) => row(host, host, rule)))),
+    agents.length > 0 && card("Placement", table(["Agent", "Why it does not fit"], agents.map(([host, rule]) => row(host, host, rule))), byRule && allAgents(byRule, name)),
     resources(name, listed?.volumes ?? [], conditions),
     card("Tasks", table(["Task", "State", "Last message"], instance.tasks.map((task) => taskRow(task, instance)))),
     output && outputOfTask(output, name, page),
   ];
 }
+
+const allAgents = (byRule, name) => [
+  el("p.quiet", `All agents by the first rule that they fail: ${Object.entries(byRule).map(([rule, number]) => `${rule} (${number})`).join(", ")}.`),
+  command(commandLine("explain", name, "--all")),
+];
 
 function resources(name, volumes, conditions) {
   const usage = usageOf(name);

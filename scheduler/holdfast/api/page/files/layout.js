@@ -35,17 +35,6 @@ export const picker = (label, options, chosen, choose) =>
     options.map(([value, text]) => el("option", { key: value, value, selected: value === chosen }, text)),
   );
 
-// Returns a field to type a filter in, and a function that tells whether some words pass it.
-export function filter(key, label, placeholder, page) {
-  const value = page.choices[key] ?? "";
-  const text = value.trim().toLowerCase();
-  const oninput = ({ target }) => page.choose({ [key]: target.value });
-  return [
-    el("input", { type: "search", "aria-label": label, placeholder, value, oninput }),
-    (...words) => !text || words.some((word) => word?.toLowerCase().includes(text)),
-  ];
-}
-
 // What is folded is not built: there may be a thousand rows.
 export function fold(key, summary, page, content) {
   const open = page.choices[key] ?? false;

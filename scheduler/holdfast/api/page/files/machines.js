@@ -1,20 +1,26 @@
 // The machines by zone, each with the instances and volumes of the service on it.
-import { occasional } from "./api.js";
+import { occasional, totalOf } from "./api.js";
 import { severities, severityOf } from "./conditions.js";
 import { el } from "./dom.js";
-import { filter, fold, heading, instanceLink, missing, problem } from "./layout.js";
+import { fold, heading, instanceLink, missing, problem } from "./layout.js";
 import { role } from "./overview.js";
+import { about, filter, pageQuery, pager, ROWS } from "./paging.js";
 import { recall, volumeUse } from "./usage.js";
 import { count, megabytes, prose, quiet, sentence, state } from "./words.js";
 
 // The scheduler asks the master for it.
-const machines = occasional("agents?builtin=true", 5, { seconds: 60 });
+const machines = occasional("agents", 5, { seconds: 60 });
 const UNFOLDED = 24;
+const WITH_STATE = 1000;
 const BY_NUMBER = new Intl.Collator("en", { numeric: true });
 
-export function load(_argument, page) {
-  machines.renew(page.draw);
-  recall(page.draw);
+// In a large service, only the instances that matter most are shown with their state.
+export const statusQuery = () => `limit=${WITH_STATE}`;
+
+export function load(_argument, page, status) {
+  machines.renew(page.draw, false, `builtin=true&${pageQuery("machines", page)}`);
+  const isLarge = status.instances.length > ROWS;
+  recall(page.draw, isLarge ? about(machines.body?.agents.flatMap((one) => one.instances) ?? []) : "");
 }
 
 export function show(_loaded, page) {
@@ -27,15 +33,16 @@ export function show(_loaded, page) {
   const hasRegions = new Set(agents.map((one) => one.region).filter(Boolean)).size > 1;
   const zones = Map.groupBy(shown, (one) => [one.zone ? `Zone ${one.zone}` : "No zone", hasRegions && one.region].filter(Boolean).join(", region "));
   return [
-    heading(count(agents.length, "machine"), field),
+    heading(count(totalOf(machines.body), "machine"), field),
     master_error && problem("The master does not answer, so machines may be missing: ", prose(master_error)),
     el("div.zones", [...zones.keys()].sort((a, b) => b.startsWith("Zone") - a.startsWith("Zone") || a.localeCompare(b)).map((name) => zone(name, zones.get(name), known, page))),
-    agents.length > 0 && !shown.length && el("p.quiet", "No machine matches the filter."),
+    page.choices.machines && !shown.length && el("p.quiet", "No machine matches the filter."),
+    pager("machines", machines.body, page),
   ];
 }
 
 function zone(name, agents, known, page) {
-  const comesFirst = (name) => known.worst.has(name) || !known.instances.get(name)?.ready;
+  const comesFirst = (name) => known.worst.has(name) || known.instances.get(name)?.ready === false;
   const rank = (one) => (one.instances.some(comesFirst) ? 0 : one.instances.length + one.volumes.length ? 1 : 2);
   const sorted = agents.toSorted((a, b) => rank(a) - rank(b) || BY_NUMBER.compare(a.host, b.host));
   const list = (some) => some.map((one) => machine(one, known));

@@ -1,18 +1,20 @@
-// The conditions, the work in progress, and all instances: those with conditions first.
+// The conditions, the work in progress, and the instances: those with conditions first.
 import { ask } from "./api.js";
-import { conditionList, severities } from "./conditions.js";
+import { conditionList, severities, unlisted } from "./conditions.js";
 import { command, commandLine } from "./copy.js";
 import { el } from "./dom.js";
-import { card, filter, instanceLink, row, table } from "./layout.js";
+import { card, instanceLink, row, table } from "./layout.js";
 import { buttons, failOver, replace } from "./orders.js";
+import { about, filter, pager } from "./paging.js";
 import { copies, health } from "./storage.js";
 import { bar, cpus, measure, memory, unmeasured, usageOf, volumeUse } from "./usage.js";
 import { age, count, duration, lacking, moment, prose, quiet, state } from "./words.js";
 
-export async function load(_argument, page) {
-  measure(page.draw);
-  const { pods } = await ask("explain");
-  const actions = pods.length && page.caller.role === "operator" ? (await ask("recover")).actions : [];
+export async function load(_argument, page, status) {
+  const shown = status.left_out ? about(status.instances.map((one) => one.name)) : "";
+  measure(page.draw, shown);
+  const { pods } = await ask(`explain?agents=0&${shown}`);
+  const actions = pods.length && page.caller.role === "operator" ? (await ask(`recover?${shown}`)).actions : [];
   return {
     explained: new Map(pods.map((one) => [one.name, one])),
     replaceable: new Set(actions.map((one) => one.loss?.pod)),
@@ -23,6 +25,7 @@ export async function load(_argument, page) {
 export function show({ explained, replaceable, proposed }, page) {
   const { status } = page;
   const [field, matches] = filter("filter", "Filter instances", "Name, role, state, agent, zone", page);
+  const all = status.instances.length + status.left_out;
   const worst = severities(status.conditions);
   const conditionsOf = Map.groupBy(status.conditions, (one) => one.instance);
   const ranks = new Map([...worst.keys()].map((name, index) => [name, index]));
@@ -50,14 +53,16 @@ export function show({ explained, replaceable, proposed }, page) {
   };
   return [
     conditionList(status.conditions, page),
+    unlisted(status),
     tiles(status),
     workInProgress(status.work),
     card(
-      [count(status.instances.length, "instance"), field],
+      [count(all, "instance"), field],
       unmeasured(),
       shown.length
         ? table(["Instance", "State", "Agent", "CPUs", "Memory", "Volumes"], shown.map(instanceRow))
-        : status.instances.length > 0 && el("p.quiet", "No instance matches the filter."),
+        : all > 0 && el("p.quiet", "No instance matches the filter."),
+      pager("filter", status, page),
     ),
     status.clients.length > 0 && card("Connect", connectCommands(status)),
   ];

@@ -1,6 +1,6 @@
 // The page of one service: which of its views is shown.
 import * as backups from "./backups.js";
-import { tally } from "./conditions.js";
+import { tallyOfAll } from "./conditions.js";
 import { el } from "./dom.js";
 import * as endpoints from "./endpoints.js";
 import * as events from "./events.js";
@@ -10,6 +10,7 @@ import { problem } from "./layout.js";
 import * as machines from "./machines.js";
 import { dialog } from "./orders.js";
 import * as overview from "./overview.js";
+import { pageQuery } from "./paging.js";
 import * as plans from "./plans.js";
 import * as volumes from "./volumes.js";
 import { prose } from "./words.js";
@@ -26,10 +27,10 @@ function place() {
 }
 
 // A view that cannot be loaded leaves the verdict as it is. Without any answer, the frame says so.
-async function load(page) {
+async function load(page, status) {
   const { name, argument } = place();
   try {
-    page.loaded[name] = { argument, ...(await VIEWS[name].load(argument, page)) };
+    page.loaded[name] = { argument, ...(await VIEWS[name].load(argument, page, status)) };
   } catch (failure) {
     if (!failure.status) throw failure;
     page.loaded[name] = { argument, failure };
@@ -45,7 +46,7 @@ function show(page) {
   const tab = ([key, text]) => el("a", { href: `#/${key}`, "aria-current": key === current && "page" }, text);
   return {
     name: page.status.service,
-    summary: conditions.length ? el("a", { href: "#/" }, `Conditions: ${tally(conditions)}`) : "No conditions",
+    summary: conditions.length ? el("a", { href: "#/" }, `Conditions: ${tallyOfAll(page.status)}`) : "No conditions",
     title: argument || TABS[name],
     nav: el("nav", { "aria-label": "Views" }, Object.entries(TABS).map(tab)),
     main: el("div.view", { key: `${name}/${argument}` }, view),
@@ -53,7 +54,13 @@ function show(page) {
   };
 }
 
-const page = start(show, load);
+// A view may need other instances than the overview shows, if that does not show all.
+function statusQuery(page) {
+  const { name, argument } = place();
+  return VIEWS[name].statusQuery?.(argument, page) ?? pageQuery("filter", page);
+}
+
+const page = start(show, statusQuery, load);
 addEventListener("hashchange", () => {
   page.draw(); // what was loaded before, until the news are here
   page.refresh();

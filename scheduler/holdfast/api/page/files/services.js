@@ -1,33 +1,31 @@
 // All services of a framework, the worst verdict first; each has a page of its own.
-import { HERE, ask } from "./api.js";
+import { HERE } from "./api.js";
 import { VERDICTS, conditionList, total, verdict } from "./conditions.js";
 import { command } from "./copy.js";
 import { el } from "./dom.js";
 import { start } from "./frame.js";
 import { card, row, table } from "./layout.js";
+import { filter, pageQuery, pager } from "./paging.js";
 import { age, count, lacking, quiet } from "./words.js";
-
-async function load(page) {
-  page.loaded = new Map((await ask("multi")).map((one) => [one.service, one]));
-}
 
 const rank = (one) => Object.keys(VERDICTS).indexOf(one.verdict);
 
 function show(page) {
-  // A service that was added between the two answers is shown after the next ones.
-  const services = page.status.services
-    .filter((one) => page.loaded.has(one.service))
-    .map((one) => ({ ...one, path: page.loaded.get(one.service).path.slice(1), held: page.loaded.get(one.service).held }))
-    .sort((a, b) => rank(a) - rank(b));
-  const list = services.length
+  const { status } = page;
+  const all = status.services.length + status.left_out;
+  const services = status.services.map((one) => ({ ...one, path: one.path.slice(1) })).sort((a, b) => rank(a) - rank(b));
+  const pages = pager("services", status, page);
+  const [field] = filter("services", "Filter services", "Name, verdict", page);
+  const tally = Object.entries(status.verdicts).map(([word, number]) => `${number} ${word}`);
+  const list = all
     ? table(["Service", "Verdict", "Ready", "Last backup", "Conditions"], services.map(serviceRow))
     : [el("p", "This scheduler has no services. To list the ready-made ones:"), command("holdfast run")];
   return {
-    name: count(services.length, "service"),
+    name: count(all, "service"),
     main: el(
       "div.view",
       conditionList(page.status.conditions, page, HERE),
-      card("Services", list),
+      card(["Services", page.long.has("services") && [quiet(tally.join(", ")), field]], list, pages),
       services.map((one) => conditionsOf(one, page)),
     ),
   };
@@ -59,4 +57,4 @@ const serviceRow = (one) =>
     [total(one) || "none", one.held && "; it waits for its turn"],
   );
 
-start(show, load);
+start(show, (page) => pageQuery("services", page, "services"));

@@ -9,15 +9,16 @@ const usage = occasional("usage", 15, { seconds: 60 });
 const history = occasional("volumes/history", 60);
 let byName = new Map();
 
-export function measure(draw) {
+// `query` names the instances, unless all are meant.
+export function measure(draw, query) {
   usage.renew(() => {
     byName = new Map(usage.body?.pods.map((one) => [one.name, one]));
     draw();
-  });
-  recall(draw);
+  }, false, query);
+  recall(draw, query);
 }
 
-export const recall = (draw) => history.renew(draw);
+export const recall = (draw, query) => history.renew(draw, false, query);
 
 export const usageOf = (name) => byName.get(name);
 

@@ -1,15 +1,17 @@
 // All volumes, those that no instance uses first.
-import { ask } from "./api.js";
+import { ask, totalOf } from "./api.js";
 import { el } from "./dom.js";
-import { card, instanceLink, row, table } from "./layout.js";
+import { card, heading, instanceLink, row, table } from "./layout.js";
 import { buttons, destroy, restore } from "./orders.js";
+import { about, filter, pageQuery, pager, ROWS } from "./paging.js";
 import { replicatedCard, snapshotsCard } from "./storage.js";
 import { recall, volumeUse } from "./usage.js";
 import { count, duration, megabytes, prose, quiet, state } from "./words.js";
 
 export async function load(_argument, page) {
-  recall(page.draw);
-  const volumes = await ask("volumes");
+  const volumes = await ask(`volumes?${pageQuery("volumes", page)}`);
+  const isLong = page.long.has("volumes") || totalOf(volumes) > ROWS;
+  recall(page.draw, isLong ? about(volumes.map((one) => one.pod).filter(Boolean)) : "");
   return { volumes, snapshots: volumes.some((one) => one.replicated) && (await ask("volumes/snapshots")) };
 }
 
@@ -28,7 +30,11 @@ export function show({ volumes, snapshots }, page) {
       one.age !== null && quiet(` for ${duration(one.age)}`),
     ]);
   const usedRow = (one) => row(one.id, id(one), owner(one), one.agent, use(one), one.disk && megabytes(one.disk.free), prose(one.reason));
+  const pages = pager("volumes", volumes, page);
+  const [field] = filter("volumes", "Filter volumes", "Id, state, instance, agent", page);
   return [
+    page.long.has("volumes") && heading(count(totalOf(volumes), "volume"), field),
+    pages,
     left.length > 0 && card(["Not in use", quiet(count(left.length, "volume"))], table(["Volume", "State", "Instance", "Agent", "Size", "Reason"], left.map(leftRow))),
     (used.length > 0 || !snapshots) &&
       card(
