@@ -10,8 +10,8 @@ import json
 import queue
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -23,8 +23,8 @@ Json = dict[str, Any]
 class Master(http.server.ThreadingHTTPServer):
     """Listens on a free port of `host`. `tasks` are agent ids by task id, `offer` an offer.
 
-    `accepted` tells when the offer was accepted (seconds since the epoch), `launched` are the tasks
-    that were launched on it.
+    `on_subscribe` is called before a subscription is answered. `accepted` tells when the offer was
+    accepted (seconds since the epoch), `launched` are the tasks that were launched on it.
     """
 
     daemon_threads = True
@@ -32,6 +32,7 @@ class Master(http.server.ThreadingHTTPServer):
     def __init__(self, host: str, tasks: Mapping[str, str], offer: Json) -> None:
         super().__init__((host, 0), _Handler)
         self.address = f"{host}:{self.server_address[1]}"
+        self.on_subscribe: Callable[[], None] = lambda: None
         self.accepted: float | None = None
         self.launched: dict[str, str] = {}
         self._answered: set[str] = set()
@@ -83,7 +84,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         call = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         if call["type"] == "SUBSCRIBE":
-            self._stream(call["subscribe"]["framework_info"]["id"])
+            self.server.on_subscribe()
+            with suppress(ConnectionError):  # each round ends with a kill of the scheduler
+                self._stream(call["subscribe"]["framework_info"]["id"])
             return
         self.server.take(call)
         self.send_response(202)

@@ -35,15 +35,20 @@ PODS = 10_000
 TINY = {"pods": 10, "rounds": 1}
 LIMIT_SECONDS = 5.0
 LIMIT_MB = 250.0
+FEW_PODS = 10
+LIMIT_TO_SUBSCRIBE = 1.3
 
 
 @dataclass(frozen=True, slots=True)
 class Restart:
-    """CPU seconds and MB of the scheduler until it launched something, and the time that took."""
+    """CPU seconds and MB of the scheduler until it launched something, and the time that took.
+    `to_subscribe` are the CPU seconds until it subscribed.
+    """
 
     cpu: float
     memory: float
     seconds: float
+    to_subscribe: float
 
 
 def play(pods: int, rounds: int) -> list[Restart]:
@@ -78,9 +83,11 @@ def _start(zookeeper: str, master: Master, svc_yml: Path, log: Path) -> Restart:
 
     with process_of(command, log) as process:
         began = time.time()
+        subscribed: list[float] = []
+        master.on_subscribe = lambda: subscribed.append(cpu_of(process))
         alive = partial(check_alive, process, log)
         accepted = wait(lambda: master.accepted, "an offer was accepted", alive)
-        result = Restart(cpu_of(process), peak_mb(process), accepted - began)
+        result = Restart(cpu_of(process), peak_mb(process), accepted - began, subscribed[0])
         process.kill()
     return result
 
@@ -88,7 +95,15 @@ def _start(zookeeper: str, master: Master, svc_yml: Path, log: Path) -> Restart:
 def report(pods: int = PODS, rounds: int = 3) -> Report:
     """Start a scheduler with many records so many times. Raises Failed."""
     played = play(pods, rounds)
+    few = play(max(FEW_PODS, rounds), rounds) if pods > FEW_PODS else played
     rows = [
+        Row(
+            "CPU until the scheduler of a small service subscribes, median",
+            median(o.to_subscribe for o in few),
+            "s",
+            LIMIT_TO_SUBSCRIBE,
+            headline=True,
+        ),
         Row(
             "CPU of the scheduler, median",
             median(o.cpu for o in played),

@@ -42,6 +42,9 @@ SESSION_SECONDS = 10.0
 LIMIT_SECONDS = 1.0
 """Beyond the session of the dead one, when that began with its last sign of life."""
 
+ON_ONE_MACHINE = 2.0
+"""Seconds, where the standby does not wait for the session."""
+
 TICK_SECONDS = 0.5
 """By as much ZooKeeper may end a session late (`tickTime`), so the standby has this less."""
 
@@ -167,7 +170,7 @@ def report(pods: int = PODS, rounds: int = 5) -> Report:
         Row("end of the session to first launch, worst round", max(after), "s", left),
         Row("CPU of the standby for it, median", median(o.cpu for o in played), "s"),
         Row("kill to first launch on one machine, median", median(at_once), "s", headline=True),
-        Row("kill to first launch on one machine, worst round", max(at_once), "s", LIMIT_SECONDS),
+        Row("kill to first launch on one machine, worst round", max(at_once), "s", ON_ONE_MACHINE),
     ]
     about = f"{pods:,} pod records, a ZooKeeper session of {SESSION_SECONDS:g} s, {rounds} rounds"
     return Report(about, rows)

@@ -14,7 +14,9 @@ import os
 import sys
 import zipfile
 import zlib
+from importlib.machinery import SourceFileLoader
 from pathlib import Path
+from types import CodeType
 from typing import Mapping
 
 from holdfast_executor.contract import ARCHIVE_NAME
@@ -91,7 +93,22 @@ def compiled(name: str, source: bytes) -> bytes:
 
 def _without_references(name: str, source: bytes) -> bytes:
     """Return the code in version 2 of marshal, which does not depend on other objects in memory."""
-    return marshal.dumps(compile(source, name, "exec", dont_inherit=True, optimize=0), 2)
+    return marshal.dumps(_code(name, source), 2)
+
+
+def _code(name: str, source: bytes) -> CodeType:
+    """Compile the source. For a file of this installation, use Python's cache as an import does."""
+    file = Path(__file__).parent.parent / name
+    if not sys.flags.optimize and file.is_file() and file.read_bytes() == source:
+        cached = SourceFileLoader(name, str(file)).get_code(name)
+        if cached is not None:
+            return _named(cached, name)
+    return compile(source, name, "exec", dont_inherit=True, optimize=0)
+
+
+def _named(code: CodeType, name: str) -> CodeType:
+    inner = (_named(each, name) if isinstance(each, CodeType) else each for each in code.co_consts)
+    return code.replace(co_filename=name, co_consts=tuple(inner))
 
 
 def _byte_code(name: str, source: bytes) -> bytes:

@@ -8,13 +8,14 @@ import subprocess
 import sys
 import zipfile
 from collections.abc import Callable
+from importlib.machinery import SourceFileLoader
 from pathlib import Path
 
 import pytest
 
 import holdfast_executor
 from holdfast_executor import bootstrap, loader
-from holdfast_executor.archive import build, digest
+from holdfast_executor.archive import build, digest, pack, sources
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.contract.start_command import START, start_command
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor
@@ -43,6 +44,15 @@ def test_the_same_sources_give_the_same_bytes(tmp_path: Path) -> None:
         )
         digests.add(done.stdout.strip())
     assert len(digests) == 1
+
+
+def test_pythons_cache_does_not_change_the_bytes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    files = sources()
+    cached = digest(pack(files, tmp_path / "cached"))
+    monkeypatch.setattr(SourceFileLoader, "get_code", lambda _loader, _name: None)
+    assert digest(pack(files, tmp_path / "compiled")) == cached
 
 
 def test_it_holds_the_package_and_nothing_of_the_scheduler(archive: Path) -> None:
