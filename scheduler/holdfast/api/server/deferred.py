@@ -23,5 +23,5 @@ class DeferredApp:
             return self._app
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        app = self._app or await asyncio.to_thread(self.build)
+        app = self._app if self._app is not None else await asyncio.to_thread(self.build)
         await app(scope, receive, send)
