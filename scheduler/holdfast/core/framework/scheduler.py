@@ -24,7 +24,7 @@ from holdfast.core.framework.guard import (
     source_is_going,
 )
 from holdfast.core.framework.guardrails import FrameworkPolicy, classes_in, not_admitted
-from holdfast.core.framework.inboxes import Inboxes
+from holdfast.core.framework.inboxes import FEW, Inboxes
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
 from holdfast.core.framework.load import last_records, open_services
@@ -120,8 +120,9 @@ class FrameworkScheduler:
         self._strays = StrayTasks(stored)
         self._removed_services: dict[str, Uninstalling] = {}
         self._registration = Registration()
-        self._asked_for_all = False
-        """Whether the master was asked for all tasks since the subscription."""
+        self._asked_for_all: float | None = None
+        """When the master was last asked for all tasks in this subscription."""
+        self._backlog: ev.Backlog | None = None
         self._writes: dict[str, Record | None] = {}
         self._out: list[ef.Effect] = []
         self._ids = read_record(stored, FRAMEWORK_PATH, FRAMEWORK_IDS.from_json) or NONE_YET
@@ -359,7 +360,7 @@ class FrameworkScheduler:
                 self._failed_calls.clear()
                 self._votes.clear()
                 self._registration.subscribed()
-                self._asked_for_all = False
+                self._asked_for_all = None
                 if event.framework_id != self.framework_id:
                     self._ids = self._ids.renewed(event.framework_id)
                     self._writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
@@ -375,6 +376,9 @@ class FrameworkScheduler:
                 self._deactivated = event
             case ev.FrameworkRemoved():
                 self._removed()
+                return
+            case ev.Backlog():
+                self._backlog = event  # it wakes nobody
                 return
             case ev.ChecksReported():
                 pass
@@ -462,13 +466,21 @@ class FrameworkScheduler:
                 ledger.classes = classes
 
     def _step(self, service: HostedService, inbox: Sequence[ev.Event], now: float) -> None:
+        if self._backlog is not None and self._backlog.until > service.stepped:
+            inbox = [self._backlog, *inbox]
         effects = list(service.step(inbox, now))
-        if any(event is self._subscription for event in inbox):
-            # The master tells of the tasks of all services, whichever one asks.
-            if self._asked_for_all:
-                effects = [each for each in effects if each != _FOR_ALL]
-            self._asked_for_all = True
+        if self._asked_for_all is not None and any(e is self._subscription for e in inbox):
+            effects = [each for each in effects if each != _FOR_ALL]
         self._carry_out(service, effects)
+
+    def _ask_for_all(self, service: HostedService) -> None:
+        """The master tells of the tasks of all services, whichever one asks. So of many services
+        only one does in a period, unless a task runs that may belong to a new one."""
+        last, now = self._asked_for_all, service.stepped
+        is_due = last is None or now - last >= self._conduct.reconciliation
+        if is_due or len(self._services) <= FEW or self._strays.may_belong_to(service.ledger):
+            self._asked_for_all = now
+            self._call(_FOR_ALL, service.name)
 
     def _catch_up(self, service: HostedService, now: float) -> None:
         """Give the service the events that wait for it, before anything else is done with it."""
@@ -492,6 +504,8 @@ class FrameworkScheduler:
                     self._call(type(effect)(service.roles), name)
                 case ef.AcceptInverse() | ef.DeclineInverse():
                     self._out += self._votes.answer(name, effect, self._voters())
+                case ef.Reconcile(()):
+                    self._ask_for_all(service)
                 case _ if isinstance(effect, ef.CALL_TYPES):
                     self._call(effect, name)
                 case _:

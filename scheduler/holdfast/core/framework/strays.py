@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from holdfast.core import effects as ef
-from holdfast.core.records.ledger import GIVEN_UP_PATH
+from holdfast.core.records.ledger import GIVEN_UP_PATH, Ledger
 from holdfast.core.records.load import Record, Stored
 from holdfast.core.records.unrecorded import Unrecorded, newest, runs
 from holdfast.core.tasks.kills import TaskKiller
@@ -28,6 +28,10 @@ class StrayTasks:
         elif subscribed and self._kills.begin(id_, now):
             yield ef.Kill(id_, status.agent_id)
             yield ef.Log(f"killing {id_}: its service was removed")
+
+    def may_belong_to(self, ledger: Ledger) -> bool:
+        """Return whether one of them has an id as the tasks of that service have."""
+        return any(id_.startswith(ledger.task_prefix) for id_ in self._unrecorded.tasks)
 
     def give_up(self, ids: Iterable[str]) -> dict[str, Record | None]:
         """Remember what a removed service has given up, and return the record."""
