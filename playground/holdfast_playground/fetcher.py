@@ -15,8 +15,6 @@ import os
 import pwd
 import sys
 
-from holdfast_playground import libcurl
-
 TYPE_CHECKING = False  # without the import of `typing`
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -91,18 +89,25 @@ def download(uri: str, target: str, frameworks_home: str | None, stall_seconds: 
         if source is not None:
             _copy(source, partial)
         elif scheme_of(uri) in NET_SCHEMES:
-            libcurl.download(uri, partial, stall_seconds)
+            _download(uri, partial, stall_seconds)
         else:
             raise FetchError(
                 f"{uri}: unsupported scheme {scheme_of(uri)}; this fetcher supports paths, "
                 "file, http, https and ftp"
             )
         os.replace(partial, target)
-    except libcurl.DownloadError as error:
-        raise FetchError(str(error)) from error
     finally:
         if os.path.lexists(partial):
             os.unlink(partial)
+
+
+def _download(uri: str, target: str, stall_seconds: float) -> None:
+    from holdfast_playground import libcurl
+
+    try:
+        libcurl.download(uri, target, stall_seconds)
+    except libcurl.DownloadError as error:
+        raise FetchError(str(error)) from error
 
 
 def _copy(source: str, target: str) -> None:
@@ -262,6 +267,8 @@ def prepare_imports(items: Sequence[Mapping[str, Any]]) -> None:
     """Import what the items will need while this Python's own files can still be read."""
     values = [item["uri"]["value"].lstrip() for item in items]
     names = [*values, *(item["uri"].get("output_file", "") for item in items)]
+    if any(item.get("action") != "RETRIEVE_FROM_CACHE" for item in items):
+        from holdfast_playground import libcurl  # noqa: F401
     if any(name.endswith((*TAR_ENDINGS, ".gz")) for name in names):
         import gzip  # noqa: F401
         import tarfile  # noqa: F401
