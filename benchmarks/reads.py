@@ -21,8 +21,8 @@ from typing import Any
 import structlog
 
 from benchmarks import workload
-from benchmarks.core import PODS_PER_AGENT, offers, scheduler_of
 from benchmarks.cpu import Usage, usage
+from benchmarks.in_memory import PODS_PER_AGENT, offers, scheduler_of
 from benchmarks.report import Report, Row
 from holdfast.api.app import create_app
 from holdfast.api.context import Context

@@ -1,12 +1,13 @@
 """Large services in memory, well and in trouble, for those who read them."""
 
-import itertools
 from collections.abc import Callable
 from dataclasses import replace
 
-from benchmarks.core import MASTER, NOW, SETTINGS, raw_offer, scheduler_of, stored
+from benchmarks.in_memory import MASTER, NOW, connected, raw_offer, scheduler_of, stored
+from benchmarks.rig import Failed
 from holdfast.core import events as ev
-from holdfast.core.core import Core
+from holdfast.core.conditions.codes import Code
+from holdfast.core.conditions.summary import of_service
 from holdfast.core.effects import Reconcile
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.view import FrameworkView
@@ -49,7 +50,7 @@ TASKS = 5
 
 def well(count: int) -> FrameworkScheduler:
     """Return a scheduler whose instances all run, one on each agent."""
-    return _running(_service(count), count)
+    return _checked(_running(_service(count), count), None, 0)
 
 
 def unreachable(count: int) -> FrameworkScheduler:
@@ -57,7 +58,7 @@ def unreachable(count: int) -> FrameworkScheduler:
     scheduler = well(count)
     lost = _pods(scheduler)[::3]
     _settle(scheduler, [e for pod in lost for e in _statuses(pod, TaskState.UNREACHABLE)], LATER)
-    return scheduler
+    return _checked(scheduler, Code.AGENT_UNREACHABLE, len(lost))
 
 
 def waiting(count: int) -> FrameworkScheduler:
@@ -66,7 +67,7 @@ def waiting(count: int) -> FrameworkScheduler:
     spec = _service(count)
     scheduler = _running(spec, placed)
     _settle(scheduler, [ev.OffersReceived(_offers(placed, spec.role))], LATER)
-    return scheduler
+    return _checked(scheduler, Code.INSTANCE_STALLED, count - placed)
 
 
 def many(services: int, count: int) -> Callable[[], FrameworkView]:
@@ -87,6 +88,15 @@ OF_ONE_SERVICE: dict[str, Callable[[int], FrameworkScheduler]] = {
 }
 
 
+def _checked(scheduler: FrameworkScheduler, code: Code | None, count: int) -> FrameworkScheduler:
+    """Raise Failed unless there are so many conditions with that code, or with any for None."""
+    (view,) = scheduler.view(LATER).services.values()
+    found = [each for each in of_service(view) if code in (None, each.code)]
+    if len(found) != count:
+        raise Failed(f"expected {count} conditions, but there are {len(found)}: {found[:1]}")
+    return scheduler
+
+
 def _service(count: int, name: str = "bench") -> ServiceSpec:
     others = "\n".join(_OTHER.format(number) for number in range(1, TASKS))
     return Hosted(name, _SVC_YML.format(name=name, count=count, others=others), {}, {}).read()
@@ -102,10 +112,8 @@ def _offers(count: int, role: str) -> tuple[Offer, ...]:
 
 def _running(spec: ServiceSpec, placed: int) -> FrameworkScheduler:
     """Launch one instance, and start a scheduler on so many copies of its record."""
-    ledger, ids = open_ledger({}, spec), itertools.count()
-    core = Core(ledger, SETTINGS, lambda: f"id-{next(ids)}")
-    core.step([ev.Subscribed("framework", MASTER)], NOW)
-    core.step([ev.OffersReceived(_offers(1, spec.role))], NOW)
+    ledger = open_ledger({}, spec)
+    connected(ledger).step([ev.OffersReceived(_offers(1, spec.role))], NOW)
     (first,) = (pod for pod in ledger.pods.values() if pod.tasks)
     for number in range(placed):
         ledger.put_pod(_copy(first, number))

@@ -151,7 +151,9 @@ async def show_conditions(context: Current, own: OwnAnswer, page: Paged) -> Resp
 
     `limit` and `offset` apply to each code, so that no code is hidden.
     """
-    return own or await context.computed(lambda: _all(context, page))
+    if own is not None:
+        return own
+    return await context.computed(lambda: _all(context, page))
 
 
 def _all(context: Context, page: Page) -> Response:

@@ -411,7 +411,9 @@ def _endpoints(view: View, leaders: Leaders) -> Iterator[EndpointStatusBody]:
 async def show_status(context: Current, own: OwnAnswer, page: Paged) -> Response:
     """Show the verdict with its conditions, the instances, backups, work in progress, and how to
     connect."""
-    return own or await context.computed(lambda: counted(*status_body(context, page)))
+    if own is not None:
+        return own
+    return await context.computed(lambda: counted(*status_body(context, page)))
 
 
 @of_framework.get("/status", responses=documented(ok(FrameworkStatusBody), 400))
