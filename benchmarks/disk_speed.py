@@ -12,7 +12,7 @@ from benchmarks.rig import Failed
 
 BLOCK = 4 << 20
 BLOCKS = 48
-MEGABYTES = BLOCK * BLOCKS / 1e6
+"""The size of a file. It must be a multiple of `PARTS`."""
 PARTS = 4
 COMMITS = 25
 
@@ -25,18 +25,20 @@ class Speed(NamedTuple):
     commit: list[float]
 
 
-def speeds_of(folders: Sequence[Path], turns: int) -> list[Speed]:
+def speeds_of(folders: Sequence[Path], turns: int, size: int) -> list[Speed]:
     """Measure the folders in short turns, so that a slow moment of the machine hits all of them.
 
     Their order is reversed in every other turn. One more turn comes first, and does not count.
     """
     found = {folder: Speed([], [], []) for folder in folders}
     for folder in folders:
-        write(folder / "large")  # the turns overwrite it, and allocate nothing
+        write(folder / "large", range(size))  # the turns overwrite it, and allocate nothing
 
     def in_turns() -> Iterator[tuple[Path, range]]:
         for number in range(turns + 1):
-            yield from ((folder, _part(number)) for folder in folders[:: -1 if number % 2 else 1])
+            yield from (
+                (folder, _part(number, size)) for folder in folders[:: -1 if number % 2 else 1]
+            )
 
     for folder, blocks in in_turns():
         found[folder].write.append(write(folder / "large", blocks))
@@ -47,13 +49,13 @@ def speeds_of(folders: Sequence[Path], turns: int) -> list[Speed]:
     return [Speed(*(values[1:] for values in speed)) for speed in found.values()]
 
 
-def _part(number: int) -> range:
+def _part(number: int, size: int) -> range:
     """Return the blocks for one short measurement. Those in a row go through the whole file."""
-    first = number % PARTS * BLOCKS // PARTS
-    return range(first, first + BLOCKS // PARTS)
+    first = number % PARTS * size // PARTS
+    return range(first, first + size // PARTS)
 
 
-def write(file: Path, blocks: range = range(BLOCKS)) -> float:
+def write(file: Path, blocks: range) -> float:
     """Write or overwrite the file past the page cache, and return the MB a second."""
     with open(file, "r+b", 0, opener=_direct) as stream, mmap.mmap(-1, BLOCK) as block:
         block.write(os.urandom(BLOCK))
@@ -64,7 +66,7 @@ def write(file: Path, blocks: range = range(BLOCKS)) -> float:
         return _rate(file, done, blocks, began)
 
 
-def read(file: Path, blocks: range = range(BLOCKS)) -> float:
+def read(file: Path, blocks: range) -> float:
     """Read the file past the page cache, and return the MB a second."""
     with open(file, "rb", 0, opener=_direct) as stream, mmap.mmap(-1, BLOCK) as block:
         stream.seek(blocks.start * BLOCK)

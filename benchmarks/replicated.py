@@ -33,7 +33,7 @@ from holdfast_playground.cluster import Cluster, ClusterSpec
 from holdfast_playground.spec import Agent
 
 ROUNDS = 3
-TINY = {"rounds": 1, "turns": 2}
+TINY = {"rounds": 1, "turns": 2, "blocks": 4}
 TURNS = 10
 """Measurements of throughput for each round."""
 LONGER = 1.3
@@ -138,24 +138,27 @@ class Bench:
             ips = [each.ip for each in self._cluster.agents]
             return [_start(url, output, ips) for _ in range(rounds)]
 
-    def speeds(self, turns: int) -> list[Speed]:
+    def speeds(self, turns: int, blocks: int) -> list[Speed]:
         """Return those of Holdfast's mount, of the one by hand, and of a local folder."""
         local = self._agent().work_dir / "local"
         local.mkdir()
-        disk_speed.write(self._mount_point() / "cold")
-        disk_speed.write(self._by_hand.mount_point / "cold")
+        disk_speed.write(self._mount_point() / "cold", range(blocks))
+        disk_speed.write(self._by_hand.mount_point / "cold", range(blocks))
         images = [self._mount_point(), self._by_hand.mount_point]
-        return [*disk_speed.speeds_of(images, turns), *disk_speed.speeds_of([local], turns)]
+        return [
+            *disk_speed.speeds_of(images, turns, blocks),
+            *disk_speed.speeds_of([local], turns, blocks),
+        ]
 
-    def read_shares(self) -> list[Row]:
+    def read_shares(self, blocks: int) -> list[Row]:
         """Return which part of a file the first OSD sends. `speeds` has written that file."""
         rows = []
         for number, name in READERS.items():
             self._move_to(self._cluster.agents[number - 1])
             before = self._sent()
-            disk_speed.read(self._mount_point() / "cold")
+            disk_speed.read(self._mount_point() / "cold", range(blocks))
             sent = [now - then for now, then in zip(self._sent(), before, strict=True)]
-            if sum(sent) < disk_speed.MEGABYTES * 1e6:
+            if sum(sent) < disk_speed.BLOCK * blocks:
                 raise Failed(f"the OSDs have counted only {sent} bytes")
             rows.append(Row(f"reads {name}", 100 * sent[0] / sum(sent), "%"))
         return rows
@@ -327,7 +330,7 @@ def speed_rows(ours: Speed, by_hand: Speed, local: Speed) -> list[Row]:
     return [*rows, *within("a commit", found)]
 
 
-def report(rounds: int = ROUNDS, turns: int = TURNS) -> Report:
+def report(rounds: int = ROUNDS, turns: int = TURNS, blocks: int = disk_speed.BLOCKS) -> Report:
     """Measure replicated volumes beside the same by hand."""
     if why := obstacle():
         raise Failed(f"replicated volumes do not work here: {why}")
@@ -337,6 +340,6 @@ def report(rounds: int = ROUNDS, turns: int = TURNS) -> Report:
         rows += failover_rows("other files change too", [busy for _, busy in failovers])
         start = median(bench.starts(Path(folder), rounds))
         rows.append(Row("a start through Mesos on a local volume", start, "s"))
-        rows += speed_rows(*bench.speeds(turns * rounds))
-        rows += bench.read_shares()
+        rows += speed_rows(*bench.speeds(turns * rounds, blocks))
+        rows += bench.read_shares(blocks)
     return Report(f"Ceph on this machine; medians of {rounds}, {turns * rounds} turns", rows)

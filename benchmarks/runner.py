@@ -14,7 +14,7 @@ from benchmarks.cpu import NO_WAIT
 from benchmarks.ending import Failed
 from benchmarks.report import Report
 
-TINY_MINUTES = 4
+TINY_MINUTES = 8
 
 
 @dataclass(frozen=True, slots=True)

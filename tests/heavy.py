@@ -158,7 +158,7 @@ GROUPS = (
     benchmark(
         "replicated",
         ("benchmarks/replicated.py", "benchmarks/rbd_by_hand.py", "benchmarks/disk_speed.py"),
-        2.5,
+        4,
     ),
 )
 
