@@ -1,4 +1,4 @@
-"""Draws cost against size as SVG: a panel for each benchmark, on the same logarithmic axes."""
+"""Draws cost against size as SVG: a panel for each benchmark, with logarithmic axes."""
 
 import itertools
 import math
@@ -31,13 +31,12 @@ class Axes:
 
 def svg(panels: Mapping[str, Mapping[str, Curve]]) -> str:
     """Return the picture of these curves, by benchmark and name."""
-    points = [point for curves in panels.values() for curve in curves.values() for point in curve]
-    axes = Axes(
-        _covering([math.log10(size) for size, _ in points] or [2, 4]),
-        _covering([-1, 1, *(math.log2(cost) for _, cost in points)]),
-    )
+    every = (curve for curves in panels.values() for curve in curves.values())
+    sizes = [math.log10(size) for curve in every for size, _ in curve]
     parts, top = [_text(10, 20, "Cost in times of that at the smallest size, by size")], 60
     for name, curves in panels.items():
+        costs = [math.log2(cost) for curve in curves.values() for _, cost in curve]
+        axes = Axes(_covering(sizes), _covering([-1, 1, *costs]))
         title = f'<text x="{LEFT}" y="-10" font-weight="bold">{escape(name)}</text>'
         parts += [f'<g transform="translate(0 {top})">', title]
         parts += [*_grid(axes), *_lines(axes, curves), "</g>"]

@@ -95,7 +95,7 @@ def _cells(rows: Sequence[Row]) -> Iterator[tuple[str, str, str]]:
 def _curves(rows: Sequence[Row]) -> dict[str, plot.Curve]:
     """Return for each name the cost at each size, in times of that at the smallest."""
     sized = (row for row in rows if row.headline and row.size and row.value > 0)
-    curves = {}
+    curves: dict[str, plot.Curve] = {}
     for name, same in _by_name(list(sized)).items():
         costs = sorted(
             (r.size or 0, 1 / r.value if r.unit.endswith("/s") else r.value) for r in same
