@@ -13,8 +13,8 @@ from statistics import median
 import click
 
 from benchmarks import workload
-from benchmarks.core import raw_offer
 from benchmarks.cpu import wait_for_calm
+from benchmarks.in_memory import raw_offer
 from benchmarks.known_tasks import Master, serving
 from benchmarks.report import Report, Row
 from benchmarks.rig import (

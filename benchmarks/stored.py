@@ -5,7 +5,7 @@ from threading import Event
 from typing import Any
 
 from benchmarks import workload
-from benchmarks.core import running, stored
+from benchmarks.in_memory import running, stored
 from holdfast.state.zookeeper import ZooKeeperStore
 
 AT_ONCE = 500

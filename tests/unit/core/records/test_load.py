@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from benchmarks import workload
-from benchmarks.core import records_of, running
+from benchmarks.in_memory import records_of, running
 from holdfast.core.records import load
 from holdfast.core.records.load import BadRecord, decoded_ahead, open_ledger
 from holdfast.state.store import decode, encode
