@@ -44,7 +44,7 @@ MOST_RATIO = 1.5
 LEAST_PER_SECOND = 2_000
 """Steps with a status update, at the smallest size."""
 
-TINY = {"sizes": (10, 20)}
+TINY = {"sizes": (10,)}
 
 RESTART_SECONDS = 5.0
 RESTART_MB = 250.0

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from benchmarks import workload
-from benchmarks.core import NOW, connected, empty, offers
+from benchmarks.in_memory import NOW, connected, empty, offers
 from benchmarks.report import Report, Row
 from holdfast.core import events as ev
 from holdfast.core.core import Core
