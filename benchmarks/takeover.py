@@ -45,6 +45,8 @@ LIMIT_SECONDS = 1.0
 ON_ONE_MACHINE = 2.0
 """Seconds, where the standby does not wait for the session."""
 
+IDLE_PERCENT = 5.0
+
 TICK_SECONDS = 0.5
 """By as much ZooKeeper may end a session late (`tickTime`), so the standby has this less."""
 
@@ -105,6 +107,9 @@ class Candidate:
     def check(self) -> None:
         check_alive(self.process, self.log)
 
+    def is_idle(self) -> bool:
+        return bool(self.process.cpu_percent(1.0) < IDLE_PERCENT)
+
 
 def play(pods: int, rounds: int) -> tuple[list[Takeover], list[Takeover]]:
     """Kill the leader so many times with a standby on another machine, and as often with one on its
@@ -123,6 +128,7 @@ def play(pods: int, rounds: int) -> tuple[list[Takeover], list[Takeover]]:
         for number in range(2 * rounds):
             standby = stack.enter_context(candidates.next(min(number + 1, rounds)))
             wait(lambda: len(records.get_children(QUEUE)) == 2, "another stands by", standby.check)
+            wait(standby.is_idle, "the standby has prepared itself", standby.check)
             wait_for_calm()
             # Heartbeats come every third of a session: what of one is left differs.
             time.sleep(SESSION_SECONDS / 3 * (number % rounds) / rounds)
