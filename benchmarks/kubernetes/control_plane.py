@@ -104,6 +104,7 @@ class ControlPlane:
         settings = {
             "apiVersion": "kubescheduler.config.k8s.io/v1",
             "kind": "KubeSchedulerConfiguration",
+            "percentageOfNodesToScore": 1,  # its fastest: it still looks for 100 that fit
             "leaderElection": {"leaderElect": False},
             "clientConnection": {
                 "kubeconfig": self._file("kubeconfig", json.dumps(access)),

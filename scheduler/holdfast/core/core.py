@@ -36,6 +36,8 @@ from holdfast.core.tasks.unsettled import live_tasks_on, unsettled_on
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState, TaskStatus
 
+LONG_BACKLOG_SECONDS = 0.5
+
 
 class Core:
     """One service's decisions. `step` is the only way in."""
@@ -192,13 +194,16 @@ class Core:
         parts = self._parts
         parts.readiness.step(now)
         if not self._behind and not parts.coordinator.undecided:
-            parts.offers.advance(parts.coordinator.wanted.values())
+            self._session.behind_since = None
+        parts.offers.advance(parts.coordinator.wanted.values())
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
         parts.coordinator.begin_step(len(taken))
         for event in taken:
             if not isinstance(event, ev.Command):
                 self._take(event, now)
+        if self._session.behind_since is None:
+            self.ledger.unrecorded.read_all(now)
         if not parts.uninstall.begun:
             parts.schedule.observe(now)
             parts.backup_checks.step(now)
@@ -230,7 +235,7 @@ class Core:
                     parts.out.log(f"disconnected from Mesos: {reason}; tasks keep running")
             case ev.OffersReceived(offers):
                 parts.out.count("offers.received", len(offers))
-                parts.offers.add(offers)
+                parts.offers.add(offers, now, session.behind_since)
                 parts.unreachable.offered(offers, now)
                 parts.inverse_offers.seen(offers, now)
             case ev.OfferRescinded(offer_id):
@@ -296,7 +301,9 @@ class Core:
             case ev.Backlog(since, until):
                 parts.reconciler.was_behind(since, until)
                 parts.readiness.was_behind(since, until)
-                parts.evaluator.behind_at = until
+                session.behind_since = since if until == now else None
+                if until - since > LONG_BACKLOG_SECONDS:
+                    parts.evaluator.behind_at = until
             case ev.Tick():
                 pass
             case ev.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():
@@ -457,8 +464,8 @@ class Core:
         self._offers_used = len(offers)
         may_move = bool(self.ledger.moves) and self.ledger.unrecorded.settled(now)
         moves = parts.move_offers.use if may_move else None
-        region, more = self._session.home_region, parts.offers.more
-        result = parts.evaluator.use(offers, wanted, region, now, closing, moves, more=more)
+        region, beside = self._session.home_region, parts.offers.beside
+        result = parts.evaluator.use(offers, wanted, region, now, closing, moves, beside=beside)
         parts.offers.drop(result.answered)
         self.unfinished |= bool(parts.offers)
         parts.out.count("offers.processed", len(result.answered))

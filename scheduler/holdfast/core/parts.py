@@ -55,6 +55,7 @@ class Session:
     """What a core knows of its connection to Mesos. Times are seconds since the epoch.
 
     `begun` is its first step, and `short_since` the last change of what the scheduler lacks.
+    `behind_since` is when the backlog of the master's events began, if this step has one.
     """
 
     connected: bool = False
@@ -64,6 +65,7 @@ class Session:
     begun: float = 0.0
     link_changed: float = 0.0
     short_since: float = 0.0
+    behind_since: float | None = None
 
 
 class Parts:

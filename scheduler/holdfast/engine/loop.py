@@ -37,7 +37,8 @@ from holdfast_executor.contract.report import Report
 TICK_SECONDS = 1.0
 RETRY_SECONDS = 0.2
 MOST_RETRY_SECONDS = 5.0
-BACKLOG_SECONDS = 0.5
+BEHIND_TICK_SECONDS = 0.05
+"""So soon after a backlog the core is to know that it is over."""
 SLOW_SECONDS = 0.1
 """A cycle that takes so long is logged, even if it has done nothing."""
 
@@ -133,7 +134,8 @@ class Engine:
         self._answers: dict[str, Future[ef.Reply]] = {}
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
-        self._now = self._behind_since = clock()
+        self._now = clock()
+        self._behind_since: float | None = None
         self._may_launch = 0.0
         self.offers_timer = Timer()
         self.events = EventLog()
@@ -204,7 +206,8 @@ class Engine:
         which grows while no other call succeeds: a master that accepts no calls must not be
         flooded.
         """
-        wait = 0.0 if self._core.unfinished else TICK_SECONDS
+        wait = TICK_SECONDS if self._behind_since is None else BEHIND_TICK_SECONDS
+        wait = 0.0 if self._core.unfinished else wait
         if self._may_launch > self._now:  # no event says that the core's wait for offers is over
             wait = min(wait, max(0.0, self._may_launch - self.now()))
         batch = self._inbox.take(self._patience.next() if self._failed else wait)
@@ -213,9 +216,11 @@ class Engine:
     def _backlog(self) -> Iterable[ev.Event]:
         """Tell the core if what it hears from the master may be old."""
         if not (self._inbox.was_full or self._has_unread()):
+            self._behind_since = None
+            return
+        if self._behind_since is None:
             self._behind_since = self._now
-        elif self._now - self._behind_since > BACKLOG_SECONDS:
-            yield ev.Backlog(self._behind_since + BACKLOG_SECONDS, self._now)
+        yield ev.Backlog(self._behind_since, self._now)
 
     def _viewed(self) -> FrameworkView:
         view = self._core.view(self._now)

@@ -6,9 +6,10 @@ https://mesos.apache.org/documentation/latest/scheduler-http-api/
 import logging
 import threading
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from itertools import takewhile
 from typing import Any, NoReturn, Protocol
 from urllib.parse import urlsplit
 
@@ -31,6 +32,9 @@ MASTER_HEARTBEAT_SECONDS = 15.0
 
 LEAST_AT_ONCE = 8
 """Fewer calls are sent one by one: a lost connection then leaves only one of them in doubt."""
+
+LAST_EVENTS_SECONDS = 30.0
+LAST_SILENCE_SECONDS = 1.0
 
 _LEADER_WAIT_SECONDS = 5.0
 _MOST_REDIRECTS = 3
@@ -118,6 +122,9 @@ class SchedulerConnection:
         self._channel = CallChannel(self._access)
         self._subscription: _Subscription | None = None
         self._stream: EventStream | None = None
+        self._parses = self._delivers = False
+        self._ending: tuple[str, float] | None = None
+        """Why the subscription ends, and until when its stream is searched for an ERROR event."""
         self._target: str | None = None
         self._stopped = threading.Event()
         self._final: str | None = None
@@ -148,7 +155,7 @@ class SchedulerConnection:
     def has_unread(self) -> bool:
         """Return whether events of the master wait to be read. Never blocks."""
         stream = self._stream
-        return stream is not None and stream.has_unread()
+        return self._parses or (stream is not None and stream.has_unread())
 
     def start(self) -> None:
         """Start to subscribe, in a separate thread."""
@@ -182,7 +189,10 @@ class SchedulerConnection:
         at a time."""
         results: list[CallResult] = []
         while len(messages) - len(results) >= LEAST_AT_ONCE and (known := self._subscription):
-            some = [known.addressed(each) for each in messages[len(results) :][:MOST_CALLS]]
+            first, *others = messages[len(results) : len(results) + MOST_CALLS]
+            # A master before 1.10 would set the filter of an ACCEPT after a REVIVE just behind it.
+            together = takewhile(lambda each: each["type"] != "REVIVE", others)
+            some = [known.addressed(each) for each in (first, *together)]
             sent = self._channel.send_all(known.url, known.stream_id, some)
             results += [self._noted(known, result) for result in sent]
             if not sent or sent[-1].outcome is not CallOutcome.SENT:
@@ -191,7 +201,10 @@ class SchedulerConnection:
 
     def _noted(self, subscription: _Subscription, result: CallResult) -> CallResult:
         if result.stale and self._subscription is subscription:
-            self._interrupt(f"the master no longer knows the subscription ({result.reason})")
+            reason = f"the master no longer knows the subscription ({result.reason})"
+            self._ending = self._ending or (reason, time.monotonic() + LAST_EVENTS_SECONDS)
+            if not (self._delivers or self.has_unread()):
+                self._interrupt(reason)
         return result
 
     def teardown(self) -> CallResult:
@@ -323,7 +336,9 @@ class SchedulerConnection:
     def _read(self, url: str, answer: Answer) -> NoReturn:
         """Deliver events until the stream ends."""
         assert self._stream is not None
-        for record in self._stream.records():
+        records, self._ending, self._delivers = self._stream.records(), None, False
+        for record in records:
+            self._parses = self._delivers = True
             try:
                 event = parse_event(record)
                 deliver = self._understand(event, url, answer)
@@ -333,11 +348,31 @@ class SchedulerConnection:
                         f"expected the event SUBSCRIBED, found {record[:200]!r}"
                     ) from error
                 _log.error("skipped an invalid event of the master: %s: %.2000r", error, record)
-                continue
+                deliver = _skip
+            finally:
+                self._parses = False
             deliver()
+            self._delivers = False
+            if self._ending is not None:
+                self._read_last(records, *self._ending)
             if self._stopped.is_set():
                 raise StreamEnded("the scheduler is stopping")
         raise AssertionError("records() ends with StreamEnded only")
+
+    def _read_last(self, records: Iterable[bytes], reason: str, deadline: float) -> NoReturn:
+        """Skip the backlog of a stream whose calls are refused. Its last event may say that another
+        scheduler has taken over, which a new subscription would disconnect."""
+        assert self._stream is not None
+        self._stream.limit_silence(LAST_SILENCE_SECONDS)
+        try:
+            for record in records:
+                if b'"ERROR"' in record and (event := parse_event(record)).get("type") == "ERROR":
+                    self._refused(event["error"].get("message", ""))
+                if time.monotonic() > deadline:
+                    break
+        except (StreamEnded, ValueError) as end:
+            raise StreamEnded(reason) from end
+        raise StreamEnded(reason)
 
     def _understand(self, event: Json, url: str, answer: Answer) -> Callable[[], None]:
         """Parse an event; calling the result delivers it. This separates parsing errors from
@@ -422,3 +457,7 @@ class SchedulerConnection:
         stream = self._stream
         if stream is not None:
             stream.interrupt(reason)
+
+
+def _skip() -> None:
+    """Deliver nothing."""

@@ -2,6 +2,7 @@
 
 import ssl
 import subprocess
+import threading
 from collections import Counter
 
 import pytest
@@ -148,3 +149,31 @@ def test_the_certificate_of_the_master_is_checked(tmp_path):
         assert [len(channel.send_all(master.url, "s", accepts(9))) for _ in range(2)] == [1, 9]
     finally:
         master.close()
+
+
+def test_a_scheduler_with_a_backlog_learns_that_another_has_taken_over(master):
+    def taken_over(exchange):
+        exchange.begin_stream()
+        exchange.subscribed()
+        for number in range(300):
+            exchange.event({"type": "RESCIND", "rescind": {"offer_id": {"value": str(number)}}})
+        exchange.event({"type": "ERROR", "error": {"message": "Framework failed over"}})
+
+    class Busy(Recorder):
+        def rescinded(self, offer_id):
+            reads.set()
+            assert steps.wait(30)
+
+    reads, steps, heard = threading.Event(), threading.Event(), Busy()
+    master.subscribe = taken_over
+    master.call = lambda exchange: exchange.answer(400, b"The stream ID didn't match")
+    connection = SchedulerConnection(lambda: INFO, detector_for(master.url), heard)
+    connection.start()
+    try:
+        assert reads.wait(30)
+        assert connection.call(calls.revive()).stale
+        steps.set()
+        until(lambda: heard.of("failed_over"))
+    finally:
+        connection.stop()
+    assert len(master.subscriptions) == 1

@@ -4,6 +4,8 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
+from itertools import chain
+from math import inf
 
 from holdfast.core.disruption.cordon import closed
 from holdfast.core.effects import Accept, Call, Decline
@@ -15,6 +17,7 @@ from holdfast.core.offers.agent_features import Inspections
 from holdfast.core.offers.cannot_encrypt import leave_agent, left_out, must_leave
 from holdfast.core.offers.guardrails import forbidden_start
 from holdfast.core.offers.headroom import Headroom
+from holdfast.core.offers.held import NOTHING_BESIDE, Beside
 from holdfast.core.offers.homes import Homes
 from holdfast.core.offers.near import NearFirst
 from holdfast.core.offers.offered_agents import OfferedAgents
@@ -125,7 +128,7 @@ class OfferEvaluator:
         self._near = NearFirst(ledger, inspections)
         self._spreading = Spreading(ledger)
         self.behind_at: float | None = None
-        """The last step that had a backlog of the master's events. It launches a third as much."""
+        """The last step with a long backlog of the master's events. It launches a third as much."""
         self.unexpected = UnexpectedResources(ledger)
         self.launcher = Launcher(ledger, settings, new_id)
 
@@ -138,14 +141,17 @@ class OfferEvaluator:
         closing: Iterable[str] = (),
         others: Others | None = None,
         *,
-        more: bool = False,
+        beside: Beside = NOTHING_BESIDE,
     ) -> Evaluation:
         """Use the offers for the wanted pod instances in their order, as many as one step may take.
 
-        Those of the agents `closing` are wanted again soon. `more` says that other offers wait.
+        Those of the agents `closing` are wanted again soon.
         """
         result = Evaluation()
-        round_ = self._continued(offers) or self._turns.begin(pools(offers), len(wanted), more, now)
+        round_ = self._continued(offers) or self._begin(offers, len(wanted), beside, now)
+        if wanted:
+            seen = chain(round_.pools.values(), pools(beside.unexplained).values())
+            result.unrecorded = self.unexpected.unrecorded(seen)
         self._spreading.offered(round_.pools.values())
         agents = OfferedAgents(round_.pools, self._ledger.index, round_.most)
         todo: dict[PoolKey, list[Json]] = defaultdict(list)
@@ -183,7 +189,6 @@ class OfferEvaluator:
         """Start as many of the wanted instances as one step may; whether any has not had its turn,
         or must wait for agents with more room."""
         ledger, owner = self._ledger, self._owner()
-        result.unrecorded = self.unexpected.unrecorded(round_.pools.values()) if wanted else {}
         region, work = ledger.service.region or home_region, 0
         most = MOST_WORK / 3 if self.behind_at == now else MOST_WORK
         for tried, some in enumerate(self._turns.due(round_, wanted)):
@@ -214,6 +219,12 @@ class OfferEvaluator:
             labels,
             guardrails=ledger.guardrails,
         )
+
+    def _begin(self, offers: Sequence[Offer], wanted: int, beside: Beside, now: float) -> Round:
+        by_key = pools(offers)
+        for pool in by_key.values() if beside.made_after else ():
+            pool.made_after = min(beside.made_after.get(id_, inf) for id_ in pool.offer_ids)
+        return self._turns.begin(by_key, wanted, beside.more, now)
 
     def _continued(self, offers: Sequence[Offer]) -> Round | None:
         """Return the round under way, if any of its offers are left."""
@@ -530,7 +541,7 @@ class OfferEvaluator:
         if seen is None or not missing_parts(held, seen) or not has_volumes(held, seen):
             self._bare.pop(pod.name, None)
             return held
-        if now - self._bare.setdefault(pod.name, now) < BARE_SECONDS:
+        if min(now, pool.made_after) - self._bare.setdefault(pod.name, now) < BARE_SECONDS:
             return held
         return held.bare(frozenset(volume.id for volume in held.volumes))
 

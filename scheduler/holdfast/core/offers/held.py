@@ -7,6 +7,7 @@ of a step does not grow with the cluster. The agents that suit best come first.
 import math
 from collections import Counter, deque
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.placement.owner import RESOURCE_ID
@@ -19,6 +20,23 @@ GROUP = 200
 """Hosts in a group. Only what must be seen together makes one larger."""
 
 
+@dataclass(frozen=True, slots=True)
+class Beside:
+    """What must be known when the offers at hand are used.
+
+    `more` says that other offers wait. `unexplained` are those, waiting or not, with a volume that
+    no record has. `made_after` has, by id, the earliest time at which an old offer can have been
+    made: what it lacks may have become free since.
+    """
+
+    more: bool = False
+    unexplained: Collection[Offer] = ()
+    made_after: Mapping[str, float] = field(default_factory=dict)
+
+
+NOTHING_BESIDE = Beside()
+
+
 class HeldOffers:
     """Nothing of it is stored."""
 
@@ -29,6 +47,8 @@ class HeldOffers:
         self._arrived: list[str] = []
         """The ids of the waiting offers that are in no group yet."""
         self._groups: deque[Sequence[str]] = deque()
+        self._unexplained: dict[str, Offer] = {}
+        self._made_after: dict[str, float] = {}
 
     def __bool__(self) -> bool:
         return bool(self._at_hand or self._waiting)
@@ -42,19 +62,28 @@ class HeldOffers:
         """Whether offers wait behind those at hand."""
         return bool(self._waiting)
 
-    def add(self, offers: Sequence[Offer]) -> None:
+    @property
+    def beside(self) -> Beside:
+        return Beside(self.more, self._unexplained.values(), self._made_after)
+
+    def add(self, offers: Sequence[Offer], now: float, behind_since: float | None = None) -> None:
+        """Take offers in; they may be as old as a backlog that has lasted `behind_since`."""
         by_id = {offer.id: offer for offer in offers}
+        self._unexplained |= _unexplained(self._ledger, offers)
         if not self._waiting and len(self._at_hand) + len(offers) <= GROUP:
             self._at_hand |= by_id
         else:
             self._waiting |= by_id
             self._arrived += by_id
+            self._made_after |= dict.fromkeys(by_id, now)
+        if behind_since is not None:
+            self._made_after |= dict.fromkeys(by_id, behind_since)
 
     def drop(self, offer_ids: Iterable[str]) -> None:
         """These are answered, or rescinded."""
         for id_ in offer_ids:
-            self._at_hand.pop(id_, None)
-            self._waiting.pop(id_, None)
+            for known in (self._at_hand, self._waiting, self._unexplained, self._made_after):
+                known.pop(id_, None)
 
     def take_all(self) -> tuple[Offer, ...]:
         """Return all offers, and forget them."""
@@ -64,6 +93,7 @@ class HeldOffers:
 
     def clear(self) -> None:
         self._at_hand, self._waiting, self._arrived, self._groups = {}, {}, [], deque()
+        self._unexplained, self._made_after = {}, {}
 
     def advance(self, wanted: Iterable[Requirement]) -> None:
         """If nothing is at hand, make groups of what has arrived, or else take the next one."""
@@ -84,13 +114,12 @@ def _grouped(
 ) -> list[list[str]]:
     """Return the ids in groups of about the same size. The offers of a host stay together.
 
-    The first group has all that no record explains, and the hosts that restored instances return
-    to: neither may be overlooked when an instance gets a new place.
+    The first group has all hosts that restored instances return to, or they would go elsewhere.
     """
     by_host: dict[str, list[str]] = {}
     for offer in offers:
         by_host.setdefault(offer.hostname, []).append(offer.id)
-    first = _unexplained(ledger, offers) | (_homes(ledger, wanted) & by_host.keys())
+    first = _homes(ledger, wanted) & by_host.keys()
     hosts = sorted(first) + [host for host in _best_first(ledger, offers) if host not in first]
     size = math.ceil(len(hosts) / math.ceil(len(hosts) / GROUP))
     starts = [0, *range(max(size, len(first)), len(hosts), size)]
@@ -101,11 +130,11 @@ def _grouped(
     return [[id_ for host in part for id_ in by_host[host]] for part in parts]
 
 
-def _unexplained(ledger: Ledger, offers: Iterable[Offer]) -> set[str]:
-    """Return the hosts that offer a volume of the service's roles that no record has."""
+def _unexplained(ledger: Ledger, offers: Iterable[Offer]) -> dict[str, Offer]:
+    """Return by id the offers with a volume of the service's roles that no record has."""
     index = ledger.index
     return {
-        offer.hostname
+        offer.id: offer
         for offer in offers
         for resource in offer.resources
         if resource.persistence_id and resource.role == offer.role
@@ -137,7 +166,7 @@ def _best_first(ledger: Ledger, offers: Sequence[Offer]) -> Iterable[str]:
             has_no_gpus = has_no_gpus and resource.name != "gpus"
         far = min(remoteness(ledger.replicas, pod, offer) for pod in near) if near else 0
         rank = is_free, far, not has_no_gpus, counts.get(offer.agent_id, 0)
-        kind = rank, offer.zone, *[values_at(offer, field) for field in fields]
+        kind = rank, offer.zone, *[values_at(offer, name) for name in fields]
         turns[kind] = turn = turns.get(kind, 0) + 1
         ranked.append((*rank, turn, offer.hostname))
     ranked.sort()

@@ -263,7 +263,7 @@ class UnexpectedResources:
         for name in list(there):
             was_seen = name in self.quarantined or name in self._destroyed
             patience = GONE_SECONDS if was_seen else UNSEEN_SECONDS
-            if self._missing(name, name in self._seen, now, patience):
+            if self._missing(name, name in self._seen, pool, now, patience):
                 del there[name]
                 self.quarantined.pop(name, None)
                 if name in self._ledger.intents:
@@ -278,7 +278,7 @@ class UnexpectedResources:
                 and all(volume.id in self._ledger.intents for volume in volumes)
                 and all(task.dead for task in left.tasks)
                 and not may_write(self._ledger, left.former)
-                and self._missing(left.id, offered, now, self._patience(left))
+                and self._missing(left.id, offered, pool, now, self._patience(left))
             ):
                 self._ledger.drop_retired(left.id)
                 for volume in volumes:
@@ -314,12 +314,12 @@ class UnexpectedResources:
         seen_to_go = all(volume.id in self._destroyed for volume in left.reservation.volumes)
         return GONE_SECONDS if seen_to_go else UNSEEN_SECONDS
 
-    def _missing(self, name: str, seen: bool, now: float, patience: float = GONE_SECONDS) -> bool:
+    def _missing(self, name: str, seen: bool, pool: AgentPool, now: float, patience: float) -> bool:
         if seen:
             self._absent.pop(name, None)
             return False
         since, _ = self._absent.setdefault(name, (now, patience))
-        if now - since < patience:
+        if min(now, pool.made_after) - since < patience:
             return False
         del self._absent[name]
         return True

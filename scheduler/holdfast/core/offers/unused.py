@@ -1,11 +1,11 @@
 """Releases a reservation in which nothing ever ran, so that it has no data."""
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 
 from holdfast.core.instances.availability import never_started
 from holdfast.core.placement.owner import role_for
-from holdfast.core.placement.pool import PoolKey
+from holdfast.core.placement.pool import AgentPool, PoolKey
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Retired
@@ -42,7 +42,7 @@ def give_up_unused(
     new_id: Callable[[], str],
     pod: Pod,
     spec: PodSpec,
-    offered: Collection[PoolKey],
+    offered: Mapping[PoolKey, AgentPool],
     now: float,
 ) -> str | None:
     """Give up the place if it is of no use for `spec`; return why, None when it is kept.
@@ -52,14 +52,12 @@ def give_up_unused(
     held = pod.reservation
     assert held is not None
     since = max((task.since for task in pod.tasks), default=0.0)
+    pool = offered.get(PoolKey(held.agent_id, role_for(ledger.service, held.pre_reserved_role)))
     if is_outdated(pod, spec):
         why = f"nothing ran on {held.hostname}, and svc.yml now asks for other volumes"
     elif held.confirmed or not all(task.dead for task in pod.tasks):
         return None
-    elif (
-        PoolKey(held.agent_id, role_for(ledger.service, held.pre_reserved_role)) in offered
-        and now - since > SETTLE_SECONDS
-    ):
+    elif pool is not None and min(now, pool.made_after) - since > SETTLE_SECONDS:
         # The agent offers what it has, and nothing of ours is there: it was never reserved.
         ledger.put_pod(replace(pod, reservation=None))
         return f"nothing was reserved on {held.hostname}"

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from math import inf
 from typing import NamedTuple
 
 from holdfast.core.placement.constraints import Refusal
@@ -117,6 +118,8 @@ class AgentPool:
         self.attributes: Mapping[str, tuple[str, ...]] = first.attributes
         self.offer_ids = tuple(offer.id for offer in offers)
         self.has_gpus = False
+        self.made_after = inf
+        """If the offers are old: what they lack is missing only as of this time."""
         self.reserved: dict[str, list[Resource]] = {}
         """By `resource_id` what is offered of a reservation, or of the disk of a volume."""
         self._free: dict[str, Free] = {}

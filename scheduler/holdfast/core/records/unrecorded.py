@@ -35,6 +35,7 @@ class Unrecorded:
         """By id the agent, or its id, of each."""
         self._told = not begun
         self._offered_at = 0.0
+        self._awaits_offers = False
 
     @property
     def asks(self) -> bool:
@@ -44,7 +45,11 @@ class Unrecorded:
     def subscribed(self, now: float) -> None:
         """Agents begin to offer what they have."""
         if not self._told:
-            self._offered_at = now + OFFERS_SECONDS
+            self._offered_at, self._awaits_offers = now + OFFERS_SECONDS, True
+
+    def read_all(self, now: float) -> None:
+        """No event of the master waits: the offers of that time, if it is over, have been seen."""
+        self._awaits_offers = self._awaits_offers and now < self._offered_at
 
     def heard(self, status: TaskStatus) -> Iterator[Log]:
         """Take what the master says of a task that no record knows, and that nobody gave up."""
@@ -61,7 +66,7 @@ class Unrecorded:
 
     def settled(self, now: float) -> bool:
         """Return whether all that may be there was told."""
-        return self._told and now >= self._offered_at
+        return self._told and now >= self._offered_at and not self._awaits_offers
 
     @property
     def notes(self) -> tuple[str, ...]:

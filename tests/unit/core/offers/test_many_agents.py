@@ -10,7 +10,8 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.offers import evaluator, held, turns
 from holdfast.core.offers.evaluator import OfferEvaluator
-from holdfast.mesos.messages import TaskState
+from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.model import Constraint, Operator, Strategy
 from tests.unit.core.made_up_offers import UNIQUE_HOST, offer, service
 from tests.unit.core.world import World
@@ -124,24 +125,71 @@ def test_all_that_find_no_place_are_told_what_every_agent_has_said():
     assert {len(explanations[f"db-{index}"].agents) for index in range(50)} == {AGENTS}
 
 
-def lost_records_start(world):
-    """Return the instances that start anew although their volumes are on offer."""
+def without_records(count):
+    """Return a scheduler whose records are older than all instances, and the offers: first those
+    without their volumes."""
+    world = world_of(count)
     spec, empty = world.core.ledger.service, dict(world.store.load())
     use(world, offers_of(world))
     for agent in world.agents.values():
         agent.tasks.clear()
     world.store.commit([(path, None) for path in world.store.load() if path not in empty])
+    offers = offers_of(world)
     world.start(spec)
     world.launched.clear()
+    free = tuple(each for each in offers if not world.agents[each.agent_id].reserved)
+    return world, free, tuple(each for each in offers if each not in free)
+
+
+def in_one_event():
+    world, free, holding = without_records(40)
     world.step(after=60)
-    use(world, offers_of(world))
+    use(world, free + holding)
     return world.launched
 
 
-def test_no_instance_starts_empty_while_a_later_group_has_its_volume():
-    assert lost_records_start(world_of(40)) == []
+def in_a_later_event():
+    world, free, holding = without_records(3)
+    world.step(ev.OffersReceived(free[:9]), after=0.1)
+    world.step(ev.OffersReceived(holding), after=0.4)
+    for _ in range(10):
+        world.step(after=0.3)
+    return world.launched
 
 
-def test_it_would_if_unknown_volumes_were_not_looked_at_together(monkeypatch):
-    monkeypatch.setattr(held, "_unexplained", lambda ledger, offers: set())
-    assert lost_records_start(world_of(40))
+def behind_a_backlog():
+    world, free, holding = without_records(3)
+    world.step(ev.OffersReceived(free[:5]), after=0.1)
+    world.step(ev.Backlog(world.now + 2, world.now + 2), after=2)
+    world.step(ev.OffersReceived(holding), after=0.1)
+    return world.launched
+
+
+@pytest.mark.parametrize("launched", [in_one_event, in_a_later_event, behind_a_backlog])
+def test_no_instance_starts_empty_while_an_offer_that_waits_has_its_volume(launched, monkeypatch):
+    assert launched() == []
+    monkeypatch.setattr(held, "_unexplained", lambda ledger, offers: {})
+    monkeypatch.setattr(Unrecorded, "settled", lambda self, now: now >= self._offered_at)
+    assert launched(), "that is what both are for"
+
+
+@pytest.mark.parametrize("waits", ["in a group", "in a backlog"])
+def test_an_old_offer_does_not_prove_that_nothing_was_reserved(waits):
+    world = world_of(1)
+    world.behaviour["node"] = ()
+    first, *others = offers_of(world)
+    use(world, [first])
+    agent = world.agents[first.agent_id]
+    (task_id,) = agent.tasks
+    rest, began = agent.offer("rest/agent-1", 7.0), world.now
+    agent.tasks.clear()
+    dropped = TaskStatus(task_id, TaskState.DROPPED, agent_id="agent-1", source="SOURCE_AGENT")
+    if waits == "in a group":
+        world.step(ev.OffersReceived((*others, rest)), ev.StatusReceived(dropped))
+        world.now += 10
+        use(world, [])
+    else:
+        world.step(ev.Backlog(began, began), ev.StatusReceived(dropped))
+        world.step(ev.Backlog(began, began + 10), ev.OffersReceived((rest,)), after=10)
+    use(world, [agent.offer("whole/agent-1", 8.0)])
+    assert "starting db-0 on host-1 again on its volumes" in world.decisions

@@ -5,7 +5,7 @@ from dataclasses import replace
 from holdfast.core import events as ev
 from holdfast.core.tasks.readiness import LISTENING_SECONDS, PAUSE_SECONDS
 from holdfast.engine.inbox import MOST_FROM_MASTER
-from holdfast.engine.loop import BACKLOG_SECONDS, Engine
+from holdfast.engine.loop import Engine
 from holdfast.state.memory import MemoryStore
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
@@ -69,6 +69,5 @@ def test_the_engine_tells_how_long_the_stream_has_had_more():
         engine.cycle([])
     engine._inbox._from_master, now = MOST_FROM_MASTER, 5
     engine.cycle(engine._batch())
-    since = 1 + BACKLOG_SECONDS
     told = [each for each in core.told if isinstance(each, ev.Backlog)]
-    assert told == [ev.Backlog(since, 2), ev.Backlog(since, 3), ev.Backlog(4 + BACKLOG_SECONDS, 5)]
+    assert told == [ev.Backlog(2, 2), ev.Backlog(2, 3), ev.Backlog(5, 5)]
