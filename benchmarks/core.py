@@ -3,6 +3,7 @@
 python -m benchmarks core
 """
 
+import gc
 import resource
 import subprocess
 import sys
@@ -28,7 +29,14 @@ from benchmarks.in_memory import (
     stored,
 )
 from benchmarks.report import Report, Row
-from benchmarks.situations import SITUATIONS, Situation
+from benchmarks.situations import (
+    SITUATIONS,
+    Situation,
+    costs_of_services,
+    long_steps,
+    many_services,
+    with_role,
+)
 from holdfast.core import events as ev
 from holdfast.service.encode import from_json
 from holdfast.state.memory import MemoryStore
@@ -36,6 +44,7 @@ from holdfast.state.memory import MemoryStore
 __all__ = ["PODS_PER_AGENT", "SETTINGS", "connected", "empty", "launched", "offers", "raw_offer"]
 
 SIZES = (100, 1_000, 10_000)
+HEADLINES = ("status, all runs", "status, deploying", "status, rolling update", "status, zone lost")
 TRIES = 5
 SECONDS_PER_TRY = 0.1
 MOST_RATIO = 1.5
@@ -44,7 +53,12 @@ MOST_RATIO = 1.5
 LEAST_PER_SECOND = 2_000
 """Steps with a status update, at the smallest size."""
 
-TINY = {"sizes": (10,)}
+LONGEST_MS = 100.0
+"""For any step with the most pods or services."""
+
+SERVICES = (1, 500)
+
+TINY = {"sizes": (15,), "services": (2,)}
 
 RESTART_SECONDS = 5.0
 RESTART_MB = 250.0
@@ -109,14 +123,43 @@ def start() -> None:
     print(orjson.dumps([took, megabytes, len(view.pods)]).decode())
 
 
-def report(sizes: Sequence[int] = SIZES) -> Report:
-    """Measure each event with so many pods."""
+def _of_services(services: Sequence[int]) -> list[Row]:
+    costs = [seconds(many_services(count)) for count in services]
+    name = "status, one of many services"
+    return [
+        *(Row(name, cost * 1000, "ms", size=n) for n, cost in zip(services, costs, strict=True)),
+        Row(f"{name}: ratio", max(costs) / costs[0], "", MOST_RATIO),
+        *(
+            Row(f"many services: {what}", cost * 1000, "ms", LONGEST_MS, size=services[-1])
+            for what, cost in costs_of_services(services[-1])
+        ),
+    ]
+
+
+def _long_steps(pods: int) -> list[Row]:
+    """The collector is off: the scheduler freezes its records, so that it does not visit them."""
+    gc.disable()
+    try:
+        return [
+            Row(f"longest step, {name}", longest * 1000, "ms", LONGEST_MS, size=pods)
+            for name, longest in long_steps(pods)
+        ]
+    finally:
+        gc.enable()
+
+
+def report(sizes: Sequence[int] = SIZES, services: Sequence[int] = SERVICES) -> Report:
+    """Measure each event with so many pods, and a status with so many services."""
     costs = {name: [seconds(make(pods)) for pods in sizes] for name, make in SITUATIONS.items()}
+    role = seconds(with_role(sizes[0]))
     started, memory, _ = restart(sizes[-1])
     rows = [
-        *(Row(name, cost * 1000, "ms", size=pods, headline=name.startswith("status"))
+        *(Row(name, cost * 1000, "ms", size=pods, headline=name in HEADLINES)
             for name, row in costs.items() for pods, cost in zip(sizes, row, strict=True)),
         *(Row(f"{name}: ratio", max(row) / row[0], "", MOST_RATIO) for name, row in costs.items()),
+        Row("status, endpoint with a role", role * 1000, "ms", size=sizes[0]),
+        *_long_steps(sizes[-1]),
+        *_of_services(services),
         Row(f"CPU of a step at {sizes[0]} pods", costs["status, all runs"][0] * 1000, "ms",
             1000 / LEAST_PER_SECOND),
         Row("the same in steps a second", 1 / costs["status, all runs"][0]),

@@ -25,6 +25,7 @@ from holdfast.core.framework.config import Framework
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.records.pods import Pod
 from holdfast.core.roles.election import Answer
+from holdfast.engine.inbox import MOST_FROM_MASTER
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.parse import parse_offers
 from holdfast.service.hosted import Hosted
@@ -109,9 +110,11 @@ class Stepper:
         return effects
 
     def tell(self, events: Iterable[ev.Event]) -> list[ef.Effect]:
-        """Give it the events, a hundred at once, and step until it has finished."""
+        """Give it the events in batches of the engine's size, and step until it has finished."""
         left, effects = iter(events), []
-        while (batch := list(itertools.islice(left, 100))) or self.scheduler.unfinished:
+        while (
+            batch := list(itertools.islice(left, MOST_FROM_MASTER // 2))
+        ) or self.scheduler.unfinished:
             effects += self.step(batch or [ev.Tick()])
         return effects
 
@@ -229,9 +232,9 @@ def reports(pods: Sequence[Pod], failing_for: float | None = None) -> list[ev.Ev
 
 
 def report_all(stepper: Stepper, pods: Sequence[Pod], failing_for: float | None = None) -> None:
-    """Have these executors report, as many at once as do in a second."""
-    for first in range(0, len(pods), 200):
-        stepper.tell(reports(pods[first : first + 200], failing_for))
+    """Have these executors report."""
+    for first in range(0, len(pods), MOST_FROM_MASTER):
+        stepper.tell(reports(pods[first : first + MOST_FROM_MASTER], failing_for))
 
 
 def blinking(pods: Sequence[Pod]) -> Iterator[Batch]:
@@ -315,11 +318,21 @@ def maintenance(pods: int) -> Situation:
     return _with_statuses(stepper)
 
 
-def failing_checks(pods: int) -> Situation:
+def _failing_checks(pods: int) -> Stepper:
     stepper = deployed(Definition(pods, task=CHECK))
     report_all(stepper, stepper.pods())
     report_all(stepper, third(stepper), failing_for=60.0)
     assert len(stepper.scheduler.view(stepper.now).services[NAME].upkeep.unready) == pods // 3
+    return stepper
+
+
+def failing_checks(pods: int) -> Situation:
+    return _with_statuses(_failing_checks(pods))
+
+
+def update_with_failing_checks(pods: int) -> Situation:
+    stepper = _failing_checks(pods)
+    assert update(stepper, Definition(pods, task=CHECK)) == 1
     return _with_statuses(stepper)
 
 
@@ -376,6 +389,7 @@ SITUATIONS: dict[str, Callable[[int], Situation]] = {
     "status, moves": moving,
     "status, maintenance": maintenance,
     "status, a third fails its check": failing_checks,
+    "status, update while a third fails its check": update_with_failing_checks,
     "status, drills defined": with_drills,
     "report of an executor": reporting,
     "100 statuses": hundred_statuses,
@@ -388,16 +402,20 @@ SITUATIONS: dict[str, Callable[[int], Situation]] = {
 def long_steps(pods: int) -> Iterator[tuple[str, float]]:
     """Yield the CPU time of the longest step in each large piece of work."""
     definition = Definition(pods, pod=f"max-unavailable: {pods}", task=CHECK, more=BACKUP)
-    stepper = stored_service(definition)
+    stepper, anew = stored_service(definition), replace(definition, command="serve anew")
     work: dict[str, Callable[[], object]] = {
         "subscription": lambda: subscribe(stepper),
         "reports of all": lambda: report_all(stepper, stepper.pods()),
         "idle minute": lambda: stepper.wait(60),
         "zone lost": lambda: lose_zone(stepper),
         "zone back": lambda: stepper.tell(map(status, third(stepper))),
-        "start of a backup": lambda: stepper.order(ev.StartPlan("backup-all", service=NAME)),
-        "update of all at once": lambda: update(stepper, definition),
-        "restart of a plan": lambda: stepper.order(ev.RestartPlan("deploy", service=NAME)),
+        "command to start a backup": lambda: stepper.order(
+            ev.StartPlan("backup-all", service=NAME)
+        ),
+        "command to update": lambda: stepper.step([anew.order]),
+        "stop of all for the update": lambda: reconcile(stepper),
+        "all are killed": lambda: stepper.tell(status(p, TaskState.KILLED) for p in stepper.pods()),
+        "command to pause a plan": lambda: stepper.order(ev.InterruptPlan("deploy", service=NAME)),
     }
     for name, do in work.items():
         stepper.longest = 0.0
@@ -413,6 +431,21 @@ def no_services() -> Stepper:
     )
     stepper.tell([ev.Subscribed("framework", MASTER)])
     return stepper
+
+
+def costs_of_services(services: int) -> Iterator[tuple[str, float]]:
+    """Yield CPU seconds in a framework with so many services."""
+    stepper, _ = many_services(services)
+    started = time.process_time()
+    stepper.wait(20)
+    yield "an idle second", (time.process_time() - started) / 20
+    order, stepper.longest = Definition(3, "last").order, 0.0
+    stepper.order(order)
+    yield "one more service", stepper.longest
+    stepper.longest = 0.0
+    stepper.tell([ev.Disconnected("lost"), ev.Subscribed("framework", MASTER)])
+    stepper.wait(5)
+    yield "longest step of a subscription", stepper.longest
 
 
 def many_services(services: int) -> Situation:

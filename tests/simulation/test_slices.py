@@ -2,10 +2,13 @@
 
 import pytest
 
+from holdfast.core import core
 from holdfast.core.core import Core
 from holdfast.core.framework import inboxes
+from holdfast.core.plans import coordinator
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.recovery import assessment, policy
+from holdfast.core.tasks import reconciler
 from tests.simulation import faults
 from tests.simulation.recheck import Sliced
 from tests.simulation.run import MANY, report, run
@@ -23,6 +26,9 @@ def _one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
         self._may_take, self._may_decide, self.work = 1, 1, events
 
     monkeypatch.setattr(PlanCoordinator, "begin_step", begin_step)
+    monkeypatch.setattr(core, "SLICE", 1)
+    monkeypatch.setattr(reconciler, "MOST_QUESTIONS", 1)
+    monkeypatch.setattr(coordinator, "SLICE", 1)
     monkeypatch.setattr(assessment, "FEW", 0)
     monkeypatch.setattr(inboxes, "FEW", 1)
     monkeypatch.setattr(inboxes, "MOST_WORK", 1)

@@ -24,6 +24,7 @@ from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
 from holdfast.core.offers.evaluator import launched_tasks
+from holdfast.core.pacing import SLICE
 from holdfast.core.parts import Parts, Session
 from holdfast.core.plans.derive import stopped_words
 from holdfast.core.records.ledger import Ledger
@@ -60,7 +61,7 @@ class Core:
         self._offers_used = 0
         self.unfinished = False
         """Whether work is left for the next step, so that it is wanted at once."""
-        self._behind = False
+        self._behind = sum(spec.count for spec in ledger.service.pods) > SLICE
         """Whether changes are left to be taken in. Until they are, nothing is decided."""
         self._viewed: View | None = None
         self._inherited: View | None = None
@@ -100,7 +101,6 @@ class Core:
             session.reconciling = session.reconciling and not settled
         if not parts.uninstall.done:
             parts.storage.step(now)
-            self.unfinished |= session.connected and parts.reconciler.unfinished
         effects = [*self.ledger.key_orders, *parts.out.take()]
         self.ledger.key_orders = []
         changes = self.ledger.take_writes()
@@ -193,9 +193,9 @@ class Core:
     def _learn(self, events: Iterable[ev.Event], now: float) -> None:
         parts = self._parts
         parts.readiness.step(now)
-        if not self._behind and not parts.coordinator.undecided:
-            self._session.behind_since = None
-        parts.offers.advance(parts.coordinator.wanted.values())
+        self._session.behind_since = None
+        if parts.uninstall.begun or not (self._behind or parts.coordinator.undecided):
+            parts.offers.advance(parts.coordinator.wanted.values())
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
         parts.coordinator.begin_step(len(taken))
@@ -205,7 +205,7 @@ class Core:
         if self._session.behind_since is None:
             self.ledger.unrecorded.read_all(now)
         if not parts.uninstall.begun:
-            parts.schedule.observe(now)
+            parts.schedule.observe(now, whole=not self._behind)
             parts.backup_checks.step(now)
             parts.triggers.observe(now)
         for event in taken:
@@ -372,7 +372,7 @@ class Core:
         parts = self._parts
         if not self._decide(now):
             self.unfinished = True
-            parts.schedule.observe(now)
+            parts.schedule.observe(now, whole=not self._behind)
             if self._session.connected:
                 parts.tasks.follow_up(now)
             return
@@ -387,6 +387,7 @@ class Core:
 
     def _take_down(self, now: float) -> None:
         parts = self._parts
+        self._behind = False  # nothing is decided of instances any more
         parts.waits.nobody_waits()
         parts.moves.step(self._session.subscribed_at, now)
         parts.uninstall.offered(parts.offers.values(), now)
@@ -482,7 +483,7 @@ class Core:
 
     def _follow_up(self, needs: Collection[str], now: float) -> None:
         if self._session.connected:
-            self._parts.tasks.follow_up(now)
+            self.unfinished |= self._parts.tasks.follow_up(now)
             self._want_offers(needs, now)
 
     def _want_offers(self, others: Collection[str], now: float) -> None:

@@ -4,7 +4,7 @@ import heapq
 from itertools import islice
 from math import inf
 
-SLICE = 120
+SLICE = 64
 """How many pod instances a step looks at, besides one for each of its events."""
 
 

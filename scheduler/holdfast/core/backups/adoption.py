@@ -57,10 +57,11 @@ def prepare(ledger: Ledger, now: float) -> list[RunBook]:
 
 def _end_stops(book: RunBook, now: float) -> None:
     """End the backups of stopped servers: svc.yml has another method, so these start again."""
-    for name in book.names():
-        running, task = book.known(name).running, task_of(book.ledger, name, book.task)
+    for known in book.recorded():
+        name, running = known.instance, known.running
         if running is None or not is_stopped_for_backup(book.ledger.pods.get(name)):
             continue
+        task = task_of(book.ledger, name, book.task)
         if task is None or not task.dead or RunId.of(task).number != running.run:
             cancel(book, name, ResultCode.CANCELLED, "svc.yml no longer has `snapshot: stop`", now)
 
@@ -145,7 +146,13 @@ def _correct_times(book: RunBook, now: float) -> None:
     new_log = replace(log, due_from=0.0 if log.due_from > latest else log.due_from, runs=runs)
     if new_log != log:
         ledger.put_runs(new_log)
-    for known in map(book.known, book.names()):
+    for known in book.recorded():
+        results = filter(None, (*known.results, known.last, known.good))
+        if all(
+            r.code is not ResultCode.RUNNING and max(r.at, r.began, r.ended) <= latest
+            for r in results
+        ):
+            continue
         ahead = known.last is not None and known.last.ended > latest
         new: InstanceResults = replace(
             known,

@@ -19,7 +19,12 @@ def backup_faults(
         if plan not in service.backups:
             continue
         backup = service.backups[plan][1]
-        for whose, last in _last(service, record):
+        made = list(_last(service, record))
+        oldest = min((last or record.since for _, last in made), default=now)
+        first_due = _due(backup, oldest)
+        if first_due is None or now <= first_due:  # then none is late
+            made = [(whose, last) for whose, last in made if not last and record.made]
+        for whose, last in made:
             if not last and (record.made if backup.member else whose in record.made):
                 command = f"holdfast backup now {backup.name}"
                 text = (
@@ -62,10 +67,11 @@ def _untested(service: ServiceSpec, record: BackupRecord, now: float) -> Iterato
     """Yield the backups of which two test restores in a row were missed."""
     _, backup = service.backups[record.plan]
     plan = trial_plan(backup.name)
+    scheduled = next_time(backup.schedule, record.since) if backup.schedule else None
     for whose, made in _last(service, record) if backup.verify_every else ():
-        tried = (t.at for name, t in record.trials.items() if backup.member or name == whose)
-        last = max(tried, default=0.0)
-        first_due = next_time(backup.schedule, record.since) if backup.schedule else made
+        trials = record.trials.values() if backup.member else [record.trials.get(whose)]
+        last = max((trial.at for trial in trials if trial is not None), default=0.0)
+        first_due = made if scheduled is None else scheduled
         due = (last or max(record.since, first_due)) + max(2 * backup.verify_every, GRACE_SECONDS)
         if made and due < now:
             when = f"the last one began {duration(now - last)} ago" if last else "there is none"

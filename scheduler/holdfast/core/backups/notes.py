@@ -19,10 +19,16 @@ def failures(book: RunBook, now: float) -> Iterator[Finding]:
 
     A test restore that speaks against its backup is told by `backup_faults` instead.
     """
-    everyone = [book.known(name) for name in book.names()]
+    everyone = book.recorded()
     good = (known.good.run for known in everyone if known.good is not None)
     for_all = max(good, default=0) if book.backup.member else 0
     for known in everyone:
+        if (
+            known.running is None
+            and not known.killed_at_mb
+            and not (known.last and known.last.trouble)
+        ):
+            continue
         of = BackupOf(book.plan, known.instance)
         if known.running is not None and (text := _long_stop(book, known, known.running, now)):
             yield Finding(FindingKind.LONG_STOP, of, known.running.began, text)
@@ -83,8 +89,7 @@ def remarks(book: RunBook, now: float) -> Iterator[Finding]:
 
 def _warnings(book: RunBook, now: float) -> Iterator[Finding]:
     """Yield the caveats of the last success of each instance, or of the one that was for all."""
-    known = map(book.known, book.names())
-    good = [(each.instance, each.good) for each in known if each.good is not None]
+    good = [(each.instance, each.good) for each in book.recorded() if each.good is not None]
     if book.backup.member:
         good = sorted(good, key=lambda each: each[1].ended)[-1:]
     for name, result in good:

@@ -1,6 +1,7 @@
 """Reads and writes the records of the runs of one plan, `backup-NAME` or `verify-NAME`."""
 
 from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 
 from holdfast.core.backups import limits
@@ -33,6 +34,10 @@ class RunBook:
         self.stops = self.backup.stops and not self.verifies
         self.timeout = limits.timeout(self.backup, self.stops)
 
+    @cached_property
+    def _names(self) -> list[str]:
+        return [f"{self.pod.type}-{index}" for index in range(self.pod.count)]
+
     @property
     def log(self) -> RunLog:
         return self.ledger.runs[self.plan]
@@ -53,8 +58,13 @@ class RunBook:
 
     def names(self, run: Run | None = None) -> list[str]:
         """Return the instances that svc.yml asks for; with a `run`, those that are in it."""
-        names = (f"{self.pod.type}-{index}" for index in range(self.pod.count))
-        return [name for name in names if run is None or run.covers(name)]
+        return list(self._names if run is None else filter(run.covers, self._names))
+
+    def recorded(self) -> list[InstanceResults]:
+        """Return the results of those of `names` that have any."""
+        results, plan = self.ledger.results, self.plan
+        found = (results.get((plan, name)) for name in self._names) if results else ()
+        return [known for known in found if known is not None]
 
     def known(self, name: str) -> InstanceResults:
         return self.ledger.results.get((self.plan, name)) or InstanceResults(self.plan, name)

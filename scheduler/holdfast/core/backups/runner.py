@@ -87,11 +87,12 @@ class Runner:
         self._log, run = book.log, book.log.latest
         parked = self._parked if before and run and before.number == run.number else {}
         self._running, self._queue, self._parked, self._retrying = {}, {}, {}, {}
-        for name in book.names():
-            if (running := book.known(name).running) is not None:
-                self._running[name] = None
-                tries.set_turn(book, name, running)
-            if run is not None and run.covers(name) and not run.ended:
+        for known in book.recorded():
+            if known.running is not None:
+                self._running[known.instance] = None
+                tries.set_turn(book, known.instance, known.running)
+        if run is not None and not run.ended:
+            for name in book.names(run):
                 self._file(name, run)
                 if name in parked and self._queue.pop(name, False) is None:
                     self._parked[name] = parked[name]

@@ -15,6 +15,7 @@ from holdfast.core.backups.run_orders import BY_SCHEDULE
 from holdfast.core.backups.runner import Runner
 from holdfast.core.effects import Effect, Reply
 from holdfast.core.events import Command, StartPlan
+from holdfast.core.pacing import SLICE, take
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind, Seen, Trial
 from holdfast.core.records.backups_in_use import suspended
 from holdfast.core.records.causes import Cause, CauseCode
@@ -60,13 +61,13 @@ class BackupSchedule:
         self.findings: tuple[Finding, ...] = ()
         """The last tries that failed, the backups that nobody should rely on, and remarks."""
 
-    def observe(self, now: float) -> None:
-        """Take in what has become of the tries that are under way."""
+    def observe(self, now: float, whole: bool = True) -> None:
+        """Take in what has become of the tries that are under way. Without `whole`, of many
+        changes only a slice."""
         if self._runners is None:
             self._runners = [Runner(book, self._checks) for book in prepare(self._ledger, now)]
         if self._runners:
-            changed = list(self._changes)
-            self._changes.clear()
+            changed = take(self._changes, len(self._changes) if whole else 4 * SLICE)
             if changed:
                 note_renewed(self._ledger, now)
             for runner in self._runners:
@@ -161,7 +162,7 @@ def _waits_since(runner: Runner) -> float:
 def _with_results(record: BackupRecord, book: RunBook) -> BackupRecord:
     """Return the record with the last good backups, or the last test restores that decide."""
     made, trials, left = dict(record.made), dict(record.trials), dict(record.left)
-    for known in map(book.known, book.names()):
+    for known in book.recorded():
         name, last = known.instance, known.last
         if not book.verifies:
             if known.good is not None and known.good.began > made.get(name, 0.0):

@@ -23,7 +23,7 @@ def command_runs(
         case ev.StartPlan() | ev.RestartPlan():
             if why := book.why_forbidden(step.pod) if step else book.why_all_forbidden():
                 raise Conflict(f"{plan} was not started: {why}. Nothing was changed")
-            busy = any(book.known(name).running for name in book.names())
+            busy = any(known.running for known in book.recorded())
             parameters = command.parameters if isinstance(command, ev.StartPlan) else None
             parameters = book.orders.parameters if parameters is None else parameters
             only, backup_id = step.pod if step else "", parameters.get(TRIAL, "")

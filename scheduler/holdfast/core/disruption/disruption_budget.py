@@ -1,6 +1,6 @@
 """Disruption budget: at most `max-unavailable` instances of a type may be down at a time."""
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from immutables import Map
@@ -11,6 +11,9 @@ from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.records.ledger import Ledger
 from holdfast.service.instance_names import type_and_index, type_of
 from holdfast.service.model import ServiceSpec
+
+MOST_NAMED = 20
+"""So many instances that are down for one reason are named in a message."""
 
 Down = Callable[[str], Mapping[str, bool]]
 """The wanted instances of a pod type that count as down, each with whether it serves all the same:
@@ -34,28 +37,37 @@ class BudgetExceeded:
     overdue: tuple[str, ...] = ()
 
     def __str__(self) -> str:
+        return f"{self.obstacle}, and {', '.join(self.taken)} would go down"
+
+    @property
+    def obstacle(self) -> str:
+        """The rule, and who is down."""
         rule = f"at most {self.most} of {self.pod_type} may be down at a time (max-unavailable)"
-        go = f"{', '.join(self.taken)} would go down"
         if not self.down:
-            return f"{rule}, and {go}"
-        running = (*self.recent, *self.unready, *self.overdue)
+            return rule
+        running = {*self.recent, *self.unready, *self.overdue}
         down = [name for name in self.down if name not in running]
         told = []
         if down:
             verb = "is" if len(down) == 1 else "are"
-            told.append(f"{', '.join(down)} {verb} already down or stopping")
+            told.append(f"{_some(down)} {verb} already down or stopping")
         if self.recent:
             verb = "has" if len(self.recent) == 1 else "have"
             told.append(
-                f"{', '.join(self.recent)} {verb} not been ready for long enough since the restart"
+                f"{_some(self.recent)} {verb} not been ready for long enough since the restart"
                 " (min-ready-secs)"
             )
         if self.unready:
             verb = "is" if len(self.unready) == 1 else "are"
-            told.append(f"{', '.join(self.unready)} {verb} no longer ready (readiness-check)")
+            told.append(f"{_some(self.unready)} {verb} no longer ready (readiness-check)")
         if self.overdue:
-            told.append(f"{', '.join(self.overdue)} may be down (no report from the agent)")
-        return f"{rule}; {', '.join(told)}, and {go}"
+            told.append(f"{_some(self.overdue)} may be down (no report from the agent)")
+        return f"{rule}; {', '.join(told)}"
+
+
+def _some(names: Sequence[str]) -> str:
+    more = f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else ""
+    return ", ".join(names[:MOST_NAMED]) + more
 
 
 class DownInstances:
@@ -108,6 +120,11 @@ class DownInstances:
         """Return the instances on the agents that are being serviced."""
         return [n for agent in sorted(self.serviced) for n in self._ledger.index.on_agent(agent)]
 
+    @property
+    def unnoted(self) -> int:
+        """How many instances have changed since they were noted."""
+        return len(self._unnoted)
+
     def current(self, pod_type: str) -> dict[str, bool]:
         """Return `names` for one type, including changes that are not noted yet."""
         ledger, found = self._ledger, {}
@@ -156,7 +173,7 @@ def too_many(
         failing = set() if failing.issuperset(fresh) else failing - known
         down = sorted({*known, *failing, *silent} - set(fresh))
         if fresh and exceeds(spec.max_unavailable, down, fresh):
-            recent = [n for n in down if unavailable.get(n) and n not in besides_it]
+            recent = {n for n in down if unavailable.get(n) and n not in besides_it}
             why = (tuple(n for n in down if n in each) for each in (recent, failing, silent))
             return BudgetExceeded(pod_type, spec.max_unavailable, tuple(fresh), tuple(down), *why)
     return None

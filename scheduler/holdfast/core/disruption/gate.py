@@ -8,6 +8,7 @@ from holdfast.core.disruption.cordon import deactivated
 from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
 from holdfast.core.disruption.disruption_check import DisruptionAction as Kind
 from holdfast.core.disruption.disruption_check import DisruptionChecks
+from holdfast.core.disruption.doubts import Doubts
 from holdfast.core.disruption.leaders.rules import LeaderRules
 from holdfast.core.disruption.leaders.successors import Successors
 from holdfast.core.disruption.leaders.switchovers import Switchovers
@@ -25,7 +26,6 @@ from holdfast.core.replicated.guardrails import forbidden_volumes
 from holdfast.core.replicated.hanging import why_unstoppable
 from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
-from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec
 
 
@@ -158,6 +158,8 @@ class Gate:
         self.down = DownInstances(ledger)
         self.overdue = OverdueReports(ledger)
         self._unready = UnreadyInstances(ledger)
+        self._doubts = Doubts(ledger, frozenset(), {})
+        self._obstacles: dict[tuple[str, bool], tuple[tuple[object, ...], str]] = {}
         successors = Successors(ledger, lambda: self.down, self.doubtful)
         self.leaders = LeaderRules(ledger, switchovers, successors)
         self.failing: dict[str, str] = {}
@@ -181,7 +183,15 @@ class Gate:
 
     def doubtful(self, now: float) -> tuple[frozenset[str], frozenset[str]]:
         """Return the instances that are `unready`, and those whose report is overdue."""
-        return self.unready(now), frozenset(self.overdue.instances(now))
+        doubts = self.doubts(now)
+        return doubts.unready, doubts.overdue
+
+    def doubts(self, now: float) -> Doubts:
+        """Return the same; it is the same object while they do not change."""
+        found = self.unready(now), self.overdue.instances(now)
+        if not self._doubts.are_made_of(*found):
+            self._doubts = Doubts(self._ledger, *found)
+        return self._doubts
 
     def other_failure(self, name: str) -> str | None:
         """Return how another instance fails with what the update has changed."""
@@ -233,9 +243,8 @@ class Gate:
             case Rule.BUDGET:
                 return self._too_many(request)
             case Rule.READY:
-                doubtful = self.doubtful(now)
-                any_such = any(type_of(name) == pod.type for names in doubtful for name in names)
-                return self._too_many(request, *doubtful) if any_such else None
+                doubts = self.doubts(now)
+                return self._too_many(request, doubts) if pod.type in doubts.by_type else None
             case Rule.QUEUE:
                 limit = (then.spec if then else ledger.service.pod(pod.type)).max_unavailable
                 full = exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,))
@@ -286,11 +295,25 @@ class Gate:
             self.checks.done(pod.name)  # its yes was for the stop of a leader
         return why
 
-    def _too_many(self, request: StopRequest, *doubtful: Collection[str]) -> str:
-        besides = self.down.going() if request.besides is None else request.besides
-        names = request.together or (request.pod.name,)
-        service = self._ledger.service
-        return str(too_many(service, self.down.current, names, besides, *doubtful) or "")
+    def _too_many(self, request: StopRequest, doubts: Doubts | None = None) -> str:
+        ledger, pod, down = self._ledger, request.pod, self.down
+        besides = down.going() if request.besides is None else request.besides
+        names = request.together or (pod.name,)
+        doubtful = (doubts.unready, doubts.overdue) if doubts else ()
+        if request.together or ledger.rank(pod.name) is None:
+            return str(too_many(ledger.service, down.current, names, besides, *doubtful) or "")
+        counted = down.names, besides, *doubtful
+        if sum(map(len, counted)) + down.unnoted < ledger.service.pod(pod.type).max_unavailable:
+            return ""
+        if down.unnoted or any(pod.name in each for each in counted):
+            return str(too_many(ledger.service, down.current, names, besides, *doubtful) or "")
+        # An update asks for thousands that serve, and the answer is the same for each.
+        key, basis = (pod.type, bool(doubts)), (down.names, doubts, tuple(besides))
+        if key not in self._obstacles or self._obstacles[key][0] != basis:
+            found = too_many(ledger.service, down.current, names, besides, *doubtful)
+            self._obstacles[key] = basis, found.obstacle if found else ""
+        obstacle = self._obstacles[key][1]
+        return obstacle and f"{obstacle}, and {pod.name} would go down"
 
     def _starts_again(self, pod: Pod) -> bool:
         """Return whether svc.yml asks for the instance, and some task of it may still run."""

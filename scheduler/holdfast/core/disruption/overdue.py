@@ -53,7 +53,8 @@ class OverdueReports:
         for name in (*names, *self._alarms.due(now)):
             heard = self._last_heard(ledger.pods[name]) if name in ledger.pods else inf
             if now >= heard + OVERDUE_SECONDS:
-                self._overdue = self._overdue.set(name, heard)
+                if self._overdue.get(name) != heard:
+                    self._overdue = self._overdue.set(name, heard)
                 continue
             self._alarms.set(name, heard + OVERDUE_SECONDS)
             if name in self._overdue:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
+from functools import lru_cache
 
 from holdfast.core.launch.executor_release import lacks_in_words
 from holdfast.core.plans.older_executor import Lack, executor_lack
@@ -109,6 +110,29 @@ def next_move(work: Work, pod: Pod | None, former: PodSpec | None, now: float) -
     return _start(work, pod, tuple(open_), now)
 
 
+def _executor_changed(former: PodSpec, spec: PodSpec) -> bool:
+    return former is not spec and _compared(_Same(former), _Same(spec))
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class _Same:
+    """A key of a cache. To hash or compare a whole pod would cost too much."""
+
+    spec: PodSpec
+
+    def __hash__(self) -> int:
+        return id(self.spec)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _Same) and other.spec is self.spec
+
+
+@lru_cache(maxsize=64)
+def _compared(former: _Same, new: _Same) -> bool:
+    """An update asks the same of each instance."""
+    return executor_changed(former.spec, new.spec)
+
+
 def _is_settled(work: Work, task: Task | None, name: str) -> bool:
     """Nothing is to be done for the task now: it is where it should be, or on the way."""
     if task is None:
@@ -131,7 +155,7 @@ def _in_the_way(
     could leave data that nothing can use.
     """
     opened = list(open_)
-    changed = former is not None and pod.has_live_tasks and executor_changed(former, work.spec)
+    changed = former is not None and pod.has_live_tasks and _executor_changed(former, work.spec)
     if changed or lack.restarts:
         for task in pod.tasks:
             ends = work.spec.ends(task.name) and not (task.run or task.paused)

@@ -17,6 +17,7 @@ from heapq import heappush
 from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.cordon import deactivated, rest_reason
+from holdfast.core.disruption.doubts import Doubts
 from holdfast.core.disruption.gate import OF_LEADERS, Action, Gate, Rule, StopRequest, blocked_by
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.encryption import cannot_encrypt, key_wait
@@ -71,6 +72,9 @@ LEFT_OUT = (
 )
 
 FORMER = "it keeps its former definition"
+
+ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
+"""Who may not serve, who is down, and which agents are being serviced."""
 
 LAST: Rank = (sys.maxsize, 0)
 """The place of the instance that leaves next: after all that are wanted."""
@@ -128,7 +132,8 @@ class PlanCoordinator:
         self._for_leaders: set[str] = set()
         """Those that wait for a role or a switchover, or as leaders for their followers."""
         self._weights: Mapping[str, int] = {}
-        self._ready_by: object = None
+        self._ready_by: ReadinessBasis | None = None
+        self._types_for_ready: set[str] = set()
         self._waiting: set[str] = set()
         """Those that must not be stopped before Mesos has told all, or while an update fails."""
         self._outcomes: dict[str, WorkResult] = {}
@@ -260,11 +265,25 @@ class PlanCoordinator:
         if self._ledger.last and not (self._progress.begun and self._progress.deployed):
             self._enqueue(self._ledger.last)
         if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
-            self._ready_by = known
-            self._enqueue(self._for_ready)
+            before, self._ready_by = self._ready_by, known
+            if len(self._for_ready) <= SLICE or not self._is_full(known[0]):
+                self._types_for_ready.clear()
+                self._enqueue(self._for_ready)
+            elif before is None or before[0] is not known[0]:
+                # The rule spares those that are doubted themselves. The others go on waiting.
+                self._enqueue(self._for_ready & (known[0].unready | known[0].overdue))
 
-    def _readiness_basis(self, now: float) -> object:
-        return self._gate.doubtful(now), self.down.names, self.down.serviced
+    def _is_full(self, doubts: Doubts) -> bool:
+        """Return whether none of the pod types that wait has room for one more that is down."""
+        limits = {spec.type: spec.max_unavailable for spec in self._ledger.service.pods}
+        return all(
+            type_ in doubts.by_type
+            and doubts.fill(limits[type_], type_, self.down.by_type.get(type_, ()))
+            for type_ in self._types_for_ready
+        )
+
+    def _readiness_basis(self, now: float) -> ReadinessBasis:
+        return self._gate.doubts(now), self.down.names, self.down.serviced
 
     def _wake_dependants(self) -> None:
         """Look at the instances that wait for one that has changed."""
@@ -510,7 +529,8 @@ class PlanCoordinator:
             self._storage.waiting.add(pod.name)
         elif denial.rule is Rule.READY:
             self._for_ready.add(pod.name)
-            if len(self._for_ready) == 1 or not self.undecided:
+            self._types_for_ready.add(pod.type)
+            if len(self._for_ready) == 1:  # later ones must not hide a change from the first
                 self._ready_by = self._readiness_basis(now)
         elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
             self._waiting.add(pod.name)

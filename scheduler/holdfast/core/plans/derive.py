@@ -89,6 +89,15 @@ def all_plans(situation: PlanInputs) -> tuple[Plan, ...]:
     return tuple(map(_each_reason_once, plans))
 
 
+def plans_named(situation: PlanInputs, name: str) -> tuple[Plan, ...]:
+    """Return that plan alone, without the reasons of steps. For a built-in one but `deploy`, or for
+    an unknown name, return all."""
+    if name == DEPLOY:
+        return (deploy_plan(situation),)
+    specs = (spec for spec in custom_specs(situation.service) if spec.name == name)
+    return tuple(custom_plan(situation, spec) for spec in specs) or all_plans(situation)
+
+
 def _each_reason_once(plan: Plan) -> Plan:
     """Leave the reason of an instance with the first of its steps that has it."""
     seen: set[tuple[str, str]] = set()

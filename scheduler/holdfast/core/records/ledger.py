@@ -466,7 +466,8 @@ class Ledger:
         self.configs[target_id] = service
         self.updating = self.deployed is not None
         self._types = _types(service)
-        self._surplus = {name for name in self.pods if self.rank(name) is None}
+        counts = {spec.type: spec.count for spec in service.pods}
+        self._surplus = {n for n, pod in self.pods.items() if pod.index >= counts.get(pod.type, 0)}
         self.store_target()
         self.drop_unused_configs()
         self.forget_pauses()
@@ -489,8 +490,9 @@ class Ledger:
         used = {self.target_id, self.deployed, *self.replicated.configs()}
         for pod in (*self.pods.values(), *(left.former for left in self.retired.values())):
             for task in pod.tasks:
-                used.update({task.config_id, task.reached or task.config_id})
-            used.update({pod.deployed} if pod.deployed else ())
+                used.add(task.config_id)
+                used.add(task.reached)
+            used.add(pod.deployed)
             used.update(pod.spared.values())
         for config_id in set(self.configs) - used:
             del self.configs[config_id]

@@ -426,6 +426,8 @@ class Pod:
     @property
     def launched_with(self) -> str:
         """The configuration of what runs of it, or ran last; it must have tasks."""
+        if len(self.tasks) == 1:
+            return self.tasks[0].config_id
         live = [task for task in self.tasks if not task.dead]
         return max(live or self.tasks, key=lambda task: task.since).config_id
 

@@ -65,6 +65,11 @@ class PendingKills:
         self._due: dict[str, None] = {}
         self._alarms = Alarms()
 
+    @property
+    def has_more(self) -> bool:
+        """Whether `due` has left kills for the next step."""
+        return bool(self._due)
+
     def due(self, now: float) -> Iterator[tuple[str, str | None]]:
         """Yield the tasks to kill with their agents; first those of former instances."""
         ledger, index = self._ledger, self._ledger.index

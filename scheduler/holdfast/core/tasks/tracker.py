@@ -14,6 +14,7 @@ from holdfast.core.instances.half_restored import restore_again
 from holdfast.core.instances.homes import addresses, home_of, restored_words
 from holdfast.core.instances.pod_plans import has_taken_over
 from holdfast.core.outbox import Outbox
+from holdfast.core.pacing import SLICE, take
 from holdfast.core.records.failures import FailureKind
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
@@ -133,8 +134,8 @@ class TaskTracker:
         self._out.send(Kill(task_id, agent_id))
         return True
 
-    def follow_up(self, now: float) -> None:
-        """Repeat what was not answered: kills and questions."""
+    def follow_up(self, now: float) -> bool:
+        """Repeat what was not answered: kills and questions. Return whether some are left."""
         for task_id, agent_id in self._pending.due(now):
             self.kill(task_id, agent_id, now)
         self.ask(self._silent.overdue(now), now)
@@ -142,6 +143,7 @@ class TaskTracker:
             self._begin_round(now)
         if due := self._reconciler.due(now):
             self._out.send(Reconcile(tuple((id_, self._agent_of(id_)) for id_ in due)))
+        return self._pending.has_more or self._reconciler.unfinished or self._silent.has_more
 
     def _begin_round(self, now: float) -> None:
         """Ask for all tasks that the master knows, then for each that is in doubt."""
@@ -266,14 +268,18 @@ class SilentTasks:
         self._heap: list[tuple[float, str]] = []
         self._set: dict[str, float] = {}
 
+    @property
+    def has_more(self) -> bool:
+        """Whether `overdue` has left changes for the next step."""
+        return bool(self._changes)
+
     def overdue(self, now: float) -> Iterator[str]:
         """Yield the tasks that are to be asked about now."""
-        for name in self._changes:
+        for name in take(self._changes, 20 * SLICE):
             pod = self._ledger.pods.get(name)
             if pod is not None:
                 for task in pod.tasks:
                     self._note(task.id, self._when(pod, task))
-        self._changes.clear()
         while self._heap and self._heap[0][0] <= now:
             at, task_id = heapq.heappop(self._heap)
             if self._set.get(task_id) != at:
