@@ -17,13 +17,6 @@ from benchmarks import workload
 from benchmarks.in_memory import (
     MASTER,
     NOW,
-    PODS_PER_AGENT,
-    SETTINGS,
-    connected,
-    empty,
-    launched,
-    offers,
-    raw_offer,
     running,
     scheduler_of,
     stored,
@@ -40,8 +33,6 @@ from benchmarks.situations import (
 from holdfast.core import events as ev
 from holdfast.service.encode import from_json
 from holdfast.state.memory import MemoryStore
-
-__all__ = ["PODS_PER_AGENT", "SETTINGS", "connected", "empty", "launched", "offers", "raw_offer"]
 
 SIZES = (100, 1_000, 10_000)
 HEADLINES = ("status, all runs", "status, deploying", "status, rolling update", "status, zone lost")

@@ -5,10 +5,12 @@ stores all records of a step before it sends any of its calls.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import chain
 
 from holdfast.core import events as ev
 from holdfast.core.backups.give_way import give_way_to_restores
+from holdfast.core.disruption.first_look import DownOnRecord
 from holdfast.core.effects import (
     Accept,
     Decline,
@@ -63,6 +65,7 @@ class Core:
         """Whether work is left for the next step, so that it is wanted at once."""
         self._behind = sum(spec.count for spec in ledger.service.pods) > SLICE
         """Whether changes are left to be taken in. Until they are, nothing is decided."""
+        self._was_whole = False
         self._viewed: View | None = None
         self._inherited: View | None = None
         """The last picture of the former core, until this one has looked at all instances."""
@@ -97,7 +100,7 @@ class Core:
         else:
             self._keep_up(now)
         if not self._behind:
-            self._inherited = None
+            self._inherited, self._was_whole = None, True
             session.reconciling = session.reconciling and not settled
         if not parts.uninstall.done:
             parts.storage.step(now)
@@ -113,6 +116,8 @@ class Core:
         view = make_view(self._parts, self._session, now)
         if self._behind and self._inherited is not None:
             view = with_findings_of(view, self._inherited)
+        elif self._behind and not self._was_whole:
+            view = replace(view, upkeep=replace(view.upkeep, down=DownOnRecord(self.ledger)))
         self._viewed = view
         return view
 

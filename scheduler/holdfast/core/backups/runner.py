@@ -8,6 +8,7 @@ from holdfast.core.backups.checks import BackupChecks
 from holdfast.core.backups.run_book import RunBook
 from holdfast.core.backups.suspects import suspects
 from holdfast.core.backups.tasks import end_task, task_of
+from holdfast.core.pacing import SLICE, take
 from holdfast.core.plans.derive import step_name
 from holdfast.core.records.runs import Result, ResultCode, Run, RunLog
 from holdfast.core.records.turns import RunId
@@ -16,6 +17,9 @@ from holdfast.service.instance_names import type_of
 
 LOOK_SECONDS = 10.0
 """How often instances that cannot take their turn are looked at although nothing has changed."""
+
+MOST_LOOKS = 4 * SLICE
+"""For so many instances a step finds out whether they can take their turn."""
 
 
 class Runner:
@@ -31,6 +35,8 @@ class Runner:
         """Those that are next in the latest run."""
         self._parked: dict[str, float] = {}
         """Those that could not take their turn, and since when."""
+        self._to_look_at: dict[str, None] = {}
+        """Those of them whose obstacle may be over."""
         self._retrying: dict[str, float] = {}
         """Those that have failed, and when they are tried again."""
         self._looked = self._at_work = 0.0
@@ -114,8 +120,10 @@ class Runner:
         stray = task is not None and not task.dead and task.stopping is None
         if stray and task and RunId.of(task).plan == book.plan and name not in self._running:
             end_task(book.ledger, name, book.task, "no run on record has started it", now)
-        if name in self._parked:
+        if name in self._parked and len(self._parked) <= SLICE:
             self._looked = 0.0
+        elif name in self._parked:
+            self._to_look_at[name] = None
 
     def _ended(self, name: str, number: int, now: float) -> None:
         """A try has ended. With `member`, one that has succeeded is enough for all, and so is a
@@ -136,10 +144,12 @@ class Runner:
         for name in [name for name, at in self._retrying.items() if at <= now]:
             del self._retrying[name]
             self._queue[name] = None
-        if now - self._looked < LOOK_SECONDS:
-            return
-        self._looked = now
-        for name, since in list(self._parked.items()):
+        if now - self._looked >= LOOK_SECONDS:
+            self._looked = now
+            self._to_look_at.update(dict.fromkeys(self._parked))
+        for name in take(self._to_look_at, MOST_LOOKS):
+            if (since := self._parked.get(name)) is None:
+                continue
             obstacle = book.obstacle(name, run, now)
             if obstacle is None:
                 del self._parked[name]
@@ -169,7 +179,7 @@ class Runner:
         book = self.book
         if not self._queue or self._is_held(run, now):
             return
-        for name in self._suspects_last(self._queue):
+        for name in self._suspects_last(self._queue)[:MOST_LOOKS]:
             del self._queue[name]
             if why := book.why_forbidden(name):
                 result = Result(run.number, ResultCode.CANCELLED, ended=now, words=why)

@@ -218,7 +218,10 @@ class FrameworkScheduler:
         calls = [*self._update_framework(now), *_once(self._out)]
         if self._start is not None:  # what is told of the framework is told of its only service
             name = self._start.definition.name
-            calls = [replace(e, service=name) if isinstance(e, ef.Log) else e for e in calls]
+            calls = [
+                replace(e, service=name) if isinstance(e, ef.Log) and e.service != name else e
+                for e in calls
+            ]
         stored, self._writes = self._uninstall.writes() | self._writes, {}
         if self._uninstall.done:  # nothing is stored any more, not even an order that is refused
             return calls
