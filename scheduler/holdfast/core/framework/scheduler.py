@@ -29,8 +29,10 @@ from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
 from holdfast.core.framework.load import last_records, open_services
 from holdfast.core.framework.offer_discipline import SELECTED_PATH, OfferDiscipline
+from holdfast.core.framework.outbox import FOR_ALL, FrameworkOutbox
 from holdfast.core.framework.registration import Registration
 from holdfast.core.framework.service import HostedService
+from holdfast.core.framework.service_views import ServiceViews
 from holdfast.core.framework.services import Services
 from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.framework.strays import StrayTasks
@@ -41,7 +43,7 @@ from holdfast.core.placement.owner import roles
 from holdfast.core.records.backups_in_use import tell_of_copies
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.load import Record, Stored, open_ledger, read_record
+from holdfast.core.records.load import Stored, open_ledger, read_record
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
 from holdfast.core.records.policy import WITHOUT_POLICY, PolicyInForce
 from holdfast.core.records.starts import SchedulerStart
@@ -49,7 +51,6 @@ from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.status import operation_acknowledged
-from holdfast.core.view import View
 from holdfast.mesos.messages import Offer, TaskStatus
 from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
@@ -65,9 +66,6 @@ LEADERS_PATH = "leaders"
 MOST_LEADERS = 100
 
 REFUSE_SECONDS = 3600.0
-
-_FOR_ALL = ef.Reconcile(())
-"""The question for all tasks of the framework."""
 
 
 def leaders(stored: Stored) -> Sequence[str]:
@@ -113,9 +111,7 @@ class FrameworkScheduler:
         self._shortage: ev.ShortageChanged | None = None
         self._deactivated: ev.AgentsDeactivated | None = None
         self._failed_calls = FailedCalls()
-        self._votes = InverseOfferVotes()
         self._clashes = StoredClashes(settings.domains)
-        self._made: list[tuple[ef.Call, str]] = []
         self._orders: list[ev.DefineService | ev.SchedulerStarted] = []
         self._strays = StrayTasks(stored)
         self._removed_services: dict[str, Uninstalling] = {}
@@ -123,29 +119,27 @@ class FrameworkScheduler:
         self._asked_for_all: float | None = None
         """When the master was last asked for all tasks in this subscription."""
         self._backlog: ev.Backlog | None = None
-        self._writes: dict[str, Record | None] = {}
-        self._out: list[ef.Effect] = []
+        self._services = Services()
+        self._votes, self._journal = InverseOfferVotes(), FrameworkJournal(stored)
+        journal = self._journal if start is None else None
+        self._out = FrameworkOutbox(self._services, self._votes, journal, self._asks_for_all)
         self._ids = read_record(stored, FRAMEWORK_PATH, FRAMEWORK_IDS.from_json) or NONE_YET
         self._discipline = OfferDiscipline(limit, stored.get(SELECTED_PATH, {}).get("services", ()))
-        self._journal = FrameworkJournal(stored)
         self._uninstall = FrameworkUninstall(stored, many=start is None)
         if uninstall:
             self._uninstall.begin(now, nothing_stored=not stored)
         if self._uninstall.record is None:
             self._begin(stored, scheduler)
         if start is None and not self._uninstall.deregisters:
-            self._writes |= last_records(stored)
+            self._out.writes |= last_records(stored)
         self._policy = FrameworkPolicy(stored)
         self._take_policy(policy)
-        told, self._out = self._out, []
-        self._services = Services()
         self._inboxes = Inboxes(self._services)
-        self._views: dict[str, View] = {}
-        self._viewed_by: object = None
         self._growing: set[str] | None = None
         self._held: frozenset[str] = frozenset()
         self._copies = False
         self._drills = DrillRunner(self._services, new_id)
+        self._views = ServiceViews(self._services, self._drills, self._clashes)
         only = with_pins(start.definition, start.images.pins) if start else None
         for ledger, hosted, records in open_services(
             stored, framework, only, self._ids, self._uninstall.record
@@ -155,23 +149,23 @@ class FrameworkScheduler:
             self._drills.load(ledger.service.name, records)
         self._drills.hold(now)
         self._note_held()
-        self._warnings = [*told, *self._note_definitions()]
+        self._out.effects += self._note_definitions()
 
     def _begin(self, stored: Stored, scheduler: str) -> None:
         """Have it stored who leads, and of what kind the framework is."""
         known = leaders(stored)
         if scheduler not in known:
-            self._writes[LEADERS_PATH] = {"schedulers": [*known, scheduler][-MOST_LEADERS:]}
+            self._out.writes[LEADERS_PATH] = {"schedulers": [*known, scheduler][-MOST_LEADERS:]}
         if self._start is None and MULTI_PATH not in stored:
-            self._writes[MULTI_PATH] = {}
+            self._out.writes[MULTI_PATH] = {}
 
     def _take_policy(self, policy: PolicyInForce) -> None:
-        self._out += self._policy.take(policy)
+        self._out.effects += self._policy.take(policy)
         self._admission: Policy = replace(self._config.policy, site=policy.site)
         """What the definition of a new service may do."""
         self._knows_classes = False
         if self.launches:
-            self._writes |= self._policy.writes()
+            self._out.writes |= self._policy.writes()
 
     def _add(self, ledger: Ledger, hosted: Hosted | None, stored: Stored) -> HostedService:
         ledger.policy = self._policy.in_force
@@ -201,10 +195,9 @@ class FrameworkScheduler:
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         """As `Core.step`: each core concerned decides once, and so does each after a second."""
-        self._out, self._warnings = [*self._warnings], []
         for event in events:
             self._take(event, now)
-        self._made = []
+        self._out.forget_calls()
         self._tell_of_each_other()
         for service, inbox in self._inboxes.turns(now):
             self._step(service, inbox, now)
@@ -213,39 +206,23 @@ class FrameworkScheduler:
         self._take_turns()
         self._take_down(now)
         if self._subscription is not None:
-            self._out.extend(self._failed_calls.step(now)[0])
-        self._out += self._note_definitions()
-        calls = [*self._update_framework(now), *_once(self._out)]
-        if self._start is not None:  # what is told of the framework is told of its only service
-            name = self._start.definition.name
-            calls = [
-                replace(e, service=name) if isinstance(e, ef.Log) and e.service != name else e
-                for e in calls
-            ]
-        stored, self._writes = self._uninstall.writes() | self._writes, {}
+            self._out.effects.extend(self._failed_calls.step(now)[0])
+        self._out.effects += self._note_definitions()
+        only = self._start.definition.name if self._start else None
+        stored, calls = self._out.take(only)
+        stored, calls = self._uninstall.writes() | stored, [*self._update_framework(now), *calls]
         if self._uninstall.done:  # nothing is stored any more, not even an order that is refused
             return calls
         return [*(ef.Write(path, data) for path, data in stored.items()), *calls]
 
     def view(self, now: float) -> FrameworkView:
         """A picture of all services; of each as it was after its last step."""
-        services, clashes = self._services, self._clashes.by_service
-        if self._viewed_by != (basis := (self._drills.site, clashes)):
-            self._viewed_by = basis
-            services.changed.update(dict.fromkeys(services))
-        for name in (*services.changed, *self._drills.changing):
-            if name not in services:
-                self._views.pop(name, None)
-                continue
-            view = self._drills.shown(name, services[name].view(now))
-            self._views[name] = replace(view, clashes=clashes[name]) if name in clashes else view
-        services.changed.clear()
-        views = dict(self._views)
+        views = self._views.all(now)
         return FrameworkView(
             framework_id=self.framework_id,
             connected=self._subscription is not None,
             services=views,
-            hosted=services.hosted,
+            hosted=self._services.hosted,
             held=self._held,
             uninstall=self._uninstall.plan(views),
             removed=self._removed_services,
@@ -324,7 +301,7 @@ class FrameworkScheduler:
                     self._inboxes.put(owner, event)
                 return
             case ev.OperationStatusReceived(status):
-                self._out.extend(operation_acknowledged(status))
+                self._out.effects.extend(operation_acknowledged(status))
                 return
             case ev.CallFailed():
                 self._call_failed(event, now)
@@ -354,7 +331,7 @@ class FrameworkScheduler:
                 self._orders.append(event)
                 return
             case ev.InverseOffersReceived(questions):
-                self._votes.ask((question.id for question in questions), self._voters())
+                self._votes.ask((question.id for question in questions), self._services.staying())
             case ev.InverseOfferRescinded(offer_id):
                 self._votes.void(offer_id)
             case ev.Subscribed():
@@ -366,7 +343,7 @@ class FrameworkScheduler:
                 self._asked_for_all = None
                 if event.framework_id != self.framework_id:
                     self._ids = self._ids.renewed(event.framework_id)
-                    self._writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
+                    self._out.writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
             case ev.Disconnected():
                 self._subscription = None
                 self._failed_calls.clear()
@@ -398,10 +375,10 @@ class FrameworkScheduler:
         if refused is None and service is not None:
             refused = service.refusal(command) or self._drills.refusal(command)
         if refused is not None:
-            self._out.append(ef.Reply(command.id, Outcome.CONFLICT, {"message": refused}))
+            self._out.effects.append(ef.Reply(command.id, Outcome.CONFLICT, {"message": refused}))
         elif service is None:
             text = f"there is no service {command.service!r}; nothing was changed"
-            self._out.append(ef.Reply(command.id, Outcome.NOT_FOUND, {"message": text}))
+            self._out.effects.append(ef.Reply(command.id, Outcome.NOT_FOUND, {"message": text}))
         elif isinstance(command, ev.SetLeader):
             self._carry_out(service, service.set_leader(command, now))
             self._inboxes.put(service.name, ev.Tick(), at_once=True)  # stored before its answer
@@ -423,32 +400,27 @@ class FrameworkScheduler:
         for name, of_it in sorted_.items():
             self._inboxes.put(name, ev.OffersReceived(tuple(of_it)))
         if unwanted:
-            self._out.append(ef.Decline(tuple(unwanted), REFUSE_SECONDS))
-
-    def _voters(self) -> list[str]:
-        """Return the services that say whether an agent may be serviced: not those that go
-        anyway."""
-        return [name for name in self._services if name not in self._services.going]
+            self._out.effects.append(ef.Decline(tuple(unwanted), REFUSE_SECONDS))
 
     def _stray(self, status: TaskStatus, now: float) -> None:
         effects = list(self._strays.heard(status, self._subscription is not None, now))
         if any(isinstance(effect, ef.Kill) for effect in effects):  # a fenced scheduler finds out
-            self._writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(self._ids))
-        self._out += effects
+            self._out.writes.setdefault(FRAMEWORK_PATH, FRAMEWORK_IDS.to_json(self._ids))
+        self._out.effects += effects
 
     def _call_failed(self, event: ev.CallFailed, now: float) -> None:
         if isinstance(event.call, ef.TellExecutor):
             return  # it is repeated until a report shows it
         if isinstance(event.call, ef.AcceptInverse | ef.DeclineInverse):
-            self._votes.ask(event.call.offer_ids, self._voters())  # each answers anew
+            self._votes.ask(event.call.offer_ids, self._services.staying())  # each answers anew
             self._inboxes.put_all(event)
             return
-        maker = next((name for call, name in self._made if call == event.call), "")
+        maker = self._out.maker_of(event.call)
         if maker in self._services:
             self._inboxes.put(maker, event)
             return
         kind = type(event.call).__name__.upper()
-        self._out.append(ef.Log(f"{kind} failed: {event.reason}"))
+        self._out.effects.append(ef.Log(f"{kind} failed: {event.reason}"))
         match event.call:
             case ef.Accept() | ef.Decline():
                 self._failed_calls.failed(event.call, (), now)
@@ -473,17 +445,18 @@ class FrameworkScheduler:
             inbox = [self._backlog, *inbox]
         effects = list(service.step(inbox, now))
         if self._asked_for_all is not None and any(e is self._subscription for e in inbox):
-            effects = [each for each in effects if each != _FOR_ALL]
+            effects = [each for each in effects if each != FOR_ALL]
         self._carry_out(service, effects)
 
-    def _ask_for_all(self, service: HostedService) -> None:
+    def _asks_for_all(self, service: HostedService) -> bool:
         """The master tells of the tasks of all services, whichever one asks. So of many services
         only one does in a period, unless a task runs that may belong to a new one."""
         last, now = self._asked_for_all, service.stepped
         is_due = last is None or now - last >= self._conduct.reconciliation
         if is_due or len(self._services) <= FEW or self._strays.may_belong_to(service.ledger):
             self._asked_for_all = now
-            self._call(_FOR_ALL, service.name)
+            return True
+        return False
 
     def _catch_up(self, service: HostedService, now: float) -> None:
         """Give the service the events that wait for it, before anything else is done with it."""
@@ -491,28 +464,8 @@ class FrameworkScheduler:
             self._step(service, self._inboxes.take(service.name), now)
 
     def _carry_out(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
-        """Take on what a service wants done, as one of all."""
-        name = service.name
-        for effect in effects:
-            match effect:
-                case ef.Write():
-                    self._writes[service.store(effect)] = effect.data
-                case ef.Journalled() if self._start is None:
-                    command = replace(effect, service=name)
-                    self._writes |= self._journal.answered(command)
-                    self._out.append(command)
-                case ef.Log() | ef.Journalled():
-                    self._out.append(replace(effect, service=name))
-                case ef.Suppress() | ef.Revive():
-                    self._call(type(effect)(service.roles), name)
-                case ef.AcceptInverse() | ef.DeclineInverse():
-                    self._out += self._votes.answer(name, effect, self._voters())
-                case ef.Reconcile(()):
-                    self._ask_for_all(service)
-                case _ if isinstance(effect, ef.CALL_TYPES):
-                    self._call(effect, name)
-                case _:
-                    self._out.append(effect)
+        """Take on what a service wants done, and note what has become of it."""
+        self._out.add(service, effects)
         self._services.note(service)
         self._inboxes.note(service)
 
@@ -524,10 +477,6 @@ class FrameworkScheduler:
             self._carry_out(service, effects)
             if is_touched:
                 self._step(service, self._inboxes.take(name), now)
-
-    def _call(self, call: ef.Call, name: str) -> None:
-        self._out.append(call)
-        self._made.append((call, name))
 
     # -- services come, change and go ---------------------------------------------------------
 
@@ -547,10 +496,10 @@ class FrameworkScheduler:
                 if service is not None:
                     self._carry_out(service, service.started(order.start, now))
             elif (refused := self._cannot_be_hosted(order, now)) is not None:
-                self._out.append(ef.Reply(order.id, Outcome.CONFLICT, {"message": refused}))
+                self._out.effects.append(ef.Reply(order.id, Outcome.CONFLICT, {"message": refused}))
             elif service is not None and order.sources:
                 text = f"{definition.name} exists already. Only a new service begins with a backup"
-                self._out.append(
+                self._out.effects.append(
                     ef.Reply(
                         order.id, Outcome.CONFLICT, {"message": f"{text}. Nothing was changed"}
                     )
@@ -586,7 +535,7 @@ class FrameworkScheduler:
             return
         how_far = [service.ledger.uninstalling for service in self._services.values()]
         subscribed = self._subscription is not None
-        self._out.extend(self._uninstall.step(how_far, subscribed, now))
+        self._out.effects.extend(self._uninstall.step(how_far, subscribed, now))
         if not self._uninstall.done and self._uninstall.deregisters and self.framework_id is None:
             self._removed()
 
@@ -595,16 +544,20 @@ class FrameworkScheduler:
         record, name = service.ledger.uninstalling, service.ledger.service.name
         assert record is not None
         if self._removal_timeout is not None and now - record.at > self._removal_timeout:
-            self._out += [ef.Log(f"abandoned: {t}", name) for t in service.core.give_up(now)]
+            self._out.effects += [
+                ef.Log(f"abandoned: {t}", name) for t in service.core.give_up(now)
+            ]
         if record.deregistering:
             self._removed_services = with_removed(self._removed_services, name, record)
-            self._writes |= self._journal.removed(name, service.ledger.journal.entries)
+            self._out.writes |= self._journal.removed(name, service.ledger.journal.entries)
             self._carry_out(service, service.core.end())
             text = "uninstalled: no reservations are left, and the records are deleted"
-            self._out.append(ef.Log(text, name))
-            self._writes |= self._strays.give_up(service.ledger.given_up)
+            self._out.effects.append(ef.Log(text, name))
+            self._out.writes |= self._strays.give_up(service.ledger.given_up)
             gone = service.deletions()  # in this order
-            self._writes = {p: data for p, data in self._writes.items() if p not in gone} | gone
+            self._out.writes = {
+                p: data for p, data in self._out.writes.items() if p not in gone
+            } | gone
             self._services.remove(name)
             self._inboxes.forget(name)
             self._drills.forget(name)
@@ -614,19 +567,19 @@ class FrameworkScheduler:
         self._subscription = None
         for service in self._services.values():
             self._carry_out(service, service.core.end())
-        self._out.extend(self._uninstall.removed())
+        self._out.effects.extend(self._uninstall.removed())
 
     def _take_turns(self) -> None:
         if self._services.growing == self._growing:
             return
         self._growing, before = set(self._services.growing), self._discipline.selected
         for name in self._discipline.choose(self._services.in_order(self._growing)):
-            self._out.append(ef.Log("its deployment starts", name))
+            self._out.effects.append(ef.Log("its deployment starts", name))
             if self._subscription is not None:
                 # What was offered to it until now was declined.
-                self._call(ef.Revive(self._services[name].roles), name)
+                self._out.call(ef.Revive(self._services[name].roles), name)
         if self._discipline.selected != before:
-            self._writes[SELECTED_PATH] = {"services": list(self._discipline.selected)}
+            self._out.writes[SELECTED_PATH] = {"services": list(self._discipline.selected)}
         self._note_held()
 
     def _note_held(self) -> None:
@@ -653,14 +606,3 @@ class FrameworkScheduler:
             return
         if self._registration.tells(self.config, self.roles, now):
             yield ef.UpdateFramework()
-
-
-def _once(effects: Iterable[ef.Effect]) -> Iterator[ef.Effect]:
-    """Yield the effects, with the question for every task asked no more than once."""
-    asked = False
-    for effect in effects:
-        if effect == _FOR_ALL:
-            if asked:
-                continue
-            asked = True
-        yield effect

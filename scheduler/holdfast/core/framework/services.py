@@ -108,6 +108,10 @@ class Services(Mapping[str, HostedService]):
         """The roles that want no offers; safe from any thread."""
         return tuple(sorted(role for roles in self._suppressed.values() for role in roles))
 
+    def staying(self) -> list[str]:
+        """Return the services that are not being uninstalled."""
+        return [name for name in self._services if name not in self.going]
+
     def in_order(self, names: set[str]) -> list[str]:
         """Return these services in the order they came."""
         return sorted(names, key=self._numbers.__getitem__)
