@@ -193,6 +193,12 @@ class Gate:
             self._doubts = Doubts(self._ledger, *found)
         return self._doubts
 
+    def is_full(self, pod_type: str, now: float) -> bool:
+        """Return whether `Rule.READY` lets no instance of the type stop that surely serves."""
+        limit, doubts = self._ledger.service.pod(pod_type).max_unavailable, self.doubts(now)
+        down = self.down.by_type.get(pod_type, ())
+        return pod_type in doubts.by_type and doubts.fill(limit, pod_type, down)
+
     def other_failure(self, name: str) -> str | None:
         """Return how another instance fails with what the update has changed."""
         return next((how for other, how in self.failing.items() if other != name), None)

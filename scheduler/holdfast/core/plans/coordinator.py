@@ -266,21 +266,13 @@ class PlanCoordinator:
             self._enqueue(self._ledger.last)
         if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
             before, self._ready_by = self._ready_by, known
-            if len(self._for_ready) <= SLICE or not self._is_full(known[0]):
+            is_full = all(self._gate.is_full(type_, now) for type_ in self._types_for_ready)
+            if len(self._for_ready) <= SLICE or not is_full:
                 self._types_for_ready.clear()
                 self._enqueue(self._for_ready)
             elif before is None or before[0] is not known[0]:
                 # The rule spares those that are doubted themselves. The others go on waiting.
                 self._enqueue(self._for_ready & (known[0].unready | known[0].overdue))
-
-    def _is_full(self, doubts: Doubts) -> bool:
-        """Return whether none of the pod types that wait has room for one more that is down."""
-        limits = {spec.type: spec.max_unavailable for spec in self._ledger.service.pods}
-        return all(
-            type_ in doubts.by_type
-            and doubts.fill(limits[type_], type_, self.down.by_type.get(type_, ()))
-            for type_ in self._types_for_ready
-        )
 
     def _readiness_basis(self, now: float) -> ReadinessBasis:
         return self._gate.doubts(now), self.down.names, self.down.serviced

@@ -188,6 +188,8 @@ class Ledger:
         self._writes: dict[str, dict[str, Any] | None] = {}
         self._types = _types(service)
         self._surplus: set[str] = set()
+        self._next_to_leave: str | None = None
+        """The first of them, if that is known."""
 
     def load_pods(self, pods: Iterable[Pod], retired: Iterable[Retired]) -> None:
         """Take in records that are stored already."""
@@ -225,6 +227,7 @@ class Ledger:
         self._addresses[pod.type].put(pod, None)
         self._kept = self._kept.delete(name)
         self._surplus.discard(name)
+        self._next_to_leave = None
         self.restores.under_way.pop(name, None)
         self.look_again(name)
         # Another one of that name is not meant.
@@ -468,6 +471,7 @@ class Ledger:
         self._types = _types(service)
         counts = {spec.type: spec.count for spec in service.pods}
         self._surplus = {n for n, pod in self.pods.items() if pod.index >= counts.get(pod.type, 0)}
+        self._next_to_leave = None
         self.store_target()
         self.drop_unused_configs()
         self.forget_pauses()
@@ -576,7 +580,10 @@ class Ledger:
         """Of the pod instances that nobody asks for any more the one that is to go next."""
         if not self._surplus:
             return None
-        return surplus(self.service, {name: self.pods[name] for name in self._surplus})[0]
+        if self._next_to_leave is None:
+            pods = {name: self.pods[name] for name in self._surplus}
+            self._next_to_leave = surplus(self.service, pods)[0].name
+        return self.pods[self._next_to_leave]
 
     @property
     def guardrails(self) -> Guardrails:
@@ -756,6 +763,7 @@ class Ledger:
             self.index.remove_pod(before)
         elif pod.index >= self._types.get(pod.type, (0, 0))[1]:
             self._surplus.add(name)
+            self._next_to_leave = None
         self.pods[name] = pod
         self._kept = self._kept.set(name, pod)
         self.index.add_pod(pod)
