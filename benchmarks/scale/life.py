@@ -189,12 +189,13 @@ def _await_standby(here: Stage, standby: Scheduler) -> None:
 def replace_leader(here: Stage, former: Scheduler | None, new: Scheduler, phase: Phase) -> None:
     """One instance fails while nobody leads. The phase ends when it runs again, and the new leader
     has heard of all other tasks."""
-    began = time.monotonic()
+    if former is not None:
+        former.process.suspend()  # or it might start that instance itself
+    here.play("begin")
+    began, _ = here.play("crash")
     if former is not None:
         former.process.kill()
         former.process.wait()
-    here.play("begin")
-    here.play("crash")
     others = (phase.instances - 1) * TASKS
     tally = here.until(lambda t: t.started >= TASKS and t.reconciled >= others, "it leads", new)
     phase.seconds = caught_up(here, new) - began

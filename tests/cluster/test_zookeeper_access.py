@@ -180,3 +180,15 @@ def test_an_untrusted_server_is_told_and_waited_for(server: TlsServer, tmp_path:
         waiting.join(10)
         store.close()
     assert not store.connected
+
+
+def test_a_server_that_demands_a_login_is_read_in_few_requests(tmp_path: Path) -> None:
+    strict = ZooKeeperServer(tmp_path)
+    strict.settings = {"enforce.auth.enabled": "true", "enforce.auth.schemes": "digest"}
+    strict.start()
+    schedulers = Schedulers(strict.hosts)
+    try:
+        assert schedulers.leader("db", auth=OWNER)._client.has_multi_read
+    finally:
+        schedulers.close()
+        strict.kill()

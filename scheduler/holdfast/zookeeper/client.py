@@ -28,8 +28,8 @@ from kazoo.exceptions import (
 )
 from kazoo.handlers.threading import SequentialThreadingHandler
 from kazoo.handlers.utils import selector_select
-from kazoo.protocol.connection import ConnectionHandler
-from kazoo.protocol.serialization import Connect, GetChildren, GetData
+from kazoo.protocol.connection import AUTH_XID, ConnectionHandler
+from kazoo.protocol.serialization import Auth, Connect, GetChildren, GetData
 from kazoo.protocol.states import KeeperState
 from kazoo.retry import KazooRetry
 from kazoo.security import ACL, make_digest_acl
@@ -227,6 +227,8 @@ class _ImpatientConnection(ConnectionHandler):  # type: ignore[misc]
         client.has_multi_read = False
         if not client.probes_left:
             return
+        for scheme, login in list(client.auth_data):  # a server may take nothing else before that
+            super()._invoke(self._patience, Auth(0, scheme, login), xid=AUTH_XID)
         client.probes_left -= 1
         try:
             super()._invoke(self._patience, MultiRead(()), xid=1)
