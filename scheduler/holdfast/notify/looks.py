@@ -5,10 +5,9 @@ from dataclasses import dataclass, field
 
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.records.load import Record
 from holdfast.notify import drills, words
 from holdfast.notify.alerts import Alerts, Level, by_subject, is_unknown, levels
-from holdfast.notify.incidents import INCIDENT, Change, Incident, Watch, follow, follow_drill
+from holdfast.notify.incidents import Change, Incident, Watch, follow, follow_drill
 from holdfast.notify.message import Kind, Notification, Status
 from holdfast.notify.routes import PROBLEMS, Route, Routes
 from holdfast.notify.subjects import SCHEDULER, Subject
@@ -16,10 +15,10 @@ from holdfast.notify.subjects import SCHEDULER, Subject
 
 @dataclass(frozen=True, slots=True)
 class Findings:
-    """The result of one look, to be stored together. `incidents` has the changed records by id,
+    """The result of one look, to be stored together. `incidents` has the changed ones by id,
     None for one that is over. The `notifications` have no numbers yet."""
 
-    incidents: dict[str, Record | None] = field(default_factory=dict)
+    incidents: dict[str, Incident | None] = field(default_factory=dict)
     notifications: list[Notification] = field(default_factory=list)
 
 
@@ -82,7 +81,7 @@ class Looks:
         for incident in set(before) - set(after):
             self._findings.incidents[incident.id] = None
         for incident in set(after) - set(before):
-            self._findings.incidents[incident.id] = INCIDENT.to_json(incident)
+            self._findings.incidents[incident.id] = incident
 
     def _note_change(
         self, before: Sequence[Incident], change: Change, title: str, text: str, now: float

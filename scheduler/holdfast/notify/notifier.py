@@ -178,7 +178,8 @@ class Notifier:
     def _take(self, found: Findings | Exception) -> None:
         if isinstance(found, Exception):
             raise found
-        self._writes |= {INCIDENTS + id_: record for id_, record in found.incidents.items()}
+        for id_, incident in found.incidents.items():
+            self._writes[INCIDENTS + id_] = INCIDENT.to_json(incident) if incident else None
         for message in found.notifications:
             self._add(replace(message, number=self._number + 1))
 
