@@ -15,6 +15,7 @@ from benchmarks.rig import DEADLINE_SECONDS, Failed, cpu_of
 from benchmarks.scale.agents import TOTAL
 
 PODS = "/api/v1/namespaces/default/pods"
+WATCH_SECONDS = "20"
 _ONLY_METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 """Spares the API server's time, which is part of what is measured."""
 
@@ -42,7 +43,7 @@ def _bindings(plane: ControlPlane, version: str, check: Callable[[], None]) -> I
     last = time.monotonic()
     while time.monotonic() - last < DEADLINE_SECONDS:
         check()
-        query = {"watch": "1", "timeoutSeconds": "20", "fieldSelector": "spec.nodeName!="}
+        query = {"watch": "1", "timeoutSeconds": WATCH_SECONDS, "fieldSelector": "spec.nodeName!="}
         for line in plane.lines(PODS, query | {"resourceVersion": version}, _ONLY_METADATA):
             event = orjson.loads(line)
             if event["type"] == "ERROR":
