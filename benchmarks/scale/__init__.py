@@ -9,7 +9,7 @@ from benchmarks.report import Report, Row, table
 from benchmarks.scale import life, services
 from benchmarks.scale.life import TASKS, Phase
 
-TINY = {"sizes": (3,), "many": 2}
+TINY = {"sizes": (6,), "many": 2}
 
 LEAST_RATIO = 0.7
 MOST_MB = 500.0

@@ -151,6 +151,8 @@ def lose_zone(here: Stage, scheduler: Scheduler, api: str = "/v1") -> Iterator[P
     here.play("begin")
     with measured(Phase("lose a zone", 0), scheduler, api) as phase:
         began, tasks = here.play("lose", zone="zone-1")
+        if not tasks:
+            raise Failed("no task runs in the zone that is lost")
         phase.instances = tasks // TASKS
         phase.seconds = caught_up(here, scheduler) - began
     yield phase
