@@ -75,14 +75,15 @@ def _answers(
     """Yield the CPU time and size of each answer. Each is the first to read its view."""
     source, framework = _Shown(view()), Framework("bench", "root", "bench", "unused")
     server = ApiServer(create_app(Context(source, framework, many)), "127.0.0.1", 0)
+    first = next(iter(paths.values()))
     server.start()
     try:
-        _size(server.port, "version")  # the first request builds the routes
+        _size(server.port, first)  # the first request builds the routes
         for name, path in {**paths, **WHOLE}.items():
             source.view, began = view(), time.process_time()
             size = _size(server.port, path)
-            seconds, is_first = time.process_time() - began, path == next(iter(paths.values()))
-            yield Row(f"{name}, CPU", seconds * 1000, "ms", headline=is_first)
+            seconds = time.process_time() - began
+            yield Row(f"{name}, CPU", seconds * 1000, "ms", headline=path == first)
             yield Row(f"{name}, size", size / 1000, "kB", MOST_KB if name in paths else None)
     finally:
         server.stop()
