@@ -88,7 +88,7 @@ export function occasional(path, everySeconds, options) {
       known.isAsking = true;
       asked = wanted;
       try {
-        Object.assign(known, { body: await ask(asked ? `${path}?${asked}` : path, options), problem: null, at: Date.now() / 1000 });
+        Object.assign(known, { body: await ask(asked ? `${path}${path.includes("?") ? "&" : "?"}${asked}` : path, options), problem: null, at: Date.now() / 1000 });
       } catch (problem) {
         Object.assign(known, { body: null, problem });
       }

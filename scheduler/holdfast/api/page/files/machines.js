@@ -9,7 +9,7 @@ import { recall, volumeUse } from "./usage.js";
 import { count, megabytes, prose, quiet, sentence, state } from "./words.js";
 
 // The scheduler asks the master for it.
-const machines = occasional("agents", 5, { seconds: 60 });
+const machines = occasional("agents?builtin=true", 5, { seconds: 60 });
 const UNFOLDED = 24;
 const WITH_STATE = 1000;
 const BY_NUMBER = new Intl.Collator("en", { numeric: true });
@@ -18,7 +18,7 @@ const BY_NUMBER = new Intl.Collator("en", { numeric: true });
 export const statusQuery = () => `limit=${WITH_STATE}`;
 
 export function load(_argument, page, status) {
-  machines.renew(page.draw, false, `builtin=true&${pageQuery("machines", page)}`);
+  machines.renew(page.draw, false, pageQuery("machines", page));
   const isLarge = status.instances.length > ROWS;
   recall(page.draw, isLarge ? about(machines.body?.agents.flatMap((one) => one.instances) ?? []) : "");
 }
