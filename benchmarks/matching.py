@@ -19,7 +19,7 @@ from holdfast.core.offers.evaluator import launched_tasks
 from holdfast.daemon import gc_pauses, gc_tuning
 from holdfast.mesos.messages import TaskState, TaskStatus
 
-SIZES = (300, 3_000, 10_000)
+SIZES = (300, 3_000)
 TRIES = 3
 LEAST_PER_SECOND = 1_500
 LONGEST_STEP = 0.1

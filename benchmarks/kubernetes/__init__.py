@@ -24,6 +24,9 @@ def report(machines: int = MACHINES) -> Report:
         job.check("kube-scheduler", theirs, machines)
         job.check("Holdfast", ours, machines)
         rows += within(job.name, _rows(job, ours, theirs, machines))
+    starting = by_holdfast.place(JOBS[0], machines, starts=True)
+    name = f"{JOBS[0].name}: stored by Holdfast while its tasks start"
+    rows.append(Row(name, machines / starting.seconds, "/s", headline=True))
     version = control_plane.version(programs)
     return Report(f"{machines:,} instances on as many machines, beside {version}", rows)
 

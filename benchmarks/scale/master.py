@@ -61,6 +61,7 @@ class Master:
         self._wanting: dict[str, None] = {}
         self._numbers = itertools.count()
         self._pinged = ""
+        self._offers_agents = self._starts_tasks = True
         self._allocates_soon = False
         self._loop = asyncio.get_running_loop()
         self._every(ALLOCATION_SECONDS, self._allocate)
@@ -143,7 +144,7 @@ class Master:
         """Offer each agent to one role: one that has something there, or else the next in turn."""
         self._allocates_soon = False
         roles, now, offers = list(self._wanting), time.monotonic(), []
-        for agent in self.agents.values() if roles else ():
+        for agent in self.agents.values() if roles and self._offers_agents else ():
             if agent.offer_id is not None or not agent.reachable:
                 continue
             number = next(self._numbers)
@@ -188,11 +189,13 @@ class Master:
         if id_ not in agent.executors:
             volumes = [each["disk"]["persistence"]["id"] for each in resources if "disk" in each]
             agent.executors[id_] = Executor(agent.use(resources), volumes)
-            self._loop.call_later(2 * START_SECONDS, self._report, agent, id_)
+            if self._starts_tasks:
+                self._loop.call_later(2 * START_SECONDS, self._report, agent, id_)
         task = Task(info["task_id"]["value"], agent, id_, agent.use(info["resources"]))
         self._tasks[task.id] = task
         agent.executors[id_].tasks.add(task.id)
-        self._loop.call_later(START_SECONDS, self._update, task, "TASK_RUNNING")
+        if self._starts_tasks:
+            self._loop.call_later(START_SECONDS, self._update, task, "TASK_RUNNING")
         self.tally.launched += 1
         self.tally.last_launch = time.monotonic()
         self.tally.first_launch = self.tally.first_launch or self.tally.last_launch
@@ -287,6 +290,10 @@ class Master:
     def begin(self) -> None:
         """Count from nothing."""
         self.tally = Tally(faults=self.tally.faults)
+
+    def allow(self, offers: bool, starts: bool) -> None:
+        """Say whether agents are offered, and whether what is launched from now on ever starts."""
+        self._offers_agents, self._starts_tasks = offers, starts
 
     def ping(self) -> None:
         """Send a status that changes nothing. Its acknowledgement proves that the scheduler has

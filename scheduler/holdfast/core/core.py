@@ -39,8 +39,6 @@ from holdfast.core.tasks.unsettled import live_tasks_on, unsettled_on
 from holdfast.core.view import View
 from holdfast.mesos.messages import TaskState, TaskStatus
 
-LONG_BACKLOG_SECONDS = 0.5
-
 
 class Core:
     """One service's decisions. `step` is the only way in."""
@@ -204,6 +202,7 @@ class Core:
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
         parts.coordinator.begin_step(len(taken))
+        parts.evaluator.events = len(taken)
         for event in taken:
             if not isinstance(event, ev.Command):
                 self._take(event, now)
@@ -307,8 +306,6 @@ class Core:
                 parts.reconciler.was_behind(since, until)
                 parts.readiness.was_behind(since, until)
                 session.behind_since = since if until == now else None
-                if until - since > LONG_BACKLOG_SECONDS:
-                    parts.evaluator.behind_at = until
             case ev.Tick():
                 pass
             case ev.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():

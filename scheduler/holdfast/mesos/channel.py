@@ -111,14 +111,13 @@ class CallChannel:
             sent = self._pipeline.post(url, _headers(stream_id), bodies)
         except NotConnected:
             return []
+        if sent.failed is not None:
+            # Also those with an answer: a proxy that has lost one call shifts all later answers.
+            return [unknown(connection_problem(sent.failed))] * sent.calls
         results = [
             SENT if status in (200, 202) else _refused(status, text)
             for status, text in sent.answers
         ]
-        if sent.failed is not None:
-            return results + [unknown(connection_problem(sent.failed))] * len(
-                bodies[len(results) :]
-            )
         for status, _ in reversed(sent.answers):
             if status != 401:
                 break

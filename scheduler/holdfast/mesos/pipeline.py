@@ -44,11 +44,12 @@ class NotConnected(Exception):
 class Answers:
     """The status and text of the answers to the first calls.
 
-    The other calls had no effect, unless the connection has `failed`: then nobody knows.
+    The other calls had no effect, unless the connection has `failed` with so many `calls` on it.
     """
 
     answers: Sequence[tuple[int, str]]
     failed: Exception | None = None
+    calls: int = 0
 
 
 class Pipeline:
@@ -85,7 +86,7 @@ class Pipeline:
                     answers.append((status, text))
         except (OSError, HTTPException) as error:
             self.close(AGAIN_SECONDS)
-            return Answers(answers, error)
+            return Answers(answers, error, len(bodies))
         if not stays_open:  # then the server takes no further request (RFC 9112, section 9.6)
             self.close(0.0 if connection is former else AGAIN_SECONDS)
         self._used = time.monotonic()

@@ -90,7 +90,7 @@ def test_a_launch_without_an_answer_is_in_doubt_and_never_sent_again(master):
 
     master.call = cut
     found = outcomes(master, 130)
-    assert found[5:101] == [UNKNOWN] * 96
+    assert found[1:101] == [UNKNOWN] * 100
     assert found[101:] == [SENT] * 29
     counts = Counter(arrived(master))
     assert set(counts.values()) == {1}
@@ -113,10 +113,10 @@ def test_what_a_proxy_has_not_taken_before_it_closed_is_sent_again(master, most)
     assert taken == list(range(40))
 
 
-def test_a_master_that_does_not_answer_costs_one_time_limit(master):
+def test_one_lost_call_leaves_all_in_doubt_after_one_time_limit(master):
     channel, url = CallChannel(Access(), answer_timeout=0.5), f"{master.url}/api/v1/scheduler"
     assert [each.outcome for each in channel.send_all(url, "s", accepts(9))] == [SENT]
-    master.call = lambda exchange: None
+    master.call = lambda exchange: number_of(exchange.message) != 3 and exchange.answer(202)
     assert [each.outcome for each in channel.send_all(url, "s", accepts(9))] == [UNKNOWN] * 9
 
 

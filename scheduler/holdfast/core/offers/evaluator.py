@@ -127,8 +127,8 @@ class OfferEvaluator:
         self._homes = Homes(ledger)
         self._near = NearFirst(ledger, inspections)
         self._spreading = Spreading(ledger)
-        self.behind_at: float | None = None
-        """The last step with a long backlog of the master's events. It launches a third as much."""
+        self.events = 0
+        """How many events this step has taken in. They count as work, up to three quarters."""
         self.unexpected = UnexpectedResources(ledger)
         self.launcher = Launcher(ledger, settings, new_id)
 
@@ -190,7 +190,7 @@ class OfferEvaluator:
         or must wait for agents with more room."""
         ledger, owner = self._ledger, self._owner()
         region, work = ledger.service.region or home_region, 0
-        most = MOST_WORK / 3 if self.behind_at == now else MOST_WORK
+        most = max(MOST_WORK / 4, MOST_WORK - 2 * self.events)
         for tried, some in enumerate(self._turns.due(round_, wanted)):
             tries = tried + agents.asked
             if len(result.started) >= MOST_LAUNCHES or tries >= MOST_TRIES:
@@ -206,6 +206,8 @@ class OfferEvaluator:
                 work += _work_of(operations)
             elif (said := result.refusals.get(some.name)) is not None and agents.have_said(said):
                 result.refusals[some.name] = self._turns.refused(round_, some, said)
+            elif agents.too_full and not round_.for_all:
+                self._turns.refused(round_, some, {})
         return agents.too_full
 
     def _owner(self) -> Owner:

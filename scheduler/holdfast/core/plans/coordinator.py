@@ -354,7 +354,8 @@ class PlanCoordinator:
         if leaving is None:
             self.wanted.pop(LAST, None)
         looked_at: list[str] = []
-        while (entry := self._held.next(self._queue, self.down.by_type)) is not None:
+        held = HeldBack() if self._readiness.is_behind(now) else self._held  # none could be stopped
+        while (entry := held.next(self._queue, self.down.by_type)) is not None:
             self._queued.discard(entry[1])
             if len(looked_at) >= self._may_decide:
                 self._enqueue((entry[1],))

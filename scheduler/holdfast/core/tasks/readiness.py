@@ -26,6 +26,9 @@ what was missed one by one, each when the one before is acknowledged."""
 PAUSE_SECONDS = 5.0
 """A scheduler that did nothing for so long did not listen; it looks at things once in a second."""
 
+BACKLOG_SECONDS = 0.5
+"""Once a backlog of the master's events has lasted so long, nothing is stopped until its end."""
+
 
 def health_check_of(ledger: Ledger, pod: Pod, task: Task) -> HealthCheckSpec | None:
     """Return the health check that the task was launched with."""
@@ -61,7 +64,13 @@ class Readiness:
     def was_behind(self, since: float, until: float) -> None:
         """A scheduler that is far behind with the master's events does not listen either."""
         if until - since > PAUSE_SECONDS:
-            self._since, self._behind_at = max(self._since, until), until
+            self._since = max(self._since, until)
+        if until - since > BACKLOG_SECONDS:
+            self._behind_at = until
+
+    def is_behind(self, now: float) -> bool:
+        """Return whether news of a failure may have waited unread for more than a moment."""
+        return now <= self._behind_at
 
     def due(self, pod: Pod, task: Task) -> float:
         """Return when the task counts as available if it stays ready; each failure makes that
@@ -107,4 +116,4 @@ class Readiness:
     def knows_all(self, now: float) -> bool:
         """Return whether Mesos has told of every task it was asked about, as far as it can, and
         no old news waits."""
-        return self._connected and now > self._behind_at and self._reconciler.is_settled(now)
+        return self._connected and not self.is_behind(now) and self._reconciler.is_settled(now)

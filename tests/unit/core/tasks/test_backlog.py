@@ -29,16 +29,16 @@ def version(cmd, min_ready_secs):
     return replace(spec, pods=(replace(pod, tasks=tasks, min_ready_secs=min_ready_secs),))
 
 
-def updating(min_ready_secs):
+def updating(min_ready_secs, behind=PAUSE_SECONDS + 1):
     world = Behind(version("old", min_ready_secs), 3).settle(20)
     world.start(version("new", min_ready_secs))
     world.until(lambda: bool(world.killed))
-    world.since = world.now - PAUSE_SECONDS - 1
+    world.since = world.now - behind
     return world
 
 
 def test_an_update_waits_until_all_news_is_heard():
-    world = updating(0).settle(30)
+    world = updating(0, behind=0.6).settle(30, after=0.1)
     assert len(world.killed) == 1
     world.since = None
     world.until(lambda: len(world.killed) == 3)
