@@ -39,6 +39,8 @@ RETRY_SECONDS = 0.2
 MOST_RETRY_SECONDS = 5.0
 BEHIND_TICK_SECONDS = 0.05
 """So soon after a backlog the core is to know that it is over."""
+BACKLOG_GAP_SECONDS = 0.5
+"""A long backlog is over only after so long without one: the master sends it with gaps."""
 SLOW_SECONDS = 0.1
 """A cycle that takes so long is logged, even if it has done nothing."""
 
@@ -136,6 +138,7 @@ class Engine:
         self._deferred: set[str] = set()
         self._now = clock()
         self._behind_since: float | None = None
+        self._behind_at = 0.0
         self._may_launch = 0.0
         self.offers_timer = Timer()
         self.events = EventLog()
@@ -215,12 +218,15 @@ class Engine:
 
     def _backlog(self) -> Iterable[ev.Event]:
         """Tell the core if what it hears from the master may be old."""
-        if not (self._inbox.was_full or self._has_unread()):
-            self._behind_since = None
-            return
-        if self._behind_since is None:
-            self._behind_since = self._now
-        yield ev.Backlog(self._behind_since, self._now)
+        since = self._behind_since
+        if self._inbox.was_full or self._has_unread():
+            since, self._behind_at = self._now if since is None else since, self._now
+        elif since is not None:
+            gap = min(BACKLOG_GAP_SECONDS, (self._behind_at - since) / 2)
+            since = since if self._now - self._behind_at < gap else None
+        self._behind_since = since
+        if since is not None:
+            yield ev.Backlog(since, self._now)
 
     def _viewed(self) -> FrameworkView:
         view = self._core.view(self._now)

@@ -33,6 +33,7 @@ def updating(min_ready_secs, behind=PAUSE_SECONDS + 1):
     world = Behind(version("old", min_ready_secs), 3).settle(20)
     world.start(version("new", min_ready_secs))
     world.until(lambda: bool(world.killed))
+    world.step(after=2)
     world.since = world.now - behind
     return world
 
@@ -71,3 +72,21 @@ def test_the_engine_tells_how_long_the_stream_has_had_more():
     engine.cycle(engine._batch())
     told = [each for each in core.told if isinstance(each, ev.Backlog)]
     assert told == [ev.Backlog(2, 2), ev.Backlog(2, 3), ev.Backlog(5, 5)]
+
+
+def test_a_gap_in_a_long_backlog_is_not_its_end():
+    core, now, unread = Noting(), 0.0, False
+    engine = Engine(
+        core,
+        MemoryStore(),
+        Link(),
+        str,
+        print,
+        clock=lambda: 0.0,
+        steady=lambda: now,
+        has_unread=lambda: unread,
+    )
+    steps = {1: True, 9: True, 9.1: False, 9.2: True, 9.6: False, 9.8: False}
+    for now, unread in steps.items():  # noqa: B007 - read above
+        engine.cycle([])
+    assert core.told == [ev.Backlog(1, until) for until in (1, 9, 9.1, 9.2, 9.6)]
