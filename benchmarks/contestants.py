@@ -190,6 +190,8 @@ def operations_of_one(
         ],
         time.time(),
     )
+    while core.unfinished:
+        effects += core.step([], time.time())
     (accept,) = (effect for effect in effects if isinstance(effect, Accept))
     operations: list[Any] = orjson.loads(orjson.dumps(accept.operations))
     return operations

@@ -27,6 +27,22 @@ def upgraded(capture):
     return plan_upgrade(schema, capture.records, {}).records
 
 
+def _to_each_role(offers):
+    """Mesos offers what is free to one role after the other; a capture may have ended before."""
+
+    def free(offer):
+        return tuple(each for each in offer.resources if each.role is None)
+
+    had = {(offer.agent_id, offer.role) for offer in offers if free(offer)}
+    missing = {
+        (offer.agent_id, role): replace(offer, role=role, resources=free(offer))
+        for offer in offers
+        for role in sorted({each.role for each in offers})
+        if free(offer) and (offer.agent_id, role) not in had
+    }
+    return [*offers, *missing.values()]
+
+
 class Reopened:
     """The scheduler is started as the release was. `effects` has all that it has done since."""
 
@@ -36,7 +52,7 @@ class Reopened:
         updates = (parse_task_status(e["update"]["status"]) for e in events if "update" in e)
         self._statuses = {status.task_id: status for status in some(updates, "statuses")}
         offers = (offer for e in events if "offers" in e for offer in parse_offers(e))
-        self._offers = some(offers, "offers")
+        self._offers = _to_each_role(some(offers, "offers"))
         self._numbers = itertools.count()
 
         address, zookeeper = (

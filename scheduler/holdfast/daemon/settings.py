@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from holdfast.core.launch.task_info import SLEEP
+from holdfast.core.launch.paused import SLEEP
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.settings import USUAL, CoreSettings
 from holdfast.core.tasks.reconciler import PERIOD

@@ -17,6 +17,7 @@ from holdfast.core.launch.executor_release import (
     release_of,
 )
 from holdfast.core.launch.fetching import agent_uris, download_labels
+from holdfast.core.launch.paused import SLEEP, as_paused
 from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.records.half_restored import RESTORE_LABEL, made_for, source_to_text
@@ -30,7 +31,6 @@ from holdfast.service.encode import backup_features
 from holdfast.service.model import (
     UNLIMITED,
     HealthCheckSpec,
-    KillSignal,
     LimitsSpec,
     PodSpec,
     PortSpec,
@@ -47,24 +47,6 @@ from holdfast_executor.contract.replicated import replicated_mounts
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES
 from holdfast_executor.contract.start_command import start_command
 from holdfast_executor.contract.volume_use import ENV_VANISHED
-
-SLEEP = "echo 'This task is PAUSED until it is resumed'; while true; do sleep 3600; done"
-"""What a paused task runs, unless PAUSE_OVERRIDE_CMD says otherwise. Tools of dcos-commons look for
-the first four words."""
-
-_NEVER_READY = ReadinessCheckSpec(cmd="exit 1", interval=5, delay=0, timeout=5)
-
-
-def as_paused(spec: TaskSpec, command: str) -> TaskSpec:
-    """Return the task as it is launched while it is paused."""
-    return replace(
-        spec,
-        cmd=command,
-        health_check=None,
-        readiness_check=_NEVER_READY,
-        kill_signal=KillSignal.SIGTERM,
-    )
-
 
 NANOSECONDS = 1_000_000_000
 

@@ -7,7 +7,7 @@ import pytest
 from holdfast.core import events as ev
 from holdfast.core.commands.pause import PAUSED, PAUSING, RESUMING, shown, step_shown
 from holdfast.core.events import Verb
-from holdfast.core.launch.task_info import SLEEP
+from holdfast.core.launch.paused import SLEEP
 from holdfast.core.records.plan import Status
 from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.mesos.messages import TaskState
