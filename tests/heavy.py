@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-BUDGET_MINUTES = 13
+BUDGET_MINUTES = 10
 """For the heavy tests, which run one after the other when the other clusters have ended."""
 RECENT_HOURS = 4
 
