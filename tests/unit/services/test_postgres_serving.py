@@ -6,6 +6,7 @@ import psycopg
 import pytest
 import serving
 
+from tests.cluster.running_service import wait_until
 from tests.unit.services.postgres_server import running
 
 WELL = {
@@ -64,6 +65,20 @@ def test_only_a_member_that_was_ready_waits_for_a_change_of_leader(program, monk
     assert answers == []
 
 
+def connected(server, user):
+    """A client that has left keeps its slot until its process in the server has ended."""
+
+    def connection():
+        try:
+            return psycopg.connect(server.connection, user=user)
+        except psycopg.OperationalError as error:
+            if "reserved" not in str(error) and "too many clients" not in str(error):
+                raise
+            return None
+
+    return wait_until(f"{user} gets a connection", connection)
+
+
 @pytest.mark.slow
 def test_with_postgresql(program, monkeypatch):
     with running() as server, ExitStack() as clients:
@@ -71,14 +86,14 @@ def test_with_postgresql(program, monkeypatch):
         psql = program("postgres", "member").psql_command(server.connection)
         server.sql("CREATE ROLE app LOGIN")
         for _ in range(4):
-            clients.enter_context(psycopg.connect(server.connection, user="app"))
-        assert serving.ask(psql) == ""
-        clients.enter_context(psycopg.connect(server.connection, user="app"))
+            clients.enter_context(connected(server, "app"))
+        wait_until("it serves", lambda: serving.ask(psql) == "")
+        clients.enter_context(connected(server, "app"))
         with pytest.raises(psycopg.OperationalError, match="reserved"):
             psycopg.connect(server.connection, user="app")
         assert "only superusers get in" in serving.ask(psql)
         for _ in range(3):
-            clients.enter_context(psycopg.connect(server.connection))
+            clients.enter_context(connected(server, "postgres"))
         assert "too many clients: all" in serving.ask(psql)
         clients.close()
         server.stop()
