@@ -165,9 +165,8 @@ class Core:
     def take_deferred(self) -> Sequence[ev.Event]:
         """Return the offers and commands that nobody answered yet, for the core that replaces this
         one."""
-        offers = self._parts.offers.take_all()
         commands, self._deferred = self._deferred, []
-        return [ev.OffersReceived(offers), *commands] if offers else commands
+        return [*self._parts.offers.take_all(), *commands]
 
     @property
     def withdrawing(self) -> bool:
@@ -237,9 +236,10 @@ class Core:
                 parts.uninstall.disconnected()
                 if not parts.uninstall.done:  # then the master has closed the stream on request
                     parts.out.log(f"disconnected from Mesos: {reason}; tasks keep running")
-            case ev.OffersReceived(offers):
+            case ev.OffersReceived(offers, held_since):
                 parts.out.count("offers.received", len(offers))
-                parts.offers.add(offers, now, session.behind_since)
+                times = (now, session.behind_since, held_since)
+                parts.offers.add(offers, min(each for each in times if each is not None))
                 parts.unreachable.offered(offers, now)
                 parts.inverse_offers.seen(offers, now)
             case ev.OfferRescinded(offer_id):

@@ -53,7 +53,12 @@ class Disconnected:
 
 @dataclass(frozen=True, slots=True)
 class OffersReceived:
+    """`held_since` is when the oldest of them came, if they have waited: for the turn of their
+    service, or with a former core.
+    """
+
     offers: tuple[Offer, ...]
+    held_since: float | None = None
 
 
 @dataclass(frozen=True, slots=True)

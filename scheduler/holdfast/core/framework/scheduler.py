@@ -291,7 +291,7 @@ class FrameworkScheduler:
     def _take(self, event: ev.Event, now: float) -> None:
         match event:
             case ev.OffersReceived(offers):
-                self._offers(offers)
+                self._offers(offers, now)
                 return
             case ev.StatusReceived(status):
                 owner = self._services.owner_of(status.task_id)
@@ -387,7 +387,7 @@ class FrameworkScheduler:
         else:
             self._inboxes.put(service.name, command, at_once=True)
 
-    def _offers(self, offers: Iterable[Offer]) -> None:
+    def _offers(self, offers: Iterable[Offer], now: float) -> None:
         by_role = self._services.by_role
         sorted_: dict[str, list[Offer]] = {}
         unwanted = []
@@ -398,7 +398,7 @@ class FrameworkScheduler:
             else:
                 sorted_.setdefault(name, []).append(offer)
         for name, of_it in sorted_.items():
-            self._inboxes.put(name, ev.OffersReceived(tuple(of_it)))
+            self._inboxes.put(name, ev.OffersReceived(tuple(of_it), now))
         if unwanted:
             self._out.effects.append(ef.Decline(tuple(unwanted), REFUSE_SECONDS))
 

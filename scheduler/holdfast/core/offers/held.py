@@ -9,6 +9,7 @@ from collections import Counter, deque
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from holdfast.core.events import OffersReceived
 from holdfast.core.instances.requirement import Requirement
 from holdfast.core.placement.owner import RESOURCE_ID
 from holdfast.core.records.index import values_at
@@ -25,8 +26,8 @@ class Beside:
     """What must be known when the offers at hand are used.
 
     `more` says that other offers wait. `unexplained` are those, waiting or not, with a volume that
-    no record has. `made_after` has, by id, the earliest time at which an old offer can have been
-    made: what it lacks may have become free since.
+    no record has. `made_after` has, by id, the earliest time at which an offer can have been made:
+    what it lacks may have become free since.
     """
 
     more: bool = False
@@ -66,18 +67,16 @@ class HeldOffers:
     def beside(self) -> Beside:
         return Beside(self.more, self._unexplained.values(), self._made_after)
 
-    def add(self, offers: Sequence[Offer], now: float, behind_since: float | None = None) -> None:
-        """Take offers in; they may be as old as a backlog that has lasted `behind_since`."""
+    def add(self, offers: Sequence[Offer], made_after: float) -> None:
+        """Take offers in. They tell nothing of what has happened since `made_after`."""
         by_id = {offer.id: offer for offer in offers}
+        self._made_after |= dict.fromkeys(by_id, made_after)
         self._unexplained |= _unexplained(self._ledger, offers)
         if not self._waiting and len(self._at_hand) + len(offers) <= GROUP:
             self._at_hand |= by_id
         else:
             self._waiting |= by_id
             self._arrived += by_id
-            self._made_after |= dict.fromkeys(by_id, now)
-        if behind_since is not None:
-            self._made_after |= dict.fromkeys(by_id, behind_since)
 
     def drop(self, offer_ids: Iterable[str]) -> None:
         """These are answered, or rescinded."""
@@ -85,11 +84,12 @@ class HeldOffers:
             for known in (self._at_hand, self._waiting, self._unexplained, self._made_after):
                 known.pop(id_, None)
 
-    def take_all(self) -> tuple[Offer, ...]:
-        """Return all offers, and forget them."""
+    def take_all(self) -> list[OffersReceived]:
+        """Return all offers with their age, if there are any, and forget them."""
         offers = (*self._at_hand.values(), *self._waiting.values())
+        held_since = min(self._made_after.values(), default=None)
         self.clear()
-        return offers
+        return [OffersReceived(offers, held_since)] if offers else []
 
     def clear(self) -> None:
         self._at_hand, self._waiting, self._arrived, self._groups = {}, {}, [], deque()
@@ -132,14 +132,12 @@ def _grouped(
 
 def _unexplained(ledger: Ledger, offers: Iterable[Offer]) -> dict[str, Offer]:
     """Return by id the offers with a volume of the service's roles that no record has."""
-    index = ledger.index
     return {
         offer.id: offer
         for offer in offers
         for resource in offer.resources
         if resource.persistence_id and resource.role == offer.role
-        if (id_ := resource.labels.get(RESOURCE_ID, "")) not in index.holders
-        if id_ not in index.left and id_ not in index.targets
+        if not ledger.index.has_resource(resource.labels.get(RESOURCE_ID, ""))
     }
 
 

@@ -148,7 +148,7 @@ class UnexpectedResources:
             (resource.labels, resource.persistence_id, pool.hostname)
             for pool in pools
             for id_, resources in pool.reserved.items()
-            if id_ not in index.holders and id_ not in index.left and id_ not in index.targets
+            if not index.has_resource(id_)
             for resource in resources
             if resource.persistence_id and self._foreign_owner(resource) is None
         ]

@@ -192,6 +192,12 @@ class Index:
             if move.copies:
                 self._peers[type_of(move.pod)].remove(_target_of(move.pod))
 
+    def has_resource(self, resource_id: str) -> bool:
+        """Return whether any record has that reservation or disk."""
+        return (
+            resource_id in self.holders or resource_id in self.left or resource_id in self.targets
+        )
+
     def on_agent(self, agent_id: str) -> tuple[str, ...]:
         """Return the pod instances that hold a reservation there."""
         return tuple(self._on_agent.get(agent_id, ()))

@@ -12,6 +12,7 @@ from holdfast.core.offers import evaluator, held, turns
 from holdfast.core.offers.evaluator import OfferEvaluator
 from holdfast.core.records.unrecorded import Unrecorded
 from holdfast.mesos.messages import TaskState, TaskStatus
+from holdfast.service.hosted import Hosted
 from holdfast.service.model import Constraint, Operator, Strategy
 from tests.unit.core.made_up_offers import UNIQUE_HOST, offer, service
 from tests.unit.core.world import World
@@ -173,7 +174,7 @@ def test_no_instance_starts_empty_while_an_offer_that_waits_has_its_volume(launc
     assert launched(), "that is what both are for"
 
 
-@pytest.mark.parametrize("waits", ["in a group", "in a backlog"])
+@pytest.mark.parametrize("waits", ["in a group", "in a backlog", "through an update"])
 def test_an_old_offer_does_not_prove_that_nothing_was_reserved(waits):
     world = world_of(1)
     world.behaviour["node"] = ()
@@ -187,6 +188,13 @@ def test_an_old_offer_does_not_prove_that_nothing_was_reserved(waits):
     if waits == "in a group":
         world.step(ev.OffersReceived((*others, rest)), ev.StatusReceived(dropped))
         world.now += 10
+        use(world, [])
+    elif waits == "through an update":
+        world.step(ev.OffersReceived((*others, rest)), ev.StatusReceived(dropped))
+        former = world.core
+        changed = replace(former.ledger.service, web_url="http://example.org")
+        world.step(ev.DefineService("update", Hosted(changed.name, "", {}, {}), changed), after=10)
+        assert world.core is not former
         use(world, [])
     else:
         world.step(ev.Backlog(began, began), ev.StatusReceived(dropped))
