@@ -21,6 +21,22 @@ class Pace:
         return min((time.thread_time() - began) / self.share, self.longest)
 
 
+class Breaks:
+    """Lets long work of one thread rest most of the time. Python runs one thread at a time, so
+    steps of the engine would take twice as long meanwhile."""
+
+    WORK_SECONDS, REST_SECONDS = 0.004, 0.02
+
+    def __init__(self) -> None:
+        self._began = time.thread_time()
+
+    def take(self) -> None:
+        """Rest, if enough was done since the last time."""
+        if time.thread_time() - self._began >= self.WORK_SECONDS:
+            time.sleep(self.REST_SECONDS)
+            self._began = time.thread_time()
+
+
 class PacedWorker:
     """Does work in a thread of its own, in order. One other thread gives it the work."""
 

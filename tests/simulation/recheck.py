@@ -134,6 +134,7 @@ class Rechecked(TracedFramework):
         former = twin._parts.coordinator._changes, gate.down._unnoted
         followers[:] = [names for names in followers if all(names is not old for old in former)]
         gate.down, gate.failing, gate.reconciled = DownInstances(twin.ledger), {}, False
+        gate.leaders.successors._down = gate.down
         twin._parts.coordinator = twin._parts.commands._coordinator = ForgetfulAgenda(
             *(twin.ledger, twin._parts.headroom, gate, twin._parts.stopper),
             *(twin._parts.unreachable, twin._parts.readiness, twin._parts.storage),

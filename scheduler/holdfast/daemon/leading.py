@@ -70,12 +70,12 @@ from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.connection import SchedulerConnection
 from holdfast.mesos.leader import LeaderDetector
-from holdfast.mesos.machines import ask_machines
+from holdfast.mesos.machines import ask_deactivated
 from holdfast.netloc import netloc
 from holdfast.notify.notifier import PACE, Notifier
 from holdfast.notify.routes import Routes
 from holdfast.notify.sender import Sender
-from holdfast.pace import PacedWorker
+from holdfast.pace import Breaks, PacedWorker
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.key_mirror import KeyMirror
 from holdfast.secrets.settings import SettingsError
@@ -505,9 +505,10 @@ class Leader:
             watch = partial(self.prepared.backup_store.watch.run, engine.post, ending.stop)
             threading.Thread(target=watch, name="repositories", daemon=True).start()
         if core.launches:
-            machines = partial(ask_machines, self.access)
             agents = DeactivatedAgents(
-                lambda: machines(connection.master_url), engine.post, engine.now
+                lambda: ask_deactivated(self.access, connection.master_url, Breaks().take),
+                engine.post,
+                engine.now,
             )
             threading.Thread(
                 target=agents.run, args=[ending.stop], name="agents", daemon=True

@@ -7,7 +7,6 @@ import structlog
 
 from holdfast.core.events import AgentsDeactivated
 from holdfast.mesos.inventory import NoInventory
-from holdfast.mesos.machines import AgentState, Machine
 from holdfast.pace import Pace
 
 EVERY_SECONDS = 20.0
@@ -21,15 +20,15 @@ log = structlog.get_logger("holdfast.engine.deactivated_agents")
 
 
 class DeactivatedAgents:
-    """Posts each change. `machines` raises NoInventory; `clock` is the core's."""
+    """Posts each change. `ask` returns their ids, or raises NoInventory; `clock` is the core's."""
 
     def __init__(
         self,
-        machines: Callable[[], Iterable[Machine]],
+        ask: Callable[[], Iterable[str]],
         post: Callable[[AgentsDeactivated], object],
         clock: Callable[[], float],
     ) -> None:
-        self._machines, self._post, self._clock = machines, post, clock
+        self._ask, self._post, self._clock = ask, post, clock
         self._told: Mapping[str, float] = {}
         self._answered: float | None = clock()
 
@@ -43,7 +42,7 @@ class DeactivatedAgents:
         """Ask once."""
         now = self._clock()
         try:
-            ids = [m.free.agent_id for m in self._machines() if m.state is AgentState.DEACTIVATED]
+            ids = self._ask()
             self._answered = now
         except NoInventory as problem:
             if self._answered is None or now - self._answered < KEPT_SECONDS:

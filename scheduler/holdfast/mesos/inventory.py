@@ -3,6 +3,7 @@
 https://mesos.apache.org/documentation/latest/operator-http-api/#get_state
 """
 
+import json
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -12,6 +13,7 @@ import requests
 
 from holdfast.http_session import CONNECT_SECONDS
 from holdfast.mesos.access import Access
+from holdfast.mesos.large_answer import parse_answer
 from holdfast.mesos.messages import Held, Json
 from holdfast.mesos.parse import parse_resource
 from holdfast.mesos.room import Room, parse_room
@@ -20,6 +22,7 @@ from holdfast.mesos.stream import connection_problem
 
 ANSWER_SECONDS = 20.0
 MOST_OF_A_REASON = 200
+PIECE_BYTES = 1 << 16
 
 
 class NoInventory(Exception):
@@ -84,17 +87,13 @@ def ask_operator(
 ) -> Json:
     """Return the master's answer to an operator API call without parameters. Raises NoInventory.
 
-    The answer of a large cluster is huge. Each agent in it is replaced with the result of
-    `of_agent` as soon as it is read, and other threads run between these calls.
+    Each agent in it is replaced with the result of `of_agent` as soon as it is read.
     """
-
-    def read(found: Json) -> object:
-        return of_agent(found) if "agent_info" in found else found
-
     url = f"{master_url}/api/v1"
     try:
         answer = _post(session, url, kind)
         if answer.status_code == 307:  # another master leads
+            answer.close()
             target = urlsplit(answer.headers.get("Location", ""))
             scheme = target.scheme or urlsplit(url).scheme
             url = urlunsplit((scheme, target.netloc, "/api/v1", "", ""))
@@ -103,11 +102,12 @@ def ask_operator(
             text = answer.text.strip()[:MOST_OF_A_REASON] or answer.reason
             why = f"{master_url} refused the request: HTTP {answer.status_code}, {text}"
             raise NoInventory(why, answer.status_code)
-        body: Json = answer.json(object_hook=read)[kind.lower()]
+        with answer:
+            body: Json = parse_answer(answer.iter_content(PIECE_BYTES), of_agent)[kind.lower()]
         return body
     except LoginRefused as error:
         raise NoInventory(str(error), 401) from error
-    except requests.JSONDecodeError as error:
+    except json.JSONDecodeError as error:
         raise NoInventory(f"{master_url} did not answer with JSON") from error
     except requests.RequestException as error:
         raise NoInventory(f"{master_url} does not answer: {connection_problem(error)}") from error
@@ -123,6 +123,7 @@ def _post(session: requests.Session, url: str, kind: str) -> requests.Response:
         headers={"Accept": "application/json"},
         timeout=(CONNECT_SECONDS, ANSWER_SECONDS),
         allow_redirects=False,
+        stream=True,
     )
 
 

@@ -4,6 +4,7 @@ Such a service works as long as nothing uses that name, so only a new clash of a
 error.
 """
 
+import re
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 
@@ -14,6 +15,7 @@ from holdfast.service.task_env import SETTING, discovered_name, env_name
 from holdfast_executor import contract
 
 MOST_CLASHES = 100
+_INDEX = re.compile(r"-([0-9]{1,9})(?=-|$)")
 
 Use = tuple[str, str, Path]
 """A name, who has it, and where. Uses by the same owner do not clash."""
@@ -76,16 +78,29 @@ def _hosts(spec: ServiceSpec) -> Iterator[Use]:
         yield _host(name), owner, path
 
 
-def task_uses(spec: ServiceSpec) -> Iterator[Use]:
-    """Yield the name under which each task of each instance is found."""
+def task_uses(spec: ServiceSpec, of_all: bool = False) -> Iterator[Use]:
+    """Yield the names under which tasks are found: `of_all` instances, or else of those that stand
+    for all clashes within the service.
+
+    If the index of a task is at the same place as that of another one, their first instances clash
+    too. Otherwise it is a number in another name.
+    """
+    numbers = sorted({0, *_numbers_in_names(spec)})
     for pod in spec.pods:
+        indexes = range(pod.count) if of_all else [each for each in numbers if each < pod.count]
         for task in pod.tasks:
             at: Path = ("pods", pod.type, "tasks", task.name)
             owner = f"task '{pod.type}.{task.name}'"
             if task.discovery:  # tasks of a pod can take turns under one prefix
                 owner = f"discovery prefix {task.discovery.prefix!r}"
-            for index in range(pod.count):
+            for index in indexes:
                 yield discovered_name(pod, index, task), owner, at
+
+
+def _numbers_in_names(spec: ServiceSpec) -> Iterator[int]:
+    names = [name for name, _, _ in endpoint_uses(spec)]
+    names += [discovered_name(pod, 0, task) for pod in spec.pods for task in pod.tasks]
+    return (int(each) for name in names for each in _INDEX.findall(dns_label(name)))
 
 
 def endpoint_uses(spec: ServiceSpec) -> Iterator[Use]:

@@ -1,12 +1,15 @@
 """Names in one service that become the same DNS name or variable get a warning."""
 
 import json
+from dataclasses import replace
+from itertools import combinations
 
 import pytest
 from click.testing import CliRunner
 
-from holdfast.service.name_clashes import name_clashes
+from holdfast.service.name_clashes import dns_label, name_clashes, task_uses
 from holdfast_cli.main import main
+from tests.unit.core.made_up_offers import service as made_up
 from tests.unit.service.test_expansion import TASK, spec, text
 
 PORT = {"port": 0}
@@ -61,3 +64,25 @@ def test_validate_warns_and_accepts(tmp_path):
     ended = CliRunner().invoke(main, ["validate", str(file)])
     assert ended.exit_code == 0
     assert "task 'a.b-c' and task 'a.b.c' share" in " ".join(ended.output.split())
+
+
+def test_the_instances_that_stand_for_all_have_every_clash():
+    pod = made_up(40).pods[0]
+
+    def pod_of(type_, task):
+        return replace(pod, type=type_, tasks=(replace(pod.tasks[0], name=task, ports=()),))
+
+    def owners(spec, of_all):
+        by_name = {}
+        for name, owner, _ in task_uses(spec, of_all):
+            by_name.setdefault(dns_label(name), set()).add(owner)
+        return {frozenset(each) for each in by_name.values() if len(each) > 1}
+
+    parts = ["a", "A", "a-7", "a.7", "a-7-b", "b", "b-31-c", "31-c", "c", "a-70", "7-c"]
+    pods = [pod_of(type_, task) for type_ in parts[:5] for task in parts[5:]]
+    clashes = 0
+    for two in combinations(pods, 2):
+        spec = replace(made_up(), pods=two)
+        assert owners(spec, False) == owners(spec, True)
+        clashes += len(owners(spec, True))
+    assert clashes > 10

@@ -15,6 +15,7 @@ from holdfast.core.instances.homes import addresses, home_of
 from holdfast.core.last_launch import shown_message, task_info, task_status
 from holdfast.core.launch.secrets import certificate_expiry
 from holdfast.core.records.moves import MovePhase
+from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import any_plan_tasks, serves, vital_tasks
 from holdfast.core.records.writers import unreachable_writers
@@ -572,7 +573,7 @@ def _info(view: View, pod: Pod, short: str) -> TaskInfoBody:
     info = {
         "name": f"{pod.name}-{short}",
         "task_id": {"value": task.id if task else ""},
-        "executor": pod.executor or {},
+        "executor": unpacked(pod.executor),
     }
     if task is not None and pod.reservation is not None:
         info |= task_info(view, pod, pod.reservation, task)

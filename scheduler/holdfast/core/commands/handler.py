@@ -52,6 +52,7 @@ from holdfast.core.volumes.limit import require_disk
 from holdfast.core.volumes.rule import GrowthRules
 from holdfast.core.volumes.shred import shred_volume
 from holdfast.core.volumes.shrink import shrink_volumes
+from holdfast.core.weakly import weakly
 from holdfast.service.instance_names import type_of
 
 ACTIONS = {
@@ -134,10 +135,9 @@ class CommandHandler:
         self._sweep = sweep
         self._growth = growth
         self._replicated = ReplicatedCommands(
-            ledger, unreachable, storage, new_id, self._pass_gate, self._has_left
+            ledger, unreachable, storage, new_id, weakly(self._pass_gate), weakly(self._has_left)
         )
         self._errors = errors
-        self._handlers = dict(self._table())
 
     def _table(self) -> Iterable[tuple[type[ev.Command], Handler]]:
         """Return the handler of each command. `HostedService` carries out `SetLeader` itself."""
@@ -222,7 +222,7 @@ class CommandHandler:
         if self._uninstall.begun and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
             name = self._ledger.service.name
             raise Conflict(f"{name} is being uninstalled and accepts no other commands")
-        result = self._handlers[type(command)](command, now)
+        result = dict(self._table())[type(command)](command, now)
         return (Outcome.DONE, result) if isinstance(result, str) else result
 
     def _plan(self, command: ev.PlanCommand, now: float) -> Result:

@@ -26,6 +26,7 @@ from holdfast.core.replicated.guardrails import forbidden_volumes
 from holdfast.core.replicated.hanging import why_unstoppable
 from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
+from holdfast.core.weakly import weakly
 from holdfast.service.model import PodSpec
 
 
@@ -160,7 +161,7 @@ class Gate:
         self._unready = UnreadyInstances(ledger)
         self._doubts = Doubts(ledger, frozenset(), {})
         self._obstacles: dict[tuple[str, bool], tuple[tuple[object, ...], str]] = {}
-        successors = Successors(ledger, lambda: self.down, self.doubtful)
+        successors = Successors(ledger, self.down, weakly(self.doubtful))
         self.leaders = LeaderRules(ledger, switchovers, successors)
         self.failing: dict[str, str] = {}
         """The instances that fail with what the update under way has changed, and how."""

@@ -49,6 +49,9 @@ class StoredClashes:
 
     def __init__(self, domains: Domains) -> None:
         self._domains = domains
+        self._specs: dict[str, ServiceSpec] = {}
+        self._using: dict[str, set[str]] = {}
+        """By DNS domain the services that have names in it."""
         self._names: dict[str, list[tuple[str, str, str]]] = {}
         self._users: dict[tuple[str, str], set[tuple[str, str]]] = {}
         self._shared: dict[tuple[str, str], None] = {}
@@ -56,13 +59,19 @@ class StoredClashes:
 
     def take(self, specs: Mapping[str, ServiceSpec | None]) -> list[ef.Log]:
         """Take in new definitions, None for a removed service. Return warnings of new clashes."""
-        for service, spec in specs.items():
+        for service in self._note_domains(specs):
+            spec = self._specs.get(service)
             for kind, name, owner in self._names.pop(service, ()):
                 self._users.get((kind, name), set()).discard((service, owner))
                 if not self._users.get((kind, name)):
                     self._users.pop((kind, name), None)
             if spec is not None:
-                self._names[service] = list(_client_names(spec, self._domains))
+                is_shared = len(self._using[_domain(spec, self._domains)]) > 1
+                is_shared |= any(
+                    name.endswith(f".{_domain(spec, self._domains)}")
+                    for name in _virtual_names(spec, self._domains)
+                )
+                self._names[service] = list(_client_names(spec, self._domains, is_shared))
             for kind, name, owner in self._names.get(service, ()):
                 owners = self._users.setdefault((kind, name), set())
                 owners.add((service, owner))
@@ -77,6 +86,32 @@ class StoredClashes:
             for alarm in sorted(set(alarms.values()) - set(before.get(service, {}).values()))
         ]
 
+    def _note_domains(self, specs: Mapping[str, ServiceSpec | None]) -> list[str]:
+        """Return these services, and those that share a domain with one from now on."""
+        concerned = dict.fromkeys(specs)
+        for service, spec in specs.items():
+            if (former := self._specs.pop(service, None)) is not None:
+                for domain in _domains_of(former, self._domains):
+                    self._using[domain].discard(service)
+                    if not self._using[domain]:
+                        del self._using[domain]
+            if spec is not None:
+                self._specs[service] = spec
+                for domain in _domains_of(spec, self._domains):
+                    users = self._using.setdefault(domain, set())
+                    concerned |= dict.fromkeys(sorted(users))
+                    users.add(service)
+        return list(concerned)
+
+
+def _domain(spec: ServiceSpec, domains: Domains) -> str:
+    return service_domain(spec, domains).lower()
+
+
+def _domains_of(spec: ServiceSpec, domains: Domains) -> set[str]:
+    virtual = (name.partition(".")[2] for name in _virtual_names(spec, domains))
+    return {_domain(spec, domains), *virtual}
+
 
 def _clashes(shared: Mapping[tuple[str, str], set[tuple[str, str]]]) -> dict[str, dict[str, str]]:
     found: dict[str, dict[str, str]] = {}
@@ -89,13 +124,16 @@ def _clashes(shared: Mapping[tuple[str, str], set[tuple[str, str]]]) -> dict[str
     return found
 
 
-def _client_names(spec: ServiceSpec, domains: Domains) -> Iterator[tuple[str, str, str]]:
-    """Yield the kind, the name and the owner of all by which clients find the service."""
-    domain, dns = service_domain(spec, domains).lower(), "the DNS name"
+def _client_names(
+    spec: ServiceSpec, domains: Domains, is_shared: bool
+) -> Iterator[tuple[str, str, str]]:
+    """Yield the kind, the name and the owner of that by which clients find the service. Unless its
+    domain `is_shared`, most of the tasks' names are left out: they cannot clash."""
+    domain, dns = _domain(spec, domains), "the DNS name"
     for name, owner, _ in endpoint_uses(spec):
         yield "the Traefik and HAProxy name", backend_name(spec.name, name), owner
         yield dns, f"{dns_label(name)}.{domain}", owner
-    for name, _, _ in task_uses(spec):
+    for name, _, _ in task_uses(spec, of_all=is_shared):
         yield dns, f"{dns_label(name)}.{domain}", "a task"
     for name in _virtual_names(spec, domains):
         yield dns, name, "a `vip`"

@@ -21,6 +21,7 @@ from holdfast.core.launch.paused import SLEEP, as_paused
 from holdfast.core.placement.difference import Json, ReservedResources
 from holdfast.core.placement.owner import USUAL_SHARE, ExecutorShare
 from holdfast.core.records.half_restored import RESTORE_LABEL, made_for, source_to_text
+from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pin_label import PIN_LABEL, pin_label
 from holdfast.core.records.pods import Pod, Reservation, Task
 from holdfast.core.records.replicated import NO_REPLICAS, REPLICATED_LABEL, Replicas
@@ -113,7 +114,7 @@ def task_infos(launch: Launch, settings: LaunchSettings) -> list[Json]:
 
 def described(launch: Launch, settings: LaunchSettings) -> Iterator[tuple[Json, TaskLaunch]]:
     """Yield the TaskInfo of each task of a launch without its data, and that."""
-    executor = dict(launch.pod.executor or {})
+    executor = unpacked(launch.pod.executor)
     tasks = {task.name: task for task in launch.pod.tasks}
     for asked in launch.tasks:
         paused = asked.name in launch.paused

@@ -24,6 +24,7 @@ from holdfast.core.records.moves import (
     Move,
     TransferTask,
 )
+from holdfast.core.records.packed_executor import unpacked
 from holdfast.core.records.pods import Pod, Reservation
 from holdfast.core.records.replicated import ReplicatedVolume
 from holdfast.core.replicated.attachments import mounts_of
@@ -87,7 +88,7 @@ class TransferLaunches:
         assert move.session is not None
         assert move.session.sender is not None
         if pod.has_live_tasks:
-            return self._task(move, pod, move.session.sender, dict(pod.executor or {}), [], extra)
+            return self._task(move, pod, move.session.sender, unpacked(pod.executor), [], extra)
         offered = [r for id_ in sorted(held.resource_ids) for r in pool.reserved.get(id_, ())]
         scalars = [r.raw for r in offered if r.name in WANTED]
         volumes = [r.raw for r in offered if r.persistence_id is not None]

@@ -20,6 +20,7 @@ from holdfast.core.records.causes import (
 )
 from holdfast.core.records.encryption import ENCRYPTION
 from holdfast.core.records.failures import FAILURE
+from holdfast.core.records.packed_executor import packed, unpacked
 from holdfast.core.records.pods import (
     Certified,
     DestroyIntent,
@@ -216,7 +217,7 @@ def pod_to_json(pod: Pod) -> dict[str, Any]:
         "index": pod.index,
         "reservation": reservation_to_json(pod.reservation) if pod.reservation else None,
         "tasks": [_task_to_json(task) for task in pod.tasks],
-        "executor": pod.executor,
+        "executor": None if pod.executor is None else unpacked(pod.executor),
         "deployed": pod.deployed,
         "hook": pod.hook,
         "replaced": _PREDECESSOR.to_json(pod.replaced) if pod.replaced else None,
@@ -253,7 +254,7 @@ def pod_from_json(data: Json) -> Pod:
         index=data["index"],
         reservation=reservation_from_json(data["reservation"]) if data["reservation"] else None,
         tasks=tuple(_task_from_json(task) for task in data["tasks"]),
-        executor=data["executor"],
+        executor=packed(data["executor"]),
         deployed=data["deployed"],
         hook=data["hook"],
         replaced=_PREDECESSOR.from_json(data["replaced"]) if data.get("replaced") else None,

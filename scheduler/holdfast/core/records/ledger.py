@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from immutables import Map
@@ -26,6 +27,7 @@ from holdfast.core.records.leading import (
     switchovers_to_json,
 )
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
+from holdfast.core.records.packed_executor import packed
 from holdfast.core.records.peer_addresses import PeerAddresses
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, surplus
 from holdfast.core.records.policy import WITHOUT_POLICY
@@ -185,7 +187,7 @@ class Ledger:
         self._same: dict[tuple[str, str, str, str | None], bool] = {}
         self._identities: dict[tuple[str, str], str] = {}
         self._addresses: dict[str, PeerAddresses] = defaultdict(PeerAddresses)
-        self._writes: dict[str, dict[str, Any] | None] = {}
+        self._writes: dict[str, dict[str, Any] | Pod | None] = {}
         self._types = _types(service)
         self._surplus: set[str] = set()
         self._next_to_leave: str | None = None
@@ -216,8 +218,9 @@ class Ledger:
         before = self.pods.get(pod.name)
         if before is not None and before.replicated != pod.replicated:
             self.replicated.retire(before, pod.replicated, leaves, self.finished(before))
-        name = self._set_pod(pod)
-        self._write(records.pod_path(name), records.pod_to_json(pod))
+        kept = packed(pod.executor)
+        name = self._set_pod(pod if kept is pod.executor else replace(pod, executor=kept))
+        self._writes[records.pod_path(name)] = pod  # it may change again in this step
 
     def drop_pod(self, name: str, leaves: Cause = LEFT) -> None:
         pod = self.pods.pop(name)
@@ -508,9 +511,11 @@ class Ledger:
     def take_writes(self) -> list[tuple[str, dict[str, Any] | None]]:
         """Return what must be stored before anything is sent; each path once, in order of
         change."""
-        writes = list(self._writes.items())
-        self._writes = {}
-        return writes
+        writes, self._writes = self._writes, {}
+        return [
+            (path, records.pod_to_json(record) if isinstance(record, Pod) else record)
+            for path, record in writes.items()
+        ]
 
     # -- questions ----------------------------------------------------------------------------
 

@@ -81,7 +81,7 @@ def test_every_outcome_is_stored_as_the_status_that_the_api_answers():
 
 def test_every_verb_has_a_command_and_every_command_a_handler():
     assert set(ev.Verb) - set(COMMAND_TYPES) == {ev.Verb.SERVICE_ADD, ev.Verb.UPDATE_START}
-    handled = new_core(MemoryStore())._parts.commands._handlers
+    handled = dict(new_core(MemoryStore())._parts.commands._table())
     assert set(COMMAND_TYPES.values()) - set(handled) == {ev.SetLeader, *get_args(ev.DrillCommand)}
 
 

@@ -36,9 +36,7 @@ class Verdict:
 class Successors:
     """Judges instances by their records and their answers."""
 
-    def __init__(
-        self, ledger: Ledger, down: Callable[[], DownInstances], doubtful: Doubtful
-    ) -> None:
+    def __init__(self, ledger: Ledger, down: DownInstances, doubtful: Doubtful) -> None:
         self._ledger, self._down, self._doubtful = ledger, down, doubtful
         self.renewing: Collection[str] = ()
         """The instances that are to be restarted for new certificates."""
@@ -68,7 +66,7 @@ class Successors:
             return "is paused"
         if held is not None and held.hostname in self._ledger.cordons:
             return f"is about to stop: its agent {held.hostname} is in maintenance"
-        if pod.name in going or (held is not None and held.agent_id in self._down().serviced):
+        if pod.name in going or (held is not None and held.agent_id in self._down.serviced):
             return "is about to stop with its agent"
         return ""
 

@@ -1,0 +1,67 @@
+"""Keeps the ExecutorInfo of a record as JSON text. It is seldom read, and as dictionaries it would
+take more memory than all else that is known of an instance."""
+
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from typing import Any
+
+import orjson
+
+
+class PackedExecutor(Mapping[str, Any]):
+    """Equal to the ExecutorInfo that it was made of. Its id and labels are read without parsing."""
+
+    __slots__ = ("_id", "_keys", "_labels", "_text")
+
+    def __init__(self, info: Mapping[str, Any]) -> None:
+        # A copy, since orjson's result has spare room.
+        self._text = bytes(memoryview(orjson.dumps(info, default=dict)))
+        self._keys = _shared_keys(tuple(info))
+        self._id = info.get("executor_id", {}).get("value")
+        self._labels = _shared_labels(orjson.dumps(info.get("labels")))
+
+    def __getitem__(self, key: str) -> Any:
+        if key not in self._keys:
+            raise KeyError(key)
+        if key == "executor_id" and self._id is not None:
+            return {"value": self._id}
+        return self._labels if key == "labels" else self.unpacked()[key]
+
+    def get(self, key: str, default: Any = None) -> Any:
+        return self[key] if key in self._keys else default
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._keys)
+
+    def __len__(self) -> int:
+        return len(self._keys)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Mapping) and self.unpacked() == unpacked(other)
+
+    def __repr__(self) -> str:
+        return repr(self.unpacked())
+
+    def unpacked(self) -> dict[str, Any]:
+        info: dict[str, Any] = orjson.loads(self._text)
+        return info
+
+
+def packed(info: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
+    """Return an equal ExecutorInfo that needs little memory."""
+    return PackedExecutor(info) if isinstance(info, dict) else info
+
+
+def unpacked(info: Mapping[str, Any] | None) -> dict[str, Any]:
+    """Return it as a dictionary, for a message or a record; an empty one for None."""
+    return info.unpacked() if isinstance(info, PackedExecutor) else dict(info or {})
+
+
+@lru_cache(maxsize=64)
+def _shared_keys(keys: tuple[str, ...]) -> tuple[str, ...]:
+    return keys
+
+
+@lru_cache(maxsize=1024)
+def _shared_labels(text: bytes) -> Any:
+    return orjson.loads(text)
