@@ -20,7 +20,6 @@ from statistics import median
 from typing import Any
 
 import click
-import psutil
 
 from benchmarks import workload
 from benchmarks.contestants import launch_blindly, operations_of_one, orders_of_blind
@@ -34,6 +33,7 @@ from benchmarks.rig import (
     cluster_of,
     process_of,
     record_node,
+    task_of,
     wait,
     zookeeper_client,
 )
@@ -90,7 +90,7 @@ class Service:
 
     def crash(self, name: str) -> float:
         """Kill what runs as the task of that pod instance."""
-        (process,) = (one for one in psutil.process_iter() if self._is_task(one, name))
+        process = task_of(self.cluster, name)
         known = set(self._seen.running)
         killed = time.time()
         process.kill()
@@ -116,17 +116,6 @@ class Service:
         self._wait(lambda: self._seen.running.keys() - known, "a new task ran")
         (task,) = self._seen.running.keys() - known
         return self._seen.running[task]
-
-    def _is_task(self, process: psutil.Process, name: str) -> bool:
-        try:
-            return (
-                process.cmdline()[:1] == ["sleep"]
-                and Path(process.cwd()).is_relative_to(self.cluster.directory)
-                and process.environ().get("FRAMEWORK_NAME") == "bench"
-                and process.environ().get("POD_INSTANCE") == name
-            )
-        except (psutil.NoSuchProcess, psutil.ZombieProcess):
-            return False
 
     def _instances(self, state: str) -> dict[str, str]:
         """The hostnames of the pod instances in that state, by their names."""

@@ -121,6 +121,24 @@ def last_transaction(zookeeper: str) -> int:
     return int(number, 16)
 
 
+def task_of(cluster: Cluster, pod: str) -> psutil.Process:
+    """Return the process of a pod instance of the service `bench`."""
+
+    def is_task(process: psutil.Process) -> bool:
+        try:
+            return (
+                process.cmdline()[:1] == ["sleep"]
+                and Path(process.cwd()).is_relative_to(cluster.directory)
+                and process.environ().get("FRAMEWORK_NAME") == "bench"
+                and process.environ().get("POD_INSTANCE") == pod
+            )
+        except (psutil.NoSuchProcess, psutil.ZombieProcess):
+            return False
+
+    (process,) = filter(is_task, psutil.process_iter())
+    return process
+
+
 def cpu_of(process: psutil.Process) -> float:
     """Seconds so far."""
     times = process.cpu_times()

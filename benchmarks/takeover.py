@@ -5,15 +5,15 @@ python -m benchmarks takeover
 
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from statistics import median
 
 import click
 import psutil
-from kazoo.client import KazooClient
 
 from benchmarks import workload
 from benchmarks.cpu import wait_for_calm
@@ -27,10 +27,12 @@ from benchmarks.rig import (
     cpu_of,
     process_of,
     record_node,
+    task_of,
     wait,
     zookeeper_client,
 )
 from benchmarks.stored import store_running
+from holdfast.http_session import open_session
 from holdfast.state.zookeeper import service_root
 from holdfast_playground.cluster import Cluster, ClusterSpec
 
@@ -111,59 +113,86 @@ class Candidate:
         return bool(self.process.cpu_percent(1.0) < IDLE_PERCENT)
 
 
-def play(pods: int, rounds: int) -> tuple[list[Takeover], list[Takeover]]:
-    """Kill the leader so many times with a standby on another machine, and as often with one on its
-    own. Raises Failed.
+class Service:
+    """The service on a cluster, with the scheduler that leads it. Only the first `real` instances
+    run; Mesos does not know the others."""
+
+    def __init__(self, stack: ExitStack, folder: Path, pods: int, real: int) -> None:
+        self._stack = stack
+        self._cluster = stack.enter_context(cluster_of(folder, ClusterSpec(agents=2)))
+        store_running(self._cluster.zookeeper_address, pods, FRAMEWORK_ID)
+        self._records = stack.enter_context(zookeeper_client(self._cluster.zookeeper_address))
+        for number in range(real):
+            self.delete_record(f"node-{number}")
+        self._http = stack.enter_context(open_session())
+        self._seen = MasterEvents(self._cluster.leader().removeprefix("http://"), "bench")
+        self._candidates = Candidates(self._cluster, folder, pods)
+        self._leader = stack.enter_context(self._candidates.next(0))
+        wait(lambda: len(self._seen.running) == real, "the instances ran", self._leader.check)
+
+    def take_over(self, machine: int, after: float, fault: Callable[[], None]) -> Takeover:
+        """Start a standby there, and kill the leader so long after that is ready. The `fault` comes
+        just before, and gives the standby one instance to launch.
+        """
+        leader, seen = self._leader, self._seen
+        standby = self._leader = self._stack.enter_context(self._candidates.next(machine))
+        wait(lambda: self._queued() == 2, "another stands by", standby.check)
+        wait(standby.is_idle, "the standby has prepared itself", standby.check)
+        wait_for_calm()
+        time.sleep(after)
+        leader.check()
+        launched = len(seen.launched)
+        leader.process.suspend()  # or it would repair the fault itself
+        fault()
+        cpu = cpu_of(standby.process)
+        killed = time.time()
+        leader.process.kill()
+        leader.process.wait()
+        wait(lambda: self._queued() == 1, "it left the queue", standby.check)
+        freed = time.time()
+        wait(lambda: len(seen.launched) > launched, "the standby launched", standby.check)
+        used = cpu_of(standby.process) - cpu
+        played = Takeover(list(seen.launched.values())[launched] - killed, freed - killed, used)
+        click.echo(played, err=True)
+        return played
+
+    def kill_task(self, pod: str, until_gone: bool) -> None:
+        """With `until_gone`, return when Mesos can offer the volume again."""
+        task, before = task_of(self._cluster, pod), self._executors()
+        task.kill()
+        if until_gone:
+            wait(lambda: self._executors() < before, "its executor ended", self._leader.check)
+
+    def delete_record(self, pod: str) -> None:
+        self._records.delete(record_node(pod))
+
+    def _queued(self) -> int:
+        return len(self._records.get_children(QUEUE))
+
+    def _executors(self) -> int:
+        answer = self._http.get(f"{self._cluster.leader()}/master/frameworks", timeout=10).json()
+        return sum(len(framework["executors"]) for framework in answer["frameworks"])
+
+
+def play(pods: int, rounds: int) -> tuple[list[Takeover], list[Takeover], Takeover]:
+    """Kill the leader so many times with a standby on another machine, as often with one on its
+    own, and once more after a change of the records by hand. Raises Failed.
     """
     with tempfile.TemporaryDirectory(prefix="holdfast-bench-") as name, ExitStack() as stack:
-        folder = Path(name)
-        cluster = stack.enter_context(cluster_of(folder, ClusterSpec(agents=2)))
-        store_running(cluster.zookeeper_address, pods, FRAMEWORK_ID)
-        records = stack.enter_context(zookeeper_client(cluster.zookeeper_address))
-        seen = MasterEvents(cluster.leader().removeprefix("http://"), "bench")
-        candidates = Candidates(cluster, folder, pods)
-        leader = stack.enter_context(candidates.next(0))
-        wait(lambda: seen.came, "the first scheduler subscribed", leader.check)
+        service = Service(stack, Path(name), pods, real=2 * rounds)
         played = []
         for number in range(2 * rounds):
-            standby = stack.enter_context(candidates.next(min(number + 1, rounds)))
-            wait(lambda: len(records.get_children(QUEUE)) == 2, "another stands by", standby.check)
-            wait(standby.is_idle, "the standby has prepared itself", standby.check)
-            wait_for_calm()
             # Heartbeats come every third of a session: what of one is left differs.
-            time.sleep(SESSION_SECONDS / 3 * (number % rounds) / rounds)
-            leader.check()
-            played.append(_kill(records, seen, leader, standby, f"node-{number}"))
-            click.echo(f"round {number + 1}: {played[-1]}", err=True)
-            leader = standby
-        return played[:rounds], played[rounds:]
-
-
-def _kill(
-    records: KazooClient, seen: MasterEvents, leader: Candidate, standby: Candidate, pod: str
-) -> Takeover:
-    """Take `pod` off the records, and kill the leader: the standby launches it once it leads."""
-    launched = len(seen.launched)
-    leader.process.suspend()  # or it could write the record again
-    records.delete(record_node(pod))
-    cpu = cpu_of(standby.process)
-    killed = time.time()
-    leader.process.kill()
-    leader.process.wait()
-    wait(lambda: len(records.get_children(QUEUE)) == 1, "it left the queue", standby.check)
-    freed = time.time()
-    wait(lambda: len(seen.launched) > launched, "the standby launched", standby.check)
-    used = cpu_of(standby.process) - cpu
-    return Takeover(
-        seconds=list(seen.launched.values())[launched] - killed,
-        freed=freed - killed,
-        cpu=used,
-    )
+            after = SESSION_SECONDS / 3 * (number % rounds) / rounds
+            fault = partial(service.kill_task, f"node-{number}", until_gone=number >= rounds)
+            played.append(service.take_over(min(number + 1, rounds), after, fault))
+        by_hand = partial(service.delete_record, f"node-{2 * rounds}")
+        return played[:rounds], played[rounds:], service.take_over(rounds, 0.0, by_hand)
 
 
 def report(pods: int = PODS, rounds: int = 5) -> Report:
     """Kill the leading scheduler so many times. Raises Failed."""
-    played, beside = play(pods, rounds)
+    played, beside, doubted = play(pods, rounds)
     limit = SESSION_SECONDS + LIMIT_SECONDS
     left = LIMIT_SECONDS - TICK_SECONDS  # whatever part of its session the dead one had used up
     whole, after = [o.seconds for o in played], [o.seconds - o.freed for o in played]
@@ -177,6 +206,7 @@ def report(pods: int = PODS, rounds: int = 5) -> Report:
         Row("CPU of the standby for it, median", median(o.cpu for o in played), "s"),
         Row("kill to first launch on one machine, median", median(at_once), "s", headline=True),
         Row("kill to first launch on one machine, worst round", max(at_once), "s", ON_ONE_MACHINE),
+        Row("the same with records that were changed by hand", doubted.seconds, "s", headline=True),
     ]
     about = f"{pods:,} pod records, a ZooKeeper session of {SESSION_SECONDS:g} s, {rounds} rounds"
     return Report(about, rows)

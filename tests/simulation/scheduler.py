@@ -22,6 +22,7 @@ from holdfast.secrets.delivery import Delivery, RepositoryAccess
 from holdfast.secrets.store import SecretStore
 from holdfast.service.hosted import split_path
 from holdfast.state.memory import MemoryStore
+from holdfast.state.seal import Handover
 from holdfast.state.store import (
     LAST_RECORD,
     Fenced,
@@ -109,6 +110,7 @@ class FencedStore(MemoryStore):
     """One scheduler's hold on the records; only the newest may write."""
 
     fence = True
+    handover: Handover | None = None
 
     def __init__(
         self,
@@ -229,6 +231,7 @@ class Scheduler:
     """A process from its start to its end; `alive` in between."""
 
     framework_type = TracedFramework
+    store_type = FencedStore
 
     def __init__(
         self,
@@ -269,7 +272,7 @@ class Scheduler:
         self._dying = False
         self._stream: Stream | None = None
         self.decided_at = self._last_cycle = self._last_event = clock.now
-        self.store = FencedStore(records, clock, self._boundary, self._pause)
+        self.store = self.store_type(records, clock, self._boundary, self._pause)
         self.framework = self.framework_type(
             self.store.load(),
             FRAMEWORK if start is None else framework_of(start.definition),
@@ -280,6 +283,7 @@ class Scheduler:
             start=start,
             limit=LIMIT if start is None else 0,
             uninstall=uninstall,
+            handover=self.store.handover,
         )
         self.framework.log = self._log
         self.engine = self._engine_of(self.framework)

@@ -57,6 +57,7 @@ class World:
     """The cluster. `trace` holds what happened, one line each."""
 
     scheduler_type: type[Scheduler] = Scheduler
+    records_type: type[Records] = Records
     agent_type: type[Agent] = Agent
     judge_type: type[Judge] = Judge
     updated = staticmethod(updated)
@@ -70,7 +71,7 @@ class World:
         """`abroad` when there is one more machine, in another region."""
         self.clock = Clock(seed)
         self.trace: list[str] = []
-        self.records = Records()
+        self.records = self.records_type()
         self.coordinator = Coordinator(self.clock)
         self.judge = self.judge_type(self.clock, self.records, self.log, self.coordinator)
         self.master = Master(self.clock, self.judge, self.log, (spec.role,))

@@ -1,5 +1,6 @@
 """Orders that are answered in a later cycle than the one that took them up."""
 
+import math
 from collections.abc import Iterable, Iterator
 from concurrent.futures import CancelledError
 from typing import Any
@@ -23,6 +24,9 @@ class Slow:
     """A core that answers an order once something else has happened."""
 
     unfinished = False
+
+    def wakes_at(self, now: float) -> float:
+        return math.inf
 
     def __init__(self) -> None:
         self._waiting: list[ev.Command] = []

@@ -1,5 +1,6 @@
 """How long the engine waits, also with a master that takes no calls."""
 
+import math
 import time
 from collections.abc import Iterable, Mapping
 from typing import Any, cast
@@ -10,7 +11,6 @@ from structlog.testing import capture_logs
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import FrameworkScheduler
-from holdfast.core.records.unrecorded import OFFERS_SECONDS
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.loop import RETRY_SECONDS, TICK_SECONDS, Engine
 from holdfast.mesos.channel import CallOutcome, CallResult, rejected
@@ -22,6 +22,9 @@ class Insists:
     """A core that gives the same call again as soon as it failed."""
 
     unfinished = False
+
+    def wakes_at(self, now: float) -> float:
+        return math.inf
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         return [ef.Suppress(("role",))]
@@ -91,7 +94,7 @@ def test_what_waits_for_an_operator_is_a_warning_of_its_own() -> None:
     assert ("info", "declined") in told
 
 
-def test_the_core_gets_a_step_when_its_wait_for_offers_ends(
+def test_the_core_gets_a_step_when_it_wants_one(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     now, steps = [0.0], []
@@ -103,6 +106,9 @@ def test_the_core_gets_a_step_when_its_wait_for_offers_ends(
         return [event]
 
     class Notes(Insists):
+        def wakes_at(self, now: float) -> float:
+            return 1.25 if now < 1.25 else math.inf
+
         def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
             steps.append(now)
             if len(steps) == 4:
@@ -113,4 +119,4 @@ def test_the_core_gets_a_step_when_its_wait_for_offers_ends(
     core, clock = cast(FrameworkScheduler, Notes()), lambda: now[0]
     engine: Engine = Engine(core, MemoryStore(), OutOfReach(0), str, print, clock, steady=clock)
     engine.run()
-    assert steps == [0.0, 0.75, OFFERS_SECONDS, OFFERS_SECONDS + TICK_SECONDS]
+    assert steps == [0.0, 0.75, 1.25, 1.25 + TICK_SECONDS]

@@ -240,6 +240,8 @@ class Core:
                 parts.out.count("offers.received", len(offers))
                 times = (now, session.behind_since, held_since)
                 parts.offers.add(offers, min(each for each in times if each is not None))
+                if parts.offers.beside.unexplained:
+                    self.ledger.unrecorded.found_volume()
                 parts.unreachable.offered(offers, now)
                 parts.inverse_offers.seen(offers, now)
             case ev.OfferRescinded(offer_id):

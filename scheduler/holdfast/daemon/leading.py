@@ -29,6 +29,7 @@ from holdfast.core.framework.uninstall import uninstalls_many
 from holdfast.core.launch.executor_release import running_releases
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.framework_ids import FRAMEWORK_PATH
+from holdfast.core.records.handover import why_in_doubt
 from holdfast.core.records.load import BadRecord, is_being_uninstalled
 from holdfast.core.records.pods import BackupSource
 from holdfast.core.records.policy import PolicyInForce
@@ -83,7 +84,7 @@ from holdfast.service.hosted import backup_folders
 from holdfast.service.policy.model import SitePolicy
 from holdfast.service.policy.read import BadPolicy
 from holdfast.service.problems import ServiceError
-from holdfast.state.store import Record
+from holdfast.state.store import Record, StoreError
 from holdfast.state.zookeeper import ZooKeeperStore
 from holdfast.storage.catalog import Catalog
 from holdfast.zookeeper.client import parse_zk_address
@@ -254,6 +255,7 @@ class Leader:
                 uninstall=self.options.uninstall,
                 sources={} if stored else self._sources(start, policy.site),
                 policy=policy,
+                handover=self.store.handover,
             )
         except ServiceError as error:
             raise Fatal(str(error), EXIT_RECORDS) from error
@@ -470,6 +472,7 @@ class Leader:
             follower=notifier,
             call_all=connection.call_all,
             has_unread=connection.has_unread,
+            seal=lambda: self.store.seal(core.confirms_records),
         )
         self.monitor.clock = engine.now
         self.prepared.awaited.came(engine, connection)
@@ -485,6 +488,7 @@ class Leader:
         except AddressError as error:
             raise Fatal(str(error), EXIT_API) from error
         log.info("leading", service=self.framework.name, api=self._url, epoch=self.store.epoch)
+        self._log_handover()
         _log_older_executors(engine)
         if self.settings.package.name:
             log.info("installed by a package", **asdict(self.settings.package))
@@ -545,6 +549,7 @@ class Leader:
                 connection.start()
             if not ending.stop.is_set():
                 engine.run()
+                self._end_seal()
         finally:
             if reporter:
                 reporter.stop()
@@ -559,6 +564,24 @@ class Leader:
             if self.sender:
                 self.sender.stop()
             self.server.stop()
+
+    def _log_handover(self) -> None:
+        if not self.store.stood_by:
+            return
+        if why := why_in_doubt(self.store.handover):
+            log.info(f"the records could be outdated: {why}. Instances wait a second for offers")
+        else:
+            log.info("the former leader has confirmed that the records are current")
+
+    def _end_seal(self) -> None:
+        """Take the seal back after an error: the master may have given the framework to a scheduler
+        with other records.
+        """
+        if self.ending.fatal is not None and self.store.seal(current=False):
+            try:
+                self.records.commit(())
+            except StoreError as error:  # as a rule, because the next leader has been faster
+                log.info("the confirmation of the records was not taken back", reason=str(error))
 
     def _build_api(self) -> None:
         """Build the API before agents fetch the executor from it, unless that is done."""

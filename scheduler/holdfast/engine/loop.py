@@ -18,7 +18,6 @@ from holdfast.core import events as ev
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
 from holdfast.core.records.drills import DRILLS
-from holdfast.core.records.unrecorded import OFFERS_SECONDS
 from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
@@ -59,6 +58,10 @@ class Scheduler(Protocol):
     @property
     def unfinished(self) -> bool:
         """Return True if the core has more to decide and needs another step at once."""
+        ...
+
+    def wakes_at(self, now: float) -> float:
+        """Return when the core wants a step, after that at `now`; `inf` if a tick will do."""
         ...
 
 
@@ -108,10 +111,12 @@ class Engine:
         follower: Follower | None = None,
         call_all: CallAll | None = None,
         has_unread: Callable[[], bool] = bool,
+        seal: Callable[[], bool] = bool,
     ) -> None:
         """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
         what `link.call` does for each message, in less time. `has_unread` tells whether events of
-        the master wait on their connection.
+        the master wait on their connection. `seal` is called between a step and its commit, and
+        tells whether the store needs a commit even without records.
 
         `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
         starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
@@ -122,6 +127,7 @@ class Engine:
         self._link = link
         self._call_all = call_all or partial(map, link.call)
         self._has_unread = has_unread
+        self._seal = seal
         self._new_id = new_id
         self._ask = ask
         self._delivery = delivery or Delivery(None, None)
@@ -139,7 +145,6 @@ class Engine:
         self._now = clock()
         self._behind_since: float | None = None
         self._behind_at = 0.0
-        self._may_launch = 0.0
         self.offers_timer = Timer()
         self.events = EventLog()
         self._events_of: dict[str, EventLog] = {}
@@ -211,8 +216,7 @@ class Engine:
         """
         wait = TICK_SECONDS if self._behind_since is None else BEHIND_TICK_SECONDS
         wait = 0.0 if self._core.unfinished else wait
-        if self._may_launch > self._now:  # no event says that the core's wait for offers is over
-            wait = min(wait, max(0.0, self._may_launch - self.now()))
+        wait = min(wait, max(0.0, self._core.wakes_at(self._now) - self.now()))
         batch = self._inbox.take(self._patience.next() if self._failed else wait)
         return None if self._inbox.closed else batch or [ev.Tick()]
 
@@ -244,14 +248,12 @@ class Engine:
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
         taken[:0] = self._backlog()
-        if any(isinstance(event, ev.Subscribed) for event in taken):
-            self._may_launch = self._now + OFFERS_SECONDS
         effects = self._core.step(taken, self._now)
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)
-        if writes:
+        if self._seal() or writes:
             self._commit(writes)
         if any(isinstance(effect, ef.Wipe) for effect in effects):
             self._patiently(self._store.wipe)

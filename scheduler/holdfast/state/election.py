@@ -3,7 +3,7 @@
 Each scheduler has an ephemeral sequential node with its address and its start, so the leader knows
 the standbys. The first one may take the epoch; the epoch, not this queue, prevents writes of a
 former leader. A scheduler deletes the node of another one if it can prove that its process has
-ended.
+ended. A standby asks for the leader's seal by writing its own node again, on each connection.
 """
 
 import contextlib
@@ -20,7 +20,8 @@ from kazoo.protocol.states import ZnodeStat
 
 from holdfast import __version__
 from holdfast.state.process_lock import ProcessLock, has_ended
-from holdfast.zookeeper.client import DISCONNECTED, FailFastClient
+from holdfast.state.session import Session
+from holdfast.zookeeper.client import DISCONNECTED
 
 MOST_BYTES = 900_000
 """Below ZooKeeper's default limit of 1 MB for a request (jute.maxbuffer)."""
@@ -37,11 +38,10 @@ class Election:
     creation was lost.
     """
 
-    def __init__(
-        self, client: FailFastClient, root: str, address: str, lock: ProcessLock | None = None
-    ) -> None:
-        self._client = client
-        self._folder = f"{root}/election"
+    def __init__(self, session: Session, address: str, lock: ProcessLock | None = None) -> None:
+        self._session = session
+        self._client = session.client
+        self._folder = session.at("election")
         self._lock = lock
         self._known: dict[str, Any] = {"address": address, "version": __version__}
         if lock is not None:
@@ -54,6 +54,15 @@ class Election:
         """The creation time of our node, by ZooKeeper's clock, in seconds since the epoch."""
         self.waiting: tuple[str, ...] = ()
         """The addresses of the other schedulers, as `follow` has seen them last."""
+        self.request = 0
+        """The transaction in which one of them has last asked for a seal; 0 if none waits."""
+        self._asked: dict[int, int] = {}
+        """That of our own last request, by the interruptions of the session before it."""
+
+    @property
+    def asked(self) -> int | None:
+        """The transaction in which we asked for a seal; None if not on the present connection."""
+        return self._asked.get(self._session.interruptions)
 
     def announce(self, start: Mapping[str, Any]) -> None:
         """Set what our node tells the leader about this scheduler's start."""
@@ -81,6 +90,7 @@ class Election:
                 neighbours = self._neighbours(ahead)
                 if self._remove_ended(neighbours):
                     continue
+                self._ask_for_seal(mine)
                 leader = self._read_address(ahead[0])
                 if leader is not None and leader != told:
                     standby(leader)
@@ -109,6 +119,7 @@ class Election:
                 seen = {name: seen[name] for name in others if name in seen}
                 # One that restarts has two nodes until its former session ends.
                 self.waiting = tuple(sorted(set(seen.values())))
+                self.request = max(map(self._last_change, others), default=0)
             except NoNodeError:
                 return
             except DISCONNECTED:
@@ -128,6 +139,17 @@ class Election:
         """Return the addresses of all other candidates. Raises kazoo's exceptions."""
         names = (name for name in self._queue() if not name.startswith(self._name))
         return [address for name in names if (address := self._read_address(name)) is not None]
+
+    def _ask_for_seal(self, name: str) -> None:
+        interruptions = self._session.interruptions
+        if interruptions not in self._asked:
+            with contextlib.suppress(NoNodeError):  # then it joins the queue again
+                stat = self._client.set(f"{self._folder}/{name}", self._told)
+                self._asked = {interruptions: stat.mzxid}
+
+    def _last_change(self, name: str) -> int:
+        stat = self._client.exists(f"{self._folder}/{name}", watch=self._note_change)
+        return 0 if stat is None else int(stat.mzxid)
 
     def _position(self) -> tuple[str, list[str]]:
         """Return our node's name and those before it. Join the queue first if necessary."""

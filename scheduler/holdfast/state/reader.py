@@ -1,7 +1,7 @@
 """Reads the nodes of one framework from ZooKeeper, and copies damaged records to `backup/`."""
 
 import hashlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
 from kazoo.exceptions import KazooException, NodeExistsError, NoNodeError
 from kazoo.protocol.states import ZnodeStat
@@ -43,11 +43,15 @@ class NodeReader:
         for path, raw, _ in self._read(below):
             yield path, raw
 
-    def records(self, kept: Mapping[str, Kept] | None = None) -> dict[str, Record | None]:
+    def records(
+        self,
+        kept: Mapping[str, Kept] | None = None,
+        seen: Callable[[str, bytes], None] = lambda path, raw: None,
+    ) -> dict[str, Record | None]:
         """Return path -> record for the `nodes`; None for a folder.
 
         Records are decoded one by one, so that they are not in memory twice. A `kept` one is not
-        decoded again if its node has the same content.
+        decoded again if its node has the same content. `seen` gets the node of each record.
         """
         found: dict[str, Record | None] = {}
         previous = None
@@ -55,12 +59,18 @@ class NodeReader:
             record = kept_record(kept, path, raw) if kept else None
             if record is None and (record := self._decoded(path, raw)) is not None:
                 share_parts(record, previous)
+            if record is not None:
+                seen(path, raw)
             found[path] = previous = record
         return found
 
+    def epoch_node(self) -> ZnodeStat | None:
+        """Return the versions and transactions of the node `epoch`; None if there is none."""
+        return self._client.exists(self._at("epoch"))
+
     def last_write(self) -> int | None:
         """Return a number that each transaction of a leader changes; None before the first."""
-        stat = self._client.exists(self._at("epoch"))
+        stat = self.epoch_node()
         return None if stat is None else int(stat.mzxid)
 
     def kept(self) -> dict[str, bytes] | None:

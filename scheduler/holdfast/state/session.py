@@ -38,6 +38,8 @@ class Session:
         self.up = Event()
         """Set while ZooKeeper answers."""
         self.expirations = 0
+        self.interruptions = 0
+        """Grows before a request is sent on another connection."""
         self.leading = False
         self._hosts = hosts
         self._user = user
@@ -111,6 +113,7 @@ class Session:
         if state == KazooState.CONNECTED:
             self.up.set()
             return
+        self.interruptions += 1
         self.up.clear()
         if state != KazooState.LOST:
             return

@@ -21,6 +21,7 @@ from holdfast.releases import BASE_FORMAT
 from holdfast.state.election import MOST_BYTES
 from holdfast.state.format import SCHEMA_PATH, Schema
 from holdfast.state.reader import FOLDER
+from holdfast.state.seal import Seal
 from holdfast.state.session import SESSION_ENDED, Session
 from holdfast.state.store import Fenced, Nodes, RecordTooLarge, SessionLost, StoreError, decode
 from holdfast.zookeeper.client import DISCONNECTED, NotSent
@@ -47,6 +48,11 @@ class FencedWriter:
         self.epoch = 0
         self.known: set[str] = set()
         """The paths of the nodes that exist: they are changed, others are created."""
+
+    @property
+    def next_version(self) -> int:
+        """The version that the node `epoch` has after the next transaction."""
+        return self._version + 1
 
     def read_epoch(self) -> tuple[dict[str, Any], int | None]:
         """Return the content of the node `epoch` and its version; None if there is no node."""
@@ -118,13 +124,13 @@ class FencedWriter:
         if batch:
             yield batch
 
-    def write(self, batch: Nodes, refusable: bool) -> None:
+    def write(self, batch: Nodes, refusable: bool, seal: Seal | None) -> None:
         """Apply one transaction exactly once, or raise.
 
         After a lost connection the same transaction is sent again. The version of the epoch lets
         only one attempt succeed, and the mark in the epoch shows whether it was ours.
         """
-        mark = self._mark(self.epoch, self._commits + 1)
+        mark = self._mark(self.epoch, self._commits + 1, seal)
         drops = repairs = 0
         while True:
             self._session.raise_if_lost()
@@ -159,8 +165,9 @@ class FencedWriter:
             if repairs > _MAX_REPAIRS or not self._repair(batch):
                 raise StoreError(f"ZooKeeper refused the transaction: {failed!r}")
 
-    def _mark(self, epoch: int, commit: int) -> bytes:
-        return orjson.dumps({"epoch": epoch, "leader": self._address, "commit": commit})
+    def _mark(self, epoch: int, commit: int, seal: Seal | None = None) -> bytes:
+        mark = {"epoch": epoch, "leader": self._address, "commit": commit}
+        return orjson.dumps(mark if seal is None else {**mark, "seal": seal})
 
     def _send(self, mark: bytes, batch: Nodes) -> list[Any]:
         transaction = self._client.transaction()

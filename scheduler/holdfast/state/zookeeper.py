@@ -10,6 +10,7 @@ from threading import Event, Lock
 from typing import Any
 
 from kazoo.exceptions import NoAuthError, NoNodeError, NotEmptyError
+from kazoo.protocol.states import ZnodeStat
 
 from holdfast.releases import BASE_FORMAT
 from holdfast.state.election import Election
@@ -17,6 +18,7 @@ from holdfast.state.format import SCHEMA_PATH, OldestReader, Schema, check_featu
 from holdfast.state.ownership import protect
 from holdfast.state.process_lock import ProcessLock
 from holdfast.state.reader import NodeReader
+from holdfast.state.seal import Handover, Seal, Sealer, read_seal
 from holdfast.state.session import POLL_SECONDS, Session
 from holdfast.state.store import (
     LAST_RECORD,
@@ -76,17 +78,22 @@ class ZooKeeperStore:
         )
         user = auth.partition(":")[0] if auth else None
         self._session = Session(self._client, self._root, hosts=hosts, user=user, on_lost=on_lost)
-        self._election = Election(self._client, self._root, address, lock)
+        self._election = Election(self._session, address, lock)
         self._warm = WarmRecords(prepare)
         self._reader = NodeReader(self._client, self._root)
         self._writer = FencedWriter(self._session, service, address)
+        self._sealer = Sealer()
+        self._former: tuple[Seal | None, ZnodeStat | None] = None, None
+        """The node `epoch` as the former leader has left it."""
         self._closing = Lock()
-        self._stood_by = False
+        self.stood_by = False
         self._required = OldestReader()
         self.schema = Schema(BASE_FORMAT)
         """The format of the records, as it was last read or written."""
         self.wiped = False
         """True after the service was uninstalled: there is nothing left to lead."""
+        self.handover: Handover | None = None
+        """The evidence that the records of the last `load` are current, if there is any."""
 
     @property
     def connected(self) -> bool:
@@ -136,7 +143,7 @@ class ZooKeeperStore:
         """
 
         def standby(leader: str) -> None:
-            self._stood_by = True
+            self.stood_by = True
             tell(
                 f"Another scheduler of service {self._service!r} leads: {leader}. This one "
                 "waits as a standby."
@@ -207,11 +214,19 @@ class ZooKeeperStore:
 
         def read() -> dict[str, Record | None]:
             self._check_schema()
-            return self._reader.records(kept if self.schema.is_current else None)
+            epoch = self._reader.epoch_node()
+            sealer = Sealer(epoch.czxid if epoch else 0)
+            found = self._reader.records(kept if self.schema.is_current else None, sealer.loaded)
+            self._sealer = sealer
+            return found
 
         self._session.raise_if_lost()
         nodes = self._session.retried(read) if self._session.leading else self._session.once(read)
         self._writer.known = set(nodes)
+        seal, former = self._former
+        if former is not None:
+            found = self._sealer.seal(former.version)
+            self.handover = Handover(seal, found, former.mzxid, self._election.asked)
         records = {path: record for path, record in nodes.items() if record is not None}
         check_features(records, f"at {self._root}")
         self._required = OldestReader(list(records.items()))
@@ -253,6 +268,13 @@ class ZooKeeperStore:
         """Copy a record that has wrong content to `backup/`; return a sentence on where it is."""
         return self._reader.keep_copy(path)
 
+    def seal(self, current: bool) -> bool:
+        """Say whether the next leader may take the records of the next commits for current.
+
+        Return True if a commit is needed for that, even one without records. For the leader.
+        """
+        return self._sealer.want(current, self._election.request)
+
     def commit(self, writes: Writes) -> None:
         """See `Store`. If the connection is interrupted, return only when the result is known."""
         self._session.raise_if_lost()
@@ -265,7 +287,7 @@ class ZooKeeperStore:
             changes = {SCHEMA_PATH: Schema(needed).encode(), **changes}
         refusable = True
         with self._session.explained():
-            for batch in self._writer.batches(changes):
+            for batch in self._writer.batches(changes) if changes else [changes]:
                 self._write(batch, refusable)
                 refusable = False
             self._required.note(writes)
@@ -319,12 +341,13 @@ class ZooKeeperStore:
             try:
                 has_schema = self._check_schema()
                 current, version = self._writer.read_epoch()
-                if version is None and self._stood_by:
+                if version is None and self.stood_by:
                     raise Uninstalled(
                         f"Service {self._service!r} was uninstalled while this scheduler was a"
                         " standby, so this scheduler stops. To install the service again, start the"
                         " scheduler again."
                     )
+                self._former = read_seal(current.get("seal")), self._reader.epoch_node()
                 last = current.get("epoch", 0)
                 if self._writer.raise_epoch(node, last, version, has_schema=has_schema):
                     return True
@@ -345,6 +368,7 @@ class ZooKeeperStore:
         return True
 
     def _write(self, batch: Nodes, refusable: bool) -> None:
-        self._writer.write(batch, refusable)
+        with self._sealer.transaction(batch, self._writer.next_version) as seal:
+            self._writer.write(batch, refusable, seal)
         if (raw := batch.get(SCHEMA_PATH)) is not None:
             self.schema = read_schema(raw, f"at {self._root}")

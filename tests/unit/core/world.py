@@ -27,6 +27,7 @@ from holdfast.mesos.status_signs import signs_in
 from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
 from holdfast.state.memory import MemoryStore
+from holdfast.state.seal import Handover
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.report import READINESS
 from tests.commands import command_for, status_of
@@ -241,6 +242,9 @@ class Process:
 class World(Process):
     """One scheduler and its agents. Every call is made as Mesos would make it."""
 
+    handover: Handover | None = None
+    """What the next scheduler is given."""
+
     def __init__(
         self, spec: ServiceSpec, agents: int = 1, sources: Mapping[str, BackupSource] = NO_SOURCES
     ) -> None:
@@ -291,6 +295,7 @@ class World(Process):
             conduct=self.conduct,
             uninstall=uninstall,
             sources=self._sources,
+            handover=self.handover,
         )
         if self.scheduler.ended:
             return

@@ -30,6 +30,7 @@ from holdfast.core.framework.journal import FrameworkJournal
 from holdfast.core.framework.load import last_records, open_services
 from holdfast.core.framework.offer_discipline import SELECTED_PATH, OfferDiscipline
 from holdfast.core.framework.outbox import FOR_ALL, FrameworkOutbox
+from holdfast.core.framework.record_checks import RecordChecks
 from holdfast.core.framework.registration import Registration
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.service_views import ServiceViews
@@ -42,6 +43,7 @@ from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.placement.owner import roles
 from holdfast.core.records.backups_in_use import tell_of_copies
 from holdfast.core.records.framework_ids import FRAMEWORK_IDS, FRAMEWORK_PATH, NONE_YET
+from holdfast.core.records.handover import why_in_doubt
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored, open_ledger, read_record
 from holdfast.core.records.pods import NO_SOURCES, BackupSource
@@ -56,6 +58,7 @@ from holdfast.service.admission.policy import Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.image_pins import with_pins
 from holdfast.service.model import ServiceSpec
+from holdfast.state.seal import Handover
 
 MULTI_PATH = "multi"
 """The record that says that these are the records of many services."""
@@ -93,6 +96,7 @@ class FrameworkScheduler:
         uninstall: bool = False,
         sources: Mapping[str, BackupSource] = NO_SOURCES,
         policy: PolicyInForce = WITHOUT_POLICY,
+        handover: Handover | None = None,
     ) -> None:
         """Go on from these records. `scheduler` leads the framework from now on.
 
@@ -100,8 +104,8 @@ class FrameworkScheduler:
         Without that, services are added and removed: no more than `limit` grow at once, 0 for all,
         and what a removed one still holds after `removal_timeout` seconds is forgotten. With
         `uninstall` all services go, then the framework. `sources` are the backups that instances of
-        a single new service begin with. Raises BadRecord, and ServiceError when a svc.yml that was
-        taken cannot be read any more.
+        a single new service begin with. `handover` is the evidence that the records are current.
+        Raises BadRecord, and ServiceError when a svc.yml that was taken cannot be read any more.
         """
         self._config, self._start = framework, start
         self._config_of: tuple[ServiceSpec | None, Framework] = None, framework
@@ -114,6 +118,7 @@ class FrameworkScheduler:
         self._clashes = StoredClashes(settings.domains)
         self._orders: list[ev.DefineService | ev.SchedulerStarted] = []
         self._strays = StrayTasks(stored)
+        self._checks = RecordChecks()
         self._removed_services: dict[str, Uninstalling] = {}
         self._registration = Registration()
         self._asked_for_all: float | None = None
@@ -145,6 +150,8 @@ class FrameworkScheduler:
             stored, framework, only, self._ids, self._uninstall.record
         ):
             begin_from(ledger, sources)
+            if why_in_doubt(handover) is None:
+                ledger.unrecorded.proven_current(now)
             self._add(ledger, hosted, records)
             self._drills.load(ledger.service.name, records)
         self._drills.hold(now)
@@ -188,6 +195,7 @@ class FrameworkScheduler:
             policy=self._config.policy,
         )
         self._services.add(service)
+        self._checks.begin([service.name])
         self._inboxes.note(service)
         return service
 
@@ -276,6 +284,16 @@ class FrameworkScheduler:
         """Whether a service has work left, so that the next step is wanted at once."""
         return self._inboxes.unfinished
 
+    def wakes_at(self, now: float) -> float:
+        """Return when a step is wanted although no event may come; `inf` if a tick will do."""
+        return self._checks.wakes_at(now)
+
+    @property
+    def confirms_records(self) -> bool:
+        """Whether the next leader may take the records of the last step for current."""
+        sees_all = self._subscription is not None and self.launches and not self._held
+        return sees_all and self._checks.all_confirm and not self._strays.has_found
+
     def journalled(self) -> Iterator[ef.Journalled | ef.Log]:
         """As `Core.journalled`, of all services, also of those that were removed."""
         entries = [
@@ -340,6 +358,7 @@ class FrameworkScheduler:
                 self._failed_calls.clear()
                 self._votes.clear()
                 self._registration.subscribed()
+                self._checks.begin(self._services)
                 self._asked_for_all = None
                 if event.framework_id != self.framework_id:
                     self._ids = self._ids.renewed(event.framework_id)
@@ -444,6 +463,7 @@ class FrameworkScheduler:
         if self._backlog is not None and self._backlog.until > service.stepped:
             inbox = [self._backlog, *inbox]
         effects = list(service.step(inbox, now))
+        self._checks.note(service.name, service.ledger.unrecorded)
         if self._asked_for_all is not None and any(e is self._subscription for e in inbox):
             effects = [each for each in effects if each != FOR_ALL]
         self._carry_out(service, effects)
@@ -560,6 +580,7 @@ class FrameworkScheduler:
             } | gone
             self._services.remove(name)
             self._inboxes.forget(name)
+            self._checks.forget(name)
             self._drills.forget(name)
 
     def _removed(self) -> None:

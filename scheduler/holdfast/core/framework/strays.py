@@ -16,6 +16,8 @@ class StrayTasks:
     def __init__(self, stored: Stored) -> None:
         self._kills = TaskKiller()
         self._unrecorded = Unrecorded(begun=False)
+        self.has_found = False
+        """Whether such a task ever ran, and nobody had given it up."""
         self._given_up = newest(stored.get(GIVEN_UP_PATH, {}).get("ids", ()))
 
     def heard(self, status: TaskStatus, subscribed: bool, now: float) -> Iterator[ef.Effect]:
@@ -24,6 +26,7 @@ class StrayTasks:
         if status.uuid and status.agent_id:
             yield ef.Acknowledge(id_, status.agent_id, status.uuid)
         if id_ not in self._given_up or not runs(status):
+            self.has_found |= runs(status)
             yield from self._unrecorded.heard(status)
         elif subscribed and self._kills.begin(id_, now):
             yield ef.Kill(id_, status.agent_id)

@@ -6,6 +6,7 @@ and no second instance of its name is started beside it.
 """
 
 from collections.abc import Iterable, Iterator
+from math import inf
 
 from holdfast.core.effects import Log
 from holdfast.core.records.pods import DEAD, UNCERTAIN
@@ -19,6 +20,10 @@ said that it does not know this task, it has told of all tasks that it knows."""
 OFFERS_SECONDS = 1.0
 """How long agents may take to offer what they have, once a new process has subscribed."""
 
+PROOF_SECONDS = 10.0
+"""A proof that the records are current counts for a subscription within that time. After a longer
+time without the master, a scheduler with other records may have run the framework."""
+
 MOST_GIVEN_UP = 2000
 
 
@@ -26,7 +31,7 @@ class Unrecorded:
     """Remembers the tasks; offers show the volumes.
 
     A process that finds a framework in its records starts nothing before all that may be there has
-    been told, once.
+    been told, once. With proof that the records are current, it waits for the tasks only.
     """
 
     def __init__(self, begun: bool) -> None:
@@ -36,6 +41,17 @@ class Unrecorded:
         self._told = not begun
         self._offered_at = 0.0
         self._awaits_offers = False
+        self._proven_until = -inf
+        self._is_proven = False
+        self._checked_at = inf
+        self._has_checked = False
+        """Whether the first offers of the last subscription were seen."""
+        self._has_found = False
+        """Whether this process has ever seen a task or a volume that no record has."""
+
+    def proven_current(self, now: float) -> None:
+        """The process begins with records that `handover.py` does not doubt."""
+        self._proven_until = now + PROOF_SECONDS
 
     @property
     def asks(self) -> bool:
@@ -44,12 +60,19 @@ class Unrecorded:
 
     def subscribed(self, now: float) -> None:
         """Agents begin to offer what they have."""
+        self._checked_at, self._has_checked = now + OFFERS_SECONDS, False
         if not self._told:
-            self._offered_at, self._awaits_offers = now + OFFERS_SECONDS, True
+            self._offered_at, self._awaits_offers = self._checked_at, True
+            self._is_proven = now < self._proven_until
 
     def read_all(self, now: float) -> None:
         """No event of the master waits: the offers of that time, if it is over, have been seen."""
         self._awaits_offers = self._awaits_offers and now < self._offered_at
+        self._has_checked = self._has_checked or now >= self._checked_at
+
+    def found_volume(self) -> None:
+        """An offer has a volume that no record has."""
+        self._has_found = True
 
     def heard(self, status: TaskStatus) -> Iterator[Log]:
         """Take what the master says of a task that no record knows, and that nobody gave up."""
@@ -60,13 +83,27 @@ class Unrecorded:
             if id_ not in self.tasks:
                 text = f"{id_} runs on agent {status.agent_id}, but no record knows it: the records"
                 yield Log(f"{text} are older than the task. It keeps running", warning=True)
-            self.tasks[id_] = status.agent_id or ""
+            self.tasks[id_], self._has_found = status.agent_id or "", True
         elif status.state not in UNCERTAIN and self.tasks.pop(id_, None) is not None:
             yield Log(f"{id_}, which no record knew, has ended")
 
     def settled(self, now: float) -> bool:
         """Return whether all that may be there was told."""
-        return self._told and now >= self._offered_at and not self._awaits_offers
+        has_waited = now >= self._offered_at and not self._awaits_offers
+        return self._told and (has_waited or (self._is_proven and not self._has_found))
+
+    @property
+    def wakes_at(self) -> float:
+        """When the wait for offers ends, of which no event tells; `inf` if nothing waits."""
+        return self._offered_at if self._awaits_offers else inf
+
+    @property
+    def confirms(self) -> bool:
+        """Whether this process has checked the records itself, and has never seen what they lack.
+
+        The next leader would not know what this one has seen, so it must look for itself.
+        """
+        return self._told and self._has_checked and not self._has_found
 
     @property
     def notes(self) -> tuple[str, ...]:
