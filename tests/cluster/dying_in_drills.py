@@ -20,6 +20,7 @@ class DyingEngine(Engine):
     def cycle(self, events):
         before = _ordered(self.view)
         super().cycle(events)
+        self.finish()
         if _ordered(self.view) - before:
             os.kill(os.getpid(), signal.SIGKILL)
 

@@ -496,11 +496,15 @@ class Scheduler:
                 lately = self.offered.setdefault(offer.agent_id, deque(maxlen=50))
                 lately.append((self._clock.now, free["cpus"], free["mem"]))
 
+    def _batch(self) -> list[ev.Event]:
+        batch, self._inbox = self._inbox, []
+        return batch
+
     def _cycle(self) -> None:
         self._scheduled = False
         if not self.alive or self._busy:
             return
-        batch, self._inbox = self._inbox, []
+        batch = self._batch()
         self._note_offers(batch)
         self._busy = True
         self.decided_at = self._last_cycle = self._clock.now

@@ -3,9 +3,9 @@
 import os
 import threading
 import time
-import uuid
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -37,6 +37,7 @@ from holdfast.core.records.starts import SchedulerStart
 from holdfast.daemon import gc_pauses, gc_tuning
 from holdfast.daemon.first_start import FirstStart, await_presence
 from holdfast.daemon.idle_options import idle_options, refuse_incomplete
+from holdfast.daemon.ids import new_id
 from holdfast.daemon.lost_records import LostRecords, copies_remedy, restored_records
 from holdfast.daemon.options import Options
 from holdfast.daemon.own_definition import OwnDefinition
@@ -473,6 +474,7 @@ class Leader:
             call_all=connection.call_all,
             has_unread=connection.has_unread,
             seal=lambda: self.store.seal(core.confirms_records),
+            aside=ThreadPoolExecutor(1, thread_name_prefix="store-and-send").submit,
         )
         self.monitor.clock = engine.now
         self.prepared.awaited.came(engine, connection)
@@ -482,6 +484,7 @@ class Leader:
             self.records.store_conversion()
             if options.uninstall and not core.ended:
                 engine.cycle(())  # Nobody must read that it has begun before that is stored.
+                engine.finish()
 
         try:
             self.server.start(store)
@@ -621,8 +624,3 @@ def _folders(engine: Engine) -> list[str]:
 def _lacks_id(stored: Mapping[str, Record]) -> bool:
     """Return whether the records are none, a part of a copy, or those of a new framework."""
     return not is_being_uninstalled(stored) and not stored.get(FRAMEWORK_PATH, {}).get("id")
-
-
-def new_id() -> str:
-    """Return a unique id."""
-    return uuid.uuid4().hex

@@ -54,6 +54,10 @@ class Inbox:
             self._emptied.wait_for(lambda: self.closed or not self._is_full)
 
     @property
+    def has_events(self) -> bool:
+        return bool(self._events)
+
+    @property
     def _is_full(self) -> bool:
         return self._from_master >= MOST_FROM_MASTER
 

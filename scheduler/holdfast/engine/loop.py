@@ -1,13 +1,14 @@
 """The main loop: take events, decide, store, then send.
 
-One thread and one queue keep the order. A crash between any two of these steps is harmless: the
-next start finds what was stored but not sent, and asks Mesos about it.
+One thread decides, and steps are stored and sent in their order. A crash between any two of these
+is harmless: the next start finds what was stored but not sent, and asks Mesos about it.
 """
 
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent import futures
 from concurrent.futures import Future
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Protocol
 
@@ -15,20 +16,20 @@ import structlog
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.framework.overlap import may_pass
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
-from holdfast.core.records.drills import DRILLS
 from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
+from holdfast.engine.step_log import log_step, told_of
 from holdfast.engine.timer import Timer
 from holdfast.mesos import calls
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import Unavailable
-from holdfast.service.hosted import split_path
 from holdfast.state.store import Store, StoreUnavailable, Writes
 from holdfast_executor.contract.drill import encode_order
 from holdfast_executor.contract.report import Report
@@ -40,8 +41,6 @@ BEHIND_TICK_SECONDS = 0.05
 """So soon after a backlog the core is to know that it is over."""
 BACKLOG_GAP_SECONDS = 0.5
 """A long backlog is over only after so long without one: the master sends it with gaps."""
-SLOW_SECONDS = 0.1
-"""A cycle that takes so long is logged, even if it has done nothing."""
 
 log = structlog.get_logger("holdfast.engine.loop")
 
@@ -62,6 +61,11 @@ class Scheduler(Protocol):
 
     def wakes_at(self, now: float) -> float:
         """Return when the core wants a step, after that at `now`; `inf` if a tick will do."""
+        ...
+
+    @property
+    def may_lag(self) -> bool:
+        """Return True if the next step need not wait until the last one is stored and sent."""
         ...
 
 
@@ -94,6 +98,32 @@ class Follower(Protocol):
         ...
 
 
+Aside = Callable[[Callable[[], list[CallResult]]], "Future[list[CallResult]]"]
+"""Runs a function in another thread."""
+
+
+@dataclass(slots=True)
+class _Step:
+    """What the core has decided. For so many `seconds` the engine has taken no other events."""
+
+    at: float
+    events: Sequence[ev.Event]
+    effects: Sequence[ef.Effect]
+    writes: Writes
+    commits: bool
+    view: FrameworkView
+    seconds: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class _Lagging:
+    """A step that is being stored and sent, and what comes of its calls."""
+
+    step: _Step
+    calls: Sequence[ef.Worded | ef.Ack]
+    results: "Future[list[CallResult]]"
+
+
 class Engine:
     """Runs the core of a framework with a store and a master."""
 
@@ -112,11 +142,13 @@ class Engine:
         call_all: CallAll | None = None,
         has_unread: Callable[[], bool] = bool,
         seal: Callable[[], bool] = bool,
+        aside: Aside | None = None,
     ) -> None:
         """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
         what `link.call` does for each message, in less time. `has_unread` tells whether events of
         the master wait on their connection. `seal` is called between a step and its commit, and
-        tells whether the store needs a commit even without records.
+        tells whether the store needs a commit even without records. With `aside`, a step is stored
+        and sent while the next one is decided, where the core allows that.
 
         `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
         starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
@@ -128,6 +160,8 @@ class Engine:
         self._call_all = call_all or partial(map, link.call)
         self._has_unread = has_unread
         self._seal = seal
+        self._aside = aside
+        self._lagging: _Lagging | None = None
         self._new_id = new_id
         self._ask = ask
         self._delivery = delivery or Delivery(None, None)
@@ -149,7 +183,7 @@ class Engine:
         self.events = EventLog()
         self._events_of: dict[str, EventLog] = {}
         for entry in core.journalled():
-            self._publish(entry)
+            self._publish(entry, self._now)
         self._hosted_secrets = HostedSecrets()
         self.view = self._viewed()
 
@@ -199,10 +233,13 @@ class Engine:
             while True:
                 batch = self._batch()
                 if batch is None:
+                    self.finish()
                     return
                 self.cycle(batch)
         finally:
             self._inbox.close()
+            if self._lagging is not None:  # after an error: nobody else may use the store meanwhile
+                futures.wait([self._lagging.results])
             for id_, future in list(self._answers.items()):
                 if id_ not in self._stepping:  # the command was not taken up, and never will be
                     future.cancel()
@@ -215,8 +252,10 @@ class Engine:
         flooded.
         """
         wait = TICK_SECONDS if self._behind_since is None else BEHIND_TICK_SECONDS
-        wait = 0.0 if self._core.unfinished else wait
+        wait = 0.0 if self._core.unfinished or self._lagging else wait
         wait = min(wait, max(0.0, self._core.wakes_at(self._now) - self.now()))
+        if self._failed:
+            self.finish()
         batch = self._inbox.take(self._patience.next() if self._failed else wait)
         return None if self._inbox.closed else batch or [ev.Tick()]
 
@@ -238,38 +277,97 @@ class Engine:
         return view
 
     def cycle(self, events: Iterable[ev.Event]) -> None:
-        """Run one step of the core, store its records, then send its calls and acknowledgements."""
+        """Run one step of the core, store its records, then send its calls and acknowledgements.
+
+        While more waits to be decided, it may return before that is done: see `finish`.
+        """
         started = time.perf_counter()
-        taken = [*self._failed, *self._look_for_secrets()]
+        taken = list(self._look_for_secrets())
         told = (*self._take_reports(), *events)
         taken += (without_secrets(event, self._delivery.masked) for event in told)
-        self._failed = []
+        if self._lagging and (self._failed or not may_pass(taken)):
+            self.finish()
+        taken, self._failed = [*self._failed, *taken], []
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
         taken[:0] = self._backlog()
         effects = self._core.step(taken, self._now)
+        self.finish()
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
+        may_lag = not writes and self._may_lag()
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)
-        if self._seal() or writes:
-            self._commit(writes)
-        if any(isinstance(effect, ef.Wipe) for effect in effects):
+        commits = self._seal() or bool(writes)
+        step = _Step(self._now, taken, effects, writes, commits, self._viewed())
+        if may_lag:
+            self._lagging = self._begin_to_store(step)
+        else:
+            self._store_and_send(step)
+        step.seconds = time.perf_counter() - started
+        self._deferred = {id_ for id_ in self._stepping if id_ in self._answers}
+        self._stepping = set()
+        if not may_lag:
+            self._log(step)
+
+    def finish(self) -> None:
+        """Wait until the last step is stored and sent. Raises what the store has raised."""
+        if (lagging := self._lagging) is None:
+            return
+        self._lagging = None
+        results = lagging.results.result()
+        self._show(lagging.step)
+        self._note_all(lagging.calls, results)
+        self._log(lagging.step)
+
+    def _may_lag(self) -> bool:
+        """Return whether the next step comes at once, and need not wait for this one."""
+        if self._aside is None or self._failed or self._stepping or not self._core.may_lag:
+            return False
+        return self._core.unfinished or self._inbox.has_events or self._has_unread()
+
+    def _store_and_send(self, step: _Step) -> None:
+        if step.commits:
+            self._commit(step.writes)
+        if any(isinstance(effect, ef.Wipe) for effect in step.effects):
             self._patiently(self._store.wipe)
+        self._show(step)
+        self._send(step.effects)
+
+    def _begin_to_store(self, step: _Step) -> _Lagging:
+        """The same in another thread, which only waits for ZooKeeper and the master."""
+        assert self._aside is not None
+        worded = [effect for effect in step.effects if isinstance(effect, ef.Worded)]
+        acks = [effect for effect in step.effects if isinstance(effect, ef.Ack)]
+        sendable, messages = self._messages([*worded, *acks])
+
+        def store_and_send() -> list[CallResult]:
+            if step.commits:
+                self._commit(step.writes)
+            return list(self._call_all(messages))
+
+        return _Lagging(step, sendable, self._aside(store_and_send))
+
+    def _show(self, step: _Step) -> None:
+        """Its records are stored."""
         self._delivery.keyring.stored()
         if self._follower:
             self._follower.stored()
-        self.view = self._viewed()
-        for effect in effects:
-            self._publish(effect)
-        sent = self._send(effects)
-        seconds = time.perf_counter() - started
-        if any(isinstance(event, ev.OffersReceived) for event in taken):
-            self.offers_timer.note(seconds, self._now)
-        self._deferred = {id_ for id_ in self._stepping if id_ in self._answers}
-        self._stepping = set()
-        self._tell(taken, effects, len(writes), sent, seconds)
+        self.view = step.view
+        for effect in step.effects:
+            self._publish(effect, step.at)
+
+    def _log(self, step: _Step) -> None:
+        if any(isinstance(event, ev.OffersReceived) for event in step.events):
+            self.offers_timer.note(step.seconds, step.at)
+        log_step(
+            step.effects,
+            events=len(step.events),
+            writes=len(step.writes),
+            seconds=step.seconds,
+            named=len(self.view.services) != 1,
+        )
 
     def now(self) -> float:
         """Return the core's time. Thread-safe."""
@@ -317,24 +415,24 @@ class Engine:
                     log.info("ZooKeeper is available again: scheduling continues")
                 return
 
-    def _publish(self, effect: ef.Effect) -> None:
+    def _publish(self, effect: ef.Effect, now: float) -> None:
         match effect:
             case ef.Log(text, service, at=at):
-                self.events.append(Kind.DECISION, at or self._now, _told_of(service, text))
+                self.events.append(Kind.DECISION, at or now, told_of(service, text))
                 if service:
-                    self.events_of(service).append(Kind.DECISION, at or self._now, text)
+                    self.events_of(service).append(Kind.DECISION, at or now, text)
             case ef.Journalled(at, by, what, status, text, service):
                 told = partial(
                     EventLog.append, kind=Kind.COMMAND, at=at, by=by, what=what, status=status
                 )
-                told(self.events, text=_told_of(service, text))
+                told(self.events, text=told_of(service, text))
                 if service:
                     told(self.events_of(service), text=text)
             case _:
                 pass
 
-    def _send(self, effects: Sequence[ef.Effect]) -> int:
-        """Carry the effects out in their order, acknowledgements last; return how many calls."""
+    def _send(self, effects: Sequence[ef.Effect]) -> None:
+        """Carry the effects out in their order, acknowledgements last."""
         waiting: list[ef.Worded | ef.Ack] = []
         acks: list[ef.Ack] = []
         for effect in effects:
@@ -357,7 +455,6 @@ class Engine:
                     waiting = []
                     self._carry_out(effect)
         self._call([*waiting, *acks])
-        return sum(isinstance(effect, ef.CALL_TYPES) for effect in effects)
 
     def _carry_out(self, effect: ef.Effect) -> None:
         match effect:
@@ -381,6 +478,13 @@ class Engine:
                 self._ask(effect)
 
     def _call(self, effects: Sequence[ef.Worded | ef.Ack]) -> None:
+        sendable, messages = self._messages(effects)
+        self._note_all(sendable, self._call_all(messages))
+
+    def _messages(
+        self, effects: Sequence[ef.Worded | ef.Ack]
+    ) -> tuple[list[ef.Worded | ef.Ack], list[dict[str, Any]]]:
+        """Return the calls that can be sent, and their messages. The others have failed."""
         sendable, messages = [], []
         for effect in effects:
             filled = effect
@@ -393,7 +497,10 @@ class Engine:
                     continue
             sendable.append(effect)
             messages.append(message_of(filled))
-        for effect, result in zip(sendable, self._call_all(messages), strict=True):
+        return sendable, messages
+
+    def _note_all(self, sent: Sequence[ef.Worded | ef.Ack], results: Iterable[CallResult]) -> None:
+        for effect, result in zip(sent, results, strict=True):
             # A lost acknowledgement is harmless: the agent sends the status again.
             if not isinstance(effect, ef.Ack):
                 self._note(effect, result)
@@ -404,47 +511,6 @@ class Engine:
         else:
             unknown = result.outcome is CallOutcome.UNKNOWN
             self._failed.append(ev.CallFailed(call, result.reason, sent=unknown))
-
-    def _tell(
-        self,
-        events: Sequence[ev.Event],
-        effects: Sequence[ef.Effect],
-        writes: int,
-        sent: int,
-        seconds: float,
-    ) -> None:
-        """Log one line per cycle: what was decided, or what was done without a decision.
-
-        Warnings for the operator have their own lines.
-        """
-        made = [effect for effect in effects if isinstance(effect, ef.Log)]
-        if len(self.view.services) == 1:  # the only one needs no name
-            made = [replace(each, service="") for each in made]
-        for warning in (each for each in made if each.warning):
-            log.warning(_told_of(warning.service, warning.text))
-        decisions = [_told_of(each.service, each.text) for each in made if not each.warning]
-        calls_made = [type(e).__name__.lower() for e in effects if isinstance(e, ef.CALL_TYPES)]
-        is_routine = not decisions and writes + sent <= sum(map(_is_routine, effects))
-        if is_routine and seconds < SLOW_SECONDS:
-            return
-        log.info(
-            "; ".join(decisions or calls_made) or ("a slow step" if is_routine else "noted"),
-            events=len(events),
-            writes=writes,
-            calls=sent,
-            ms=round(seconds * 1000, 1),
-        )
-
-
-def _is_routine(effect: ef.Effect) -> bool:
-    """A drill stores what its probe has written, and repeats its orders, once a second."""
-    if isinstance(effect, ef.Write):
-        return split_path(effect.path)[1].startswith(DRILLS)
-    return isinstance(effect, ef.TellExecutor)
-
-
-def _told_of(service: str, text: str) -> str:
-    return f"{service}: {text}" if service else text
 
 
 def message_of(effect: ef.Worded | ef.Ack) -> dict[str, Any]:

@@ -31,6 +31,7 @@ class FrameworkOutbox:
         self.writes: dict[str, Record | None] = {}
         self.effects: list[ef.Effect] = []
         self._made: list[tuple[ef.Call, str]] = []
+        self._made_before: list[tuple[ef.Call, str]] = []
 
     def add(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
         """Take on what a service wants done, as one of all."""
@@ -43,7 +44,9 @@ class FrameworkOutbox:
                     command = replace(effect, service=name)
                     self.writes |= self._journal.answered(command)
                     self.effects.append(command)
-                case ef.Log() | ef.Journalled():
+                case ef.Log(text, _, warning, at):
+                    self.effects.append(ef.Log(text, name, warning, at))
+                case ef.Journalled():
                     self.effects.append(replace(effect, service=name))
                 case ef.Suppress() | ef.Revive():
                     self.call(type(effect)(service.roles), name)
@@ -62,12 +65,12 @@ class FrameworkOutbox:
         self._made.append((call, service))
 
     def maker_of(self, call: ef.Call) -> str:
-        """Return the service that made the call in the last step; "" if the framework did."""
-        return next((name for made, name in self._made if made == call), "")
+        """Return the service that made the call in the last two steps; "" if the framework did."""
+        return next((name for made, name in (*self._made, *self._made_before) if made == call), "")
 
     def forget_calls(self) -> None:
-        """The failures of the last step's calls have been told."""
-        self._made = []
+        """Another step begins. Failures are told in the next one, or after a lag one later."""
+        self._made_before, self._made = self._made, []
 
     def take(self, only: str | None) -> tuple[dict[str, Record | None], list[ef.Effect]]:
         """Return what was collected, with `FOR_ALL` no more than once. What is told of the

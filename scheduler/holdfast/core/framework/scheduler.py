@@ -30,6 +30,7 @@ from holdfast.core.framework.journal import FrameworkJournal
 from holdfast.core.framework.load import last_records, open_services
 from holdfast.core.framework.offer_discipline import SELECTED_PATH, OfferDiscipline
 from holdfast.core.framework.outbox import FOR_ALL, FrameworkOutbox
+from holdfast.core.framework.overlap import may_lag
 from holdfast.core.framework.record_checks import RecordChecks
 from holdfast.core.framework.registration import Registration
 from holdfast.core.framework.service import HostedService
@@ -124,6 +125,9 @@ class FrameworkScheduler:
         self._asked_for_all: float | None = None
         """When the master was last asked for all tasks in this subscription."""
         self._backlog: ev.Backlog | None = None
+        self._withdrawing = False
+        self.may_lag = False
+        """Whether the next step need not wait until the last one is stored and sent."""
         self._services = Services()
         self._votes, self._journal = InverseOfferVotes(), FrameworkJournal(stored)
         journal = self._journal if start is None else None
@@ -203,6 +207,7 @@ class FrameworkScheduler:
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         """As `Core.step`: each core concerned decides once, and so does each after a second."""
+        self._withdrawing = False
         for event in events:
             self._take(event, now)
         self._out.forget_calls()
@@ -219,6 +224,7 @@ class FrameworkScheduler:
         only = self._start.definition.name if self._start else None
         stored, calls = self._out.take(only)
         stored, calls = self._uninstall.writes() | stored, [*self._update_framework(now), *calls]
+        self.may_lag = may_lag(calls, self._withdrawing or self._failed_calls.open)
         if self._uninstall.done:  # nothing is stored any more, not even an order that is refused
             return calls
         return [*(ef.Write(path, data) for path, data in stored.items()), *calls]
@@ -486,6 +492,7 @@ class FrameworkScheduler:
     def _carry_out(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
         """Take on what a service wants done, and note what has become of it."""
         self._out.add(service, effects)
+        self._withdrawing |= service.core.withdrawing
         self._services.note(service)
         self._inboxes.note(service)
 

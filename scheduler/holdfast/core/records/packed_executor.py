@@ -7,25 +7,29 @@ from typing import Any
 
 import orjson
 
+_SHARED = ("command", "labels")
+"""These are read more often, and are alike for the instances of a type."""
+
 
 class PackedExecutor(Mapping[str, Any]):
-    """Equal to the ExecutorInfo that it was made of. Its id and labels are read without parsing."""
+    """Equal to the ExecutorInfo that it was made of. Its parts must not be changed in place."""
 
-    __slots__ = ("_id", "_keys", "_labels", "_text")
+    __slots__ = ("_id", "_keys", "_shared", "_text")
 
     def __init__(self, info: Mapping[str, Any]) -> None:
-        # A copy, since orjson's result has spare room.
-        self._text = bytes(memoryview(orjson.dumps(info, default=dict)))
+        shared = {key: info[key] for key in _SHARED if key in info}
+        own = orjson.dumps({**info, **dict.fromkeys(shared)}, default=dict)
+        self._text = bytes(memoryview(own))  # a copy, since orjson's result has spare room
+        self._shared = _parsed(orjson.dumps(shared, default=dict))
         self._keys = _shared_keys(tuple(info))
         self._id = info.get("executor_id", {}).get("value")
-        self._labels = _shared_labels(orjson.dumps(info.get("labels")))
 
     def __getitem__(self, key: str) -> Any:
         if key not in self._keys:
             raise KeyError(key)
         if key == "executor_id" and self._id is not None:
             return {"value": self._id}
-        return self._labels if key == "labels" else self.unpacked()[key]
+        return self._shared[key] if key in self._shared else self.unpacked()[key]
 
     def get(self, key: str, default: Any = None) -> Any:
         return self[key] if key in self._keys else default
@@ -44,6 +48,7 @@ class PackedExecutor(Mapping[str, Any]):
 
     def unpacked(self) -> dict[str, Any]:
         info: dict[str, Any] = orjson.loads(self._text)
+        info.update(self._shared)
         return info
 
 
@@ -62,6 +67,7 @@ def _shared_keys(keys: tuple[str, ...]) -> tuple[str, ...]:
     return keys
 
 
-@lru_cache(maxsize=1024)
-def _shared_labels(text: bytes) -> Any:
-    return orjson.loads(text)
+@lru_cache(maxsize=128)
+def _parsed(text: bytes) -> Mapping[str, Any]:
+    parts: Mapping[str, Any] = orjson.loads(text)
+    return parts

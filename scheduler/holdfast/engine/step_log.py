@@ -1,0 +1,49 @@
+"""Logs one line for each step: what was decided, or what was done without a decision."""
+
+from collections.abc import Sequence
+
+import structlog
+
+from holdfast.core import effects as ef
+from holdfast.core.records.drills import DRILLS
+from holdfast.service.hosted import split_path
+
+SLOW_SECONDS = 0.1
+"""A step that takes so long is logged, even if it has done nothing."""
+
+log = structlog.get_logger("holdfast.engine.loop")
+
+
+def log_step(
+    effects: Sequence[ef.Effect], *, events: int, writes: int, seconds: float, named: bool
+) -> None:
+    """Warnings for the operator have their own lines. The only service need not be `named`."""
+    made = [effect for effect in effects if isinstance(effect, ef.Log)]
+    texts = [(told_of(each.service if named else "", each.text), each.warning) for each in made]
+    for text, is_warning in texts:
+        if is_warning:
+            log.warning(text)
+    decisions = [text for text, is_warning in texts if not is_warning]
+    calls = [type(each).__name__.lower() for each in effects if isinstance(each, ef.CALL_TYPES)]
+    is_routine = not decisions and writes + len(calls) <= sum(map(_is_routine, effects))
+    if is_routine and seconds < SLOW_SECONDS:
+        return
+    log.info(
+        "; ".join(decisions or calls) or ("a slow step" if is_routine else "noted"),
+        events=events,
+        writes=writes,
+        calls=len(calls),
+        ms=round(seconds * 1000, 1),
+    )
+
+
+def _is_routine(effect: ef.Effect) -> bool:
+    """A drill stores what its probe has written, and repeats its orders, once a second."""
+    if isinstance(effect, ef.Write):
+        return split_path(effect.path)[1].startswith(DRILLS)
+    return isinstance(effect, ef.TellExecutor)
+
+
+def told_of(service: str, text: str) -> str:
+    """Return the text with the name of its service, if it has one."""
+    return f"{service}: {text}" if service else text

@@ -1,0 +1,52 @@
+"""A scheduler as in a large cluster: it is behind with the master's events, and decides a step
+while the one before is still to be stored and sent."""
+
+from holdfast.core import events as ev
+from holdfast.engine.loop import Engine
+from tests.simulation.scheduler import Scheduler
+
+OF_THE_MASTER = (
+    *(ev.StatusReceived, ev.OffersReceived, ev.OfferRescinded, ev.AgentFailed),
+    *(ev.InverseOffersReceived, ev.InverseOfferRescinded, ev.Subscribed, ev.Disconnected),
+)
+
+
+class Late:
+    """The other thread at its slowest: it does its work only when the engine waits for it."""
+
+    def __init__(self, work):
+        self.result = work
+
+
+class BusyScheduler(Scheduler):
+    """Takes one event of the master in a step, and is slow about it."""
+
+    seen: set[str]
+
+    def _engine_of(self, core) -> Engine:
+        engine = super()._engine_of(core)
+        engine._aside = Late
+        engine._has_unread = self._is_behind
+        return engine
+
+    def _is_behind(self):
+        """Most of the time other things wait too, such as reports of executors."""
+        waits = any(isinstance(event, OF_THE_MASTER) for event in self._inbox)
+        return waits or self._clock.now - self._last_event < 0.3
+
+    def _batch(self):
+        at = [n for n, event in enumerate(self._inbox) if isinstance(event, OF_THE_MASTER)]
+        end = at[1] if at[1:] else len(self._inbox)
+        batch, self._inbox = self._inbox[:end], self._inbox[end:]
+        return batch
+
+    def _cycle_soon(self, low, high):
+        super()._cycle_soon(low, high + 0.1)
+
+    def _cycle(self):
+        super()._cycle()
+        if self.alive and self.engine._lagging is not None:
+            self.seen.add("a lag")
+            self._cycle_soon(0.0, 0.01)
+        if self.alive and self.engine._behind_since is not None:
+            self.seen.add("a backlog")

@@ -1,0 +1,39 @@
+"""All invariants hold while the scheduler is behind, and while its steps overlap."""
+
+import pytest
+
+from holdfast.engine.loop import Engine
+from tests.simulation.busy import BusyScheduler
+from tests.simulation.run import run
+from tests.simulation.world import World
+
+
+@pytest.fixture(autouse=True)
+def _busy(monkeypatch):
+    monkeypatch.setattr(World, "scheduler_type", BusyScheduler)
+    monkeypatch.setattr(BusyScheduler, "seen", set(), raising=False)
+
+
+def broken(seed):
+    return {text.split(":")[0] for text in run(seed).violations}
+
+
+@pytest.mark.parametrize(
+    "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.long) for n in range(6, 300))]
+)
+def test_seeds(seed):
+    outcome = run(seed)
+    assert not outcome.violations, "\n".join((*outcome.trace[-60:], *outcome.violations))
+    assert BusyScheduler.seen == {"a lag", "a backlog"}
+
+
+def test_a_lagging_step_that_sends_before_it_stores_is_found(monkeypatch):
+    begin = Engine._begin_to_store
+
+    def sends_first(engine, step):
+        engine._send(step.effects)
+        step.effects = []
+        return begin(engine, step)
+
+    monkeypatch.setattr(Engine, "_begin_to_store", sends_first)
+    assert any("I9" in broken(seed) for seed in range(1, 30))
