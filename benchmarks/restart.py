@@ -3,10 +3,7 @@
 python -m benchmarks restart
 """
 
-import tempfile
-import time
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from statistics import median
 
@@ -14,21 +11,10 @@ import click
 
 from benchmarks import workload
 from benchmarks.cpu import wait_for_calm
-from benchmarks.in_memory import raw_offer
-from benchmarks.known_tasks import Master, serving
 from benchmarks.report import Report, Row
-from benchmarks.rig import (
-    PORT,
-    SCHEDULER_COMMAND,
-    check_alive,
-    cpu_of,
-    peak_mb,
-    process_of,
-    record_node,
-    wait,
-    zookeeper_alone,
-    zookeeper_client,
-)
+from benchmarks.rig import Failed, cpu_of, peak_mb, record_node, zookeeper_client
+from benchmarks.scale.master import FRAMEWORK_ID
+from benchmarks.scale.stage import Stage, stage
 from benchmarks.stored import store_running
 
 PODS = 10_000
@@ -53,42 +39,33 @@ class Restart:
 
 def play(pods: int, rounds: int) -> list[Restart]:
     """The scheduler is started, and killed once it has launched, so many times. Raises Failed."""
-    with tempfile.TemporaryDirectory(prefix="holdfast-bench-") as name:
-        folder = Path(name)
-        with zookeeper_alone(folder) as zookeeper:
-            tasks = store_running(zookeeper, pods, "framework")
-            svc_yml = workload.write(folder / "svc.yml", pods)
-            played = []
-            for number in range(rounds):
-                # An instance that has no record any more is what is launched.
-                with zookeeper_client(zookeeper) as records:
-                    records.delete(record_node(f"node-{number}"))
-                tasks = {id_: on for id_, on in tasks.items() if id_ != f"task-{number}"}
-                offer = raw_offer(pods + number, "bench-role")
-                with serving(zookeeper.partition(":")[0], tasks, offer) as master:
-                    wait_for_calm()
-                    log = folder / "scheduler.log"
-                    played.append(_start(zookeeper, master, svc_yml, log))
-                    click.echo(f"round {number + 1}: {played[-1]}", err=True)
-                tasks = {**tasks, **master.launched}
-            return played
+    with stage(agents=1) as here:
+        tasks = dict(store_running(here.zookeeper, pods, FRAMEWORK_ID["value"]))
+        svc_yml = workload.write(here.folder / "svc.yml", pods)
+        played = []
+        for number in range(rounds):
+            # An instance that has no record any more is what is launched.
+            with zookeeper_client(here.zookeeper) as records:
+                records.delete(record_node(f"node-{number}"))
+            del tasks[f"task-{number}"]
+            here.play("adopt", tasks=tasks)
+            wait_for_calm()
+            played.append(_start(here, svc_yml))
+            click.echo(f"round {number + 1}: {played[-1]}", err=True)
+        return played
 
 
-def _start(zookeeper: str, master: Master, svc_yml: Path, log: Path) -> Restart:
-    command = [
-        *(*SCHEDULER_COMMAND, str(svc_yml), "--master", master.address),
-        *("--zookeeper", zookeeper),
-        *("--host", zookeeper.partition(":")[0], "--port", str(PORT)),
-    ]
-
-    with process_of(command, log) as process:
-        began = time.time()
-        subscribed: list[float] = []
-        master.on_subscribe = lambda: subscribed.append(cpu_of(process))
-        alive = partial(check_alive, process, log)
-        accepted = wait(lambda: master.accepted, "an offer was accepted", alive)
-        result = Restart(cpu_of(process), peak_mb(process), accepted - began, subscribed[0])
+def _start(here: Stage, svc_yml: Path) -> Restart:
+    began, _ = here.play("begin")
+    with here.scheduler(svc_yml) as scheduler:
+        process = scheduler.process
+        here.play("watch", pid=process.pid)
+        tally = here.until(lambda tally: tally.launched, "it launched", scheduler)
+        seconds = tally.first_launch - began
+        result = Restart(cpu_of(process), peak_mb(process), seconds, tally.cpu_to_subscribe)
         process.kill()
+    if not result.to_subscribe:
+        raise Failed("the scheduler subscribed before its CPU time was watched")
     return result
 
 

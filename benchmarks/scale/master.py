@@ -14,6 +14,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
+import psutil
+
 from benchmarks.scale.agents import Agent, Executor, Invalid, Json, Task
 from holdfast_executor.contract import report
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
@@ -31,10 +33,12 @@ class Tally:
     """What has happened since the last `Master.begin`. Times are those of `time.monotonic`.
 
     `started` counts tasks whose TASK_RUNNING was acknowledged, and so is stored. `ping` is when the
-    last ping was acknowledged. A time is 0 until that has happened.
+    last ping was acknowledged. A time is 0 until that has happened. `cpu_to_subscribe` are the
+    seconds that the watched process had used when it subscribed.
     """
 
     subscribed: float = 0.0
+    cpu_to_subscribe: float = 0.0
     first_offer: float = 0.0
     first_launch: float = 0.0
     last_launch: float = 0.0
@@ -61,6 +65,7 @@ class Master:
         self._wanting: dict[str, None] = {}
         self._numbers = itertools.count()
         self._pinged = ""
+        self._watched: psutil.Process | None = None
         self._offers_agents = self._starts_tasks = True
         self._allocates_soon = False
         self._loop = asyncio.get_running_loop()
@@ -74,6 +79,8 @@ class Master:
         self.disconnect()
         self.send = send
         self.tally.subscribed = time.monotonic()
+        if self._watched is not None:
+            self.tally.cpu_to_subscribe = sum(self._watched.cpu_times()[:2])
         domain = {"fault_domain": {"region": {"name": "here"}, "zone": {"name": "zone-0"}}}
         info = {"id": "master", "ip": 0, "port": 5050, "version": "1.11.0", "domain": domain}
         subscribed: Json = {"framework_id": FRAMEWORK_ID, "master_info": info}
@@ -290,6 +297,19 @@ class Master:
     def begin(self) -> None:
         """Count from nothing."""
         self.tally = Tally(faults=self.tally.faults)
+
+    def watch(self, pid: int) -> None:
+        """That process is the next one to subscribe."""
+        self._watched = psutil.Process(pid)
+
+    def adopt(self, tasks: dict[str, str]) -> None:
+        """These tasks run, in the place of those adopted before; the values are their agents' ids.
+        They use nothing of what is offered, and only answer questions.
+        """
+        agents = {id_: Agent(int(id_.removeprefix("agent-")), 1) for id_ in set(tasks.values())}
+        self._tasks = {id_: task for id_, task in self._tasks.items() if task.executor_id}
+        for id_, agent_id in tasks.items():
+            self._tasks[id_] = Task(id_, agents[agent_id], "", [], "TASK_RUNNING")
 
     def allow(self, offers: bool, starts: bool) -> None:
         """Say whether agents are offered, and whether what is launched from now on ever starts."""
