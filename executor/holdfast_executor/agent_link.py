@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import os
 from collections import deque
-from typing import TYPE_CHECKING, Any, Callable, Dict, Protocol
+from collections.abc import Callable
 
 from holdfast_executor.connection import Post, json_request
+from holdfast_executor.contract.light_typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 from holdfast_executor.reactor import Reactor, Timer
 from holdfast_executor.settings import Settings
 from holdfast_executor.stream import RecordParser, StreamError, message_in
@@ -19,7 +20,7 @@ from holdfast_executor.updates import UpdateLog
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
 
-Message = Dict[str, Any]
+Message: TypeAlias = "dict[str, Any]"
 
 ANSWER_TIMEOUT = 30.0
 FIRST_BACKOFF = 0.25

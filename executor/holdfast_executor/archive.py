@@ -14,10 +14,10 @@ import os
 import sys
 import zipfile
 import zlib
+from collections.abc import Mapping
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from types import CodeType
-from typing import Mapping
 
 from holdfast_executor.contract import ARCHIVE_NAME
 from holdfast_executor.loader import BYTE_CODE, SOURCES

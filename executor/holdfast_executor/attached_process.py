@@ -7,8 +7,8 @@ import fcntl
 import os
 import struct
 import termios
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Callable, Sequence
 
 from holdfast_executor.contract.launch import RLimit
 from holdfast_executor.process import SpawnError, describe_exit, exit_code, spawn

@@ -12,7 +12,7 @@ import os
 import socket
 import sys
 import time
-from typing import Mapping, NamedTuple, Sequence
+from collections.abc import Mapping, Sequence
 
 from holdfast_executor import duration, templates
 from holdfast_executor.contract import (
@@ -22,6 +22,7 @@ from holdfast_executor.contract import (
     ENV_SECRET_VARIABLES,
     ENV_VOLUMES,
 )
+from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.volumes.paths import Volumes
 
 _TRUE = ("1", "t", "T", "TRUE", "true", "True")

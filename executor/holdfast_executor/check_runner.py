@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor import port_users
 from holdfast_executor.checks import CommandCheck

@@ -7,10 +7,10 @@ that has passed slows down. No I/O, no clock.
 
 from __future__ import annotations
 
-from typing import Any, Mapping
+from collections.abc import Mapping
 
 from holdfast_executor.contract import lazy_re
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import Any, NamedTuple
 from holdfast_executor.contract.report import HEALTH, READINESS
 
 LONGEST_PAUSE = 300.0

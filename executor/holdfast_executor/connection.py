@@ -6,8 +6,9 @@ import errno
 import json
 import os
 import socket
-from typing import TYPE_CHECKING, Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
+from holdfast_executor.contract.light_typing import TYPE_CHECKING
 from holdfast_executor.reactor import READ, WRITE, Reactor, Timer
 from holdfast_executor.settings import Settings
 from holdfast_executor.stream import ResponseParser, StreamError

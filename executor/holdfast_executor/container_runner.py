@@ -10,13 +10,14 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
-from typing import Any, Callable, Mapping
+from collections.abc import Callable, Mapping
 
 from holdfast_executor import proctree, safe_files
 from holdfast_executor.attached_container import AttachedContainer
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.container_check import ContainerCheck, command_info
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH, SANDBOX_IN_CONTAINER
+from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.nested import NestedContainer
 from holdfast_executor.operator_api import Message, OperatorApi
 from holdfast_executor.output import FILE_LIMIT, Pump, Sink, make_fifo, telling_line

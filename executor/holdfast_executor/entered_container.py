@@ -7,7 +7,7 @@ does nothing itself: it is there for what enters it.
 from __future__ import annotations
 
 import os
-from typing import Callable, Sequence
+from collections.abc import Callable, Sequence
 
 from holdfast_executor.checks import CommandCheck
 from holdfast_executor.container_runner import ContainerRunner

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Callable, Mapping
+from collections.abc import Callable, Mapping
 
 from holdfast_executor.contract import (
     ENV_CONTAINER_IP,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from typing import Callable, Mapping
+from collections.abc import Callable, Mapping
 
 from holdfast_executor import sandbox_bootstrap
 from holdfast_executor.checks import Warnings

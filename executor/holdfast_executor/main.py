@@ -10,9 +10,10 @@ import gc
 import os
 import sys
 import time
-from typing import TYPE_CHECKING, Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from holdfast_executor.contract import BOOTSTRAP_NAME, DOWNLOAD_NAME, UNPACK_NAME
+from holdfast_executor.contract.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls

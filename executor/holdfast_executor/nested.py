@@ -6,7 +6,7 @@ agent still knows containers that ended meanwhile.
 
 from __future__ import annotations
 
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor.operator_api import Answer, Message, OperatorApi, call_of
 from holdfast_executor.process import describe_exit, exit_code

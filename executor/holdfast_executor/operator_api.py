@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, Callable, Dict
+from collections.abc import Callable
 
 from holdfast_executor.connection import Connection, Post, json_request, request_head
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.settings import Settings
 
 if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
 
-Message = Dict[str, Any]
+Message: TypeAlias = "dict[str, Any]"
 
 ANSWER_TIMEOUT = 30.0
 AGENT_BUSY = (None, 408, 429, 503)

@@ -11,7 +11,8 @@ import contextlib
 import os
 import stat
 import time
-from typing import Callable, Mapping, Pattern, Sequence, Union
+from collections.abc import Callable, Mapping, Sequence
+from re import Pattern
 
 from holdfast_executor.contract import (
     MAX_NOTES,
@@ -21,6 +22,7 @@ from holdfast_executor.contract import (
     notes_of,
     output_count,
 )
+from holdfast_executor.contract.light_typing import TypeAlias
 from holdfast_executor.process import SpawnError, spawn
 from holdfast_executor.reactor import READ, Reactor
 from holdfast_executor.safe_files import open_own
@@ -192,7 +194,7 @@ class Passthrough:
         """Keep the descriptor open: it belongs to the executor."""
 
 
-Sink = Union[RotatingFile, Passthrough]
+Sink: TypeAlias = "RotatingFile | Passthrough"
 
 
 def sandbox_stream(sandbox: str, name: str, standard: int) -> RotatingFile | Passthrough:

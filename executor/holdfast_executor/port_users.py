@@ -6,8 +6,9 @@ import contextlib
 import os
 import socket
 import struct
-from typing import Any, Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
+from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.proctree import name_of
 
 LISTENS = {"tcp": b"0A", "udp": b"07"}

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Callable, Mapping, Protocol
+from collections.abc import Callable, Mapping
 
 from holdfast_executor.checks import CommandCheck, HealthPolicy, Warnings
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.launch import Hook, TaskLaunch, Volume
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple, Protocol
 from holdfast_executor.volumes.paths import Volumes
 
 

@@ -9,7 +9,7 @@ import os
 import resource
 import signal
 import termios
-from typing import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from holdfast_executor.contract.launch import RLimit
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor import proctree
 from holdfast_executor.attached_process import AttachedProcess

@@ -7,10 +7,10 @@ daemons with their own session. Such daemons have the launch mark in their envir
 from __future__ import annotations
 
 import os
-from typing import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from holdfast_executor.contract import ENV_ATTACHED, ENV_LAUNCH
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 
 
 class Process(NamedTuple):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Callable
 
 from holdfast_executor.contract import progress_file
 from holdfast_executor.contract.progress import Progress, encode

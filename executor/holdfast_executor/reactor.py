@@ -7,7 +7,7 @@ import os
 import selectors
 import signal
 import time
-from typing import Callable
+from collections.abc import Callable
 
 READ = selectors.EVENT_READ
 WRITE = selectors.EVENT_WRITE

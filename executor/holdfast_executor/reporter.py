@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
-from typing import Any, Callable, Mapping
+from collections.abc import Callable, Mapping
 
+from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.contract.replicated import mounted_epochs, replicated_ids
 from holdfast_executor.contract.report import EVERY_SECONDS, CheckState, Report, encode
 from holdfast_executor.contract.volume_use import AGENT_NEEDS_MB, VolumeState

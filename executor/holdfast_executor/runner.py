@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Callable, Mapping, Protocol, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from holdfast_executor.checks import CommandCheck
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple, Protocol
 from holdfast_executor.proctree import Process
 
 

@@ -11,7 +11,7 @@ import contextlib
 import errno
 import os
 import stat
-from typing import Iterator
+from collections.abc import Iterator
 
 from holdfast_executor.volumes.paths import Volumes
 

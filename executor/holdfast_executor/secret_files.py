@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-from typing import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from holdfast_executor import safe_files
 from holdfast_executor.contract import ENV_SECRET_FILES, ENV_SECRET_VARIABLES, masking

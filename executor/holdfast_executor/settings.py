@@ -4,10 +4,10 @@ executor-http-api.md).
 
 from __future__ import annotations
 
-from typing import Mapping
+from collections.abc import Mapping
 
 from holdfast_executor import duration
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 
 TOKEN = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
 """A token that allows starting containers on the agent, as any user."""

@@ -6,7 +6,7 @@ It knows the traces of Go, Java, Node.js, Python and Rust, also inside a log lin
 from __future__ import annotations
 
 import json
-from typing import Iterable
+from collections.abc import Iterable
 
 from holdfast_executor.contract import lazy_re
 

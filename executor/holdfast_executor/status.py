@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import base64
 import os
-from typing import Any, Dict
 
 from holdfast_executor.contract.causes import Causes
 from holdfast_executor.contract.encryption import ENCRYPTED_LABEL
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import Any, NamedTuple, TypeAlias
 
-Message = Dict[str, Any]
+Message: TypeAlias = "dict[str, Any]"
 
 CHECK_UPDATED = "REASON_TASK_CHECK_STATUS_UPDATED"
 HEALTH_UPDATED = "REASON_TASK_HEALTH_CHECK_STATUS_UPDATED"

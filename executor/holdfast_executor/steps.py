@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Callable, Mapping
+from collections.abc import Callable, Mapping
 
 from holdfast_executor import secret_files, templates
 from holdfast_executor.contract.task_state import state_file

@@ -7,8 +7,8 @@ from __future__ import annotations
 import os
 import socket
 import time
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping, Sequence
 
 from holdfast_executor import checks, environment, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
@@ -23,6 +23,7 @@ from holdfast_executor.contract import (
 )
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
+from holdfast_executor.contract.light_typing import TYPE_CHECKING, Any, TypeAlias
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 from holdfast_executor.contract.report import CheckState
 from holdfast_executor.operator_api import OperatorApi
@@ -60,7 +61,7 @@ if TYPE_CHECKING:
     from holdfast_executor.tls import Tls
     from holdfast_executor.transfer.runner import TransferRunner
 
-Message = Dict[str, Any]
+Message: TypeAlias = "dict[str, Any]"
 
 DEFAULT_KILL_GRACE = 3.0
 """Seconds; the default of Mesos' own executors without a kill policy."""

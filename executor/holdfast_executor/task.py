@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Callable, Protocol, Sequence
 
 from holdfast_executor import checks, interpreter, port_users
 from holdfast_executor.check_runner import CheckRunner
@@ -16,6 +16,7 @@ from holdfast_executor.contract.causes import (
     Causes,
 )
 from holdfast_executor.contract.launch import Hook
+from holdfast_executor.contract.light_typing import Protocol
 from holdfast_executor.contract.report import HEALTH, READINESS, CheckState
 from holdfast_executor.output import most_telling
 from holdfast_executor.preparation import Failure, Step, TaskPlan

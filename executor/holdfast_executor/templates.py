@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Iterable, Mapping
+from collections.abc import Iterable, Mapping
 
 from holdfast_executor import safe_files
 from holdfast_executor.contract import CONFIG_TEMPLATE_FOLDER, ENV_SECRET_VARIABLES, lazy_re

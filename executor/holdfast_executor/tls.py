@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import ssl
-from typing import TYPE_CHECKING, Mapping
+from collections.abc import Mapping
+
+from holdfast_executor.contract.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     import socket

@@ -13,9 +13,10 @@ import os
 import shutil
 import stat
 import sys
-from typing import IO, TYPE_CHECKING, Callable, Sequence
+from collections.abc import Callable, Sequence
 
 from holdfast_executor.contract import ARCHIVE_NAME, FETCHED_FOLDER
+from holdfast_executor.contract.light_typing import IO, TYPE_CHECKING
 from holdfast_executor.volumes.paths import Volumes
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ in a connection string, in JSON or in a command. The scheduler uses this module,
 from __future__ import annotations
 
 import re
-from typing import Iterable, Iterator
+from collections.abc import Iterable, Iterator
 
 from holdfast_executor.contract import lazy_re
 

@@ -7,9 +7,9 @@ So no launch requires a feature for them, and tasks join the executors of earlie
 from __future__ import annotations
 
 import json
-from typing import Iterable
+from collections.abc import Iterable
 
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 
 ENV_CACHE_DIR = "HOLDFAST_FETCH_CACHE_DIR"
 """The folder on the agent in which each user's cache is made."""

@@ -8,11 +8,11 @@ clock. The scheduler learns that clock from reports.
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from types import MappingProxyType
-from typing import Any, Mapping, Union
 
 from holdfast_executor.contract import features, framework_message
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import Any, NamedTuple, TypeAlias
 
 KILL, FREEZE, EXIT, FILL = "kill", "freeze", "exit", "fill"
 """The kinds of faults: SIGKILL and SIGSTOP for tasks, SIGKILL for the executor, a full volume."""
@@ -87,7 +87,7 @@ class Job(NamedTuple):
     timeout: float = 0.0
 
 
-Order = Union[Ask, Fault, Job]
+Order: TypeAlias = "Ask | Fault | Job"
 _ORDERS: Mapping[str, Any] = {"ask": Ask, "fault": Fault, "job": Job}
 
 

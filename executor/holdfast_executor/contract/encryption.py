@@ -10,10 +10,10 @@ from __future__ import annotations
 import base64
 import binascii
 import hmac
-from typing import Any, Mapping
+from collections.abc import Mapping
 
 from holdfast_executor.contract import lazy_re
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import Any, NamedTuple
 
 KEY_BYTES = 64
 

@@ -6,7 +6,7 @@ Encoders differ in which characters they escape, so no list of a value's forms c
 from __future__ import annotations
 
 import re
-from typing import Callable, Iterator
+from collections.abc import Callable, Iterator
 
 from holdfast_executor.contract import lazy_re
 

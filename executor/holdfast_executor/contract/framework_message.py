@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import base64
 import json
-from typing import Any, Collection
+from collections.abc import Collection
 
 from holdfast_executor.contract import features
+from holdfast_executor.contract.light_typing import Any
 
 _LATER = "_v3"
 

@@ -11,11 +11,11 @@ import binascii
 import json
 import math
 import signal
-from typing import Any, Mapping
+from collections.abc import Mapping
 
 from holdfast_executor.contract import confidential, features
 from holdfast_executor.contract.encryption import VolumeKey
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import Any, NamedTuple
 from holdfast_executor.contract.transfer import Transfer
 
 VERSION = 1

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import Any, AnyStr
+
+from holdfast_executor.contract.light_typing import Any, AnyStr
 
 
 class _Pattern:

@@ -9,9 +9,9 @@ from __future__ import annotations
 import base64
 import os
 import re
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import takewhile
 from operator import eq
-from typing import Iterable, Iterator, Mapping
 
 from holdfast_executor.contract import credentials, escapes, lazy_re
 from holdfast_executor.contract.credentials import NOT_SHOWN, SECRET_NAME

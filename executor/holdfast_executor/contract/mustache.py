@@ -10,11 +10,11 @@ if its name is not set and does not look like the name of a variable.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
-from typing import Callable, Iterable, Iterator, Mapping, Sequence
 
 from holdfast_executor.contract import lazy_re
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 
 MOST_CHARACTERS = 4 * 1024 * 1024
 """Maximum size of a rendered text: a long value can appear a thousand times."""

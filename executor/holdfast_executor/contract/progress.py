@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 
 from holdfast_executor.contract import framework_message
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 
 _KEY = "progress"
 

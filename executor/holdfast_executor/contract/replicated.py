@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any, Mapping
+from collections.abc import Mapping
 
 from holdfast_executor.contract.encryption import volume_path
+from holdfast_executor.contract.light_typing import Any
 
 DRIVER = "holdfast-rbd"
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import json
 import math
+from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Any, Callable, Mapping
 
 from holdfast_executor.contract import features, framework_message
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import Any, NamedTuple
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 
 EVERY_SECONDS = 60.0

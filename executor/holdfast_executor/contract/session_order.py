@@ -7,7 +7,7 @@ and a token that opens this one session. All else goes over that connection.
 from __future__ import annotations
 
 from holdfast_executor.contract import features, framework_message
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 
 PATH = "/v1/sessions"
 

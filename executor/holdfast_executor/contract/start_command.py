@@ -32,6 +32,7 @@ try:
     source = f"/proc/self/fd/{copy}"
 except (AttributeError, OSError):
     pass
+del content
 sys.path.insert(0, source)
 from holdfast_executor.main import main
 sys.exit(main())

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 
 from holdfast_executor.contract import lazy_re
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 
 ENV_KEYS = "HOLDFAST_TRANSFER_KEYS"
 """A secret variable in PEM: the key of this end, its certificate, then that of the other end."""

@@ -5,9 +5,10 @@ from __future__ import annotations
 import errno
 import hashlib
 import os
-from typing import Callable, Iterable, Iterator, NamedTuple
+from collections.abc import Callable, Iterable, Iterator
 
 from holdfast_executor.contract.downloads import Download
+from holdfast_executor.contract.light_typing import NamedTuple
 
 MB = 1 << 20
 RESERVE = 32 * MB

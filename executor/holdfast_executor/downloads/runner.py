@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from typing import Callable, Mapping
+from collections.abc import Callable, Mapping
 
 from holdfast_executor.contract import DOWNLOAD_NAME
 from holdfast_executor.contract.causes import DISK_FULL, FETCH_FAILED, Causes

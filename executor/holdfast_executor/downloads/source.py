@@ -13,7 +13,7 @@ import ssl
 import threading
 import time
 import urllib.request
-from typing import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from urllib.error import URLError
 from urllib.parse import quote, unquote_to_bytes, urljoin, urlsplit
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor.output import telling_line
 from holdfast_executor.reactor import Reactor

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor.contract.drill import Fault, FaultState
 from holdfast_executor.drills.site import Site

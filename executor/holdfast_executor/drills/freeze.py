@@ -7,7 +7,7 @@ import os
 import select
 import signal
 import time
-from typing import Sequence
+from collections.abc import Sequence
 
 from holdfast_executor import proctree
 from holdfast_executor.drills.fault import CausedFault

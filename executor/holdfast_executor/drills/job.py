@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor.contract import SANDBOX_IN_CONTAINER
 from holdfast_executor.contract.drill import Job, JobState

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Iterator
+from collections.abc import Iterator
 
 BLOCK = 512
 MOST_BLOCKS = 16_384

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Mapping
+from collections.abc import Mapping
 
 from holdfast_executor.contract import drill as contract
 from holdfast_executor.contract.drill import MAX_TEXT, REPORT_SECONDS, Fault, Job, Order, Report

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Callable, Mapping, NamedTuple, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from holdfast_executor.agent_link import AgentLink
+from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.proctree import Process
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.reporter import Reporter

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import Mapping
+from collections.abc import Mapping
 
 from holdfast_executor.contract.drill import (
     MAX_STRETCHES,

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
-from typing import Any, Callable
+from collections.abc import Callable
 
+from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.output import Pump
 from holdfast_executor.process import SpawnError, fork_call
 from holdfast_executor.reactor import Reactor

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Iterable
+from collections.abc import Iterable
 
 LEAST = 1 << 20
 """With fewer bytes left a disk counts as full: servers stop before the last one."""

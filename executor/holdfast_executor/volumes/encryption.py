@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
-from typing import Callable, Sequence
+from collections.abc import Callable, Sequence
 
 from holdfast_executor.contract.causes import (
     CANNOT_ENCRYPT,

@@ -9,8 +9,8 @@ from __future__ import annotations
 import ctypes
 import errno
 import os
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Callable, Mapping, Sequence
 
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
 from holdfast_executor.contract.replicated import CORRUPT, FENCED

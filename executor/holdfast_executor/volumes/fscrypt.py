@@ -11,7 +11,7 @@ import errno
 import fcntl
 import os
 import struct
-from typing import Iterator
+from collections.abc import Iterator
 
 NOT_SUPPORTED = (errno.EOPNOTSUPP, errno.ENOTTY, errno.ENOSYS, errno.ENOPKG)
 """The errors of a file system or a kernel that cannot encrypt."""

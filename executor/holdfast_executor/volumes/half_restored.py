@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor.contract.causes import HALF_RESTORED, NOT_STARTED, Causes
 from holdfast_executor.contract.restore_mark import ENV_MADE_FOR, ENV_RESTORES, files_on, read_mark

@@ -12,9 +12,9 @@ import errno
 import os
 import signal
 import time
-from typing import Callable, NoReturn
+from collections.abc import Callable
 
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple, NoReturn
 from holdfast_executor.process import kill
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes import fscrypt

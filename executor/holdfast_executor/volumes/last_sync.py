@@ -6,10 +6,10 @@ Whatever is only in memory then is lost.
 
 from __future__ import annotations
 
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor.contract.causes import NO_CAUSES, Causes
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.volumes.fence_watch import FenceWatch
 

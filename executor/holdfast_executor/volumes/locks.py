@@ -11,7 +11,7 @@ from __future__ import annotations
 import errno
 import fcntl
 import os
-from typing import Callable
+from collections.abc import Callable
 
 from holdfast_executor.preparation import Failure, StartingTask, Step
 from holdfast_executor.reactor import Reactor, Timer

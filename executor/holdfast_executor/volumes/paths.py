@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import os
 import re
-from typing import Any, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 
 from holdfast_executor.contract.encryption import volume_path
+from holdfast_executor.contract.light_typing import Any
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 
 

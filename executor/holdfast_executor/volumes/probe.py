@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import errno
 import os
-from typing import Sequence
+from collections.abc import Sequence
 
 from holdfast_executor import proctree
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.contract.restore_mark import FILE, OF_THE_DISK
 from holdfast_executor.contract.volume_use import DENIED, IO_ERROR, NO_SPACE, READ_ONLY, VANISHED
 from holdfast_executor.volumes import fscrypt

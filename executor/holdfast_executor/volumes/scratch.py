@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import hmac
 import os
-from typing import Callable, Iterator
+from collections.abc import Callable, Iterator
 
 from holdfast_executor.contract.causes import NOT_STARTED, Causes
 from holdfast_executor.contract.encryption import (

@@ -10,8 +10,8 @@ import contextlib
 import os
 import selectors
 import socket
+from collections.abc import Callable
 from functools import partial
-from typing import Callable
 
 from holdfast_executor.contract.encryption import identifier_of
 from holdfast_executor.contract.replicated import OK, UNLOCK_SOCKET

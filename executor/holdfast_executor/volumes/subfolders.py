@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from typing import Iterable
+from collections.abc import Iterable
 
 from holdfast_executor.contract.causes import NOT_ENCRYPTED, NOT_STARTED, Causes
 from holdfast_executor.contract.encryption import SUBFOLDER, disk_path

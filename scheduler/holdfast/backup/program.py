@@ -18,8 +18,8 @@ from holdfast import releases
 
 MAIN = "holdfast.backup.on_agent"
 CONTRACT = (
-    *("__init__", "credentials", "encryption", "escapes", "lazy_re", "masking"),
-    *("named_tuple", "replicated", "restore_mark", "task_state"),
+    *("__init__", "credentials", "encryption", "escapes", "lazy_re", "light_typing"),
+    *("masking", "replicated", "restore_mark", "task_state"),
 )
 
 LOADER = """\

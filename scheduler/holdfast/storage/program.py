@@ -26,7 +26,7 @@ def sources() -> dict[str, bytes]:
     found = {f"{name}/__init__.py": b"" for name in (*packages, "holdfast_executor/contract")}
     found["__main__.py"] = _MAIN.encode()
     found["holdfast/__init__.py"] = f"__version__ = {__version__!r}\n".encode()
-    for name in ("replicated", "encryption", "archive_import", "lazy_re", "named_tuple"):
+    for name in ("replicated", "encryption", "archive_import", "lazy_re", "light_typing"):
         found[f"holdfast_executor/contract/{name}.py"] = (contract / f"{name}.py").read_bytes()
     for folder in ("core/storage", "storage/ceph"):
         for file in (root / folder).glob("*.py"):

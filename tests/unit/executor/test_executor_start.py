@@ -7,15 +7,17 @@ import resource
 import socket
 import subprocess
 import sys
+from pathlib import Path
 from typing import get_type_hints
 
 import pytest
 
+import holdfast_executor
 from holdfast_executor.archive import sources
 from holdfast_executor.contract import ARCHIVE_NAME, lazy_re
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch
-from holdfast_executor.contract.named_tuple import NamedTuple
+from holdfast_executor.contract.light_typing import NamedTuple
 from holdfast_executor.contract.report import decode
 from holdfast_executor.contract.session_order import SessionOrder
 from tests.unit.executor.drilling import Drill
@@ -51,7 +53,7 @@ exists, no further module of the standard library is found."""
 
 OF_PYTHON = """
     __future__ array base64 binascii collections contextlib ctypes errno fcntl gc hashlib heapq
-    hmac importlib json math resource select selectors shlex signal socket struct termios typing
+    hmac importlib json math resource select selectors shlex signal socket struct termios
     warnings zlib
 """
 """All that a plain start may import, besides what `os`, `re` and `json` import."""
@@ -99,6 +101,22 @@ def test_a_plain_start_compiles_little(running):
     assert [name for name in compiled if name.endswith(".py")] == []
     assert 0 < len(compiled) <= 60, "one for each named tuple"
     assert 0 < len(events(running, "re")) <= 5
+
+
+def test_no_module_of_the_executors_process_imports_typing():
+    """Some are imported for a later launch or order, when Python's own files may be gone."""
+    program = (
+        "import importlib, sys\n"
+        "sys.path.insert(0, sys.argv[1])\n"
+        "for name in sys.argv[2:]:\n"
+        "    importlib.import_module(name)\n"
+        "    assert 'typing' not in sys.modules, name\n"
+    )
+    files = {name.removesuffix(".py").removesuffix("/__init__") for name in sources()}
+    names = [name.replace("/", ".") for name in files if "/transfer/" not in name]
+    folder = Path(holdfast_executor.__file__).parent.parent
+    arguments = [folder, *sorted(names), "holdfast_executor.transfer.runner"]
+    subprocess.run([sys.executable, "-IS", "-c", program, *arguments], check=True)
 
 
 def test_a_new_volume_is_probed_but_not_counted(agent, running):

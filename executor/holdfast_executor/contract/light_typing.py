@@ -1,14 +1,19 @@
-"""`typing.NamedTuple` in half the time: it does not compile the annotation of each field.
+"""What the executor uses of `typing`, without its import, which would delay each first task.
 
-An executor defines dozens of such classes before it starts a task. Type checkers see the original.
+Type checkers see the originals. `NamedTuple` takes half the time of the original, because it does
+not compile the annotation of each field. The other names do nothing at run time, so a module that
+uses them has `from __future__ import annotations`, and writes its aliases in quotes.
 """
 
 from __future__ import annotations
 
 from collections import namedtuple
-from typing import TYPE_CHECKING, Any
 
-__all__ = ["NamedTuple"]
+__all__ = [
+    "IO", "TYPE_CHECKING", "Any", "AnyStr", "NamedTuple", "NoReturn", "Protocol", "TypeAlias"
+]  # fmt: skip
+
+TYPE_CHECKING = False
 
 
 class _MakesNamedTuples(type):
@@ -27,8 +32,9 @@ class _MakesNamedTuples(type):
 
 
 if TYPE_CHECKING:
-    from typing import NamedTuple
+    from typing import IO, Any, AnyStr, NamedTuple, NoReturn, Protocol, TypeAlias
 else:
+    IO = Any = AnyStr = NoReturn = Protocol = TypeAlias = object
 
     class NamedTuple(metaclass=_MakesNamedTuples):
-        """The base of a class in a module with `from __future__ import annotations`."""
+        """The base of a class whose annotations are its fields."""
