@@ -8,7 +8,7 @@ from holdfast.core.framework import inboxes
 from holdfast.core.plans import coordinator
 from holdfast.core.plans.coordinator import PlanCoordinator
 from holdfast.core.recovery import assessment, policy
-from holdfast.core.tasks import reconciler
+from holdfast.core.tasks import reconciler, tracker
 from tests.simulation import faults
 from tests.simulation.recheck import Sliced
 from tests.simulation.run import MANY, report, run
@@ -29,6 +29,7 @@ def _one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(core, "SLICE", 1)
     monkeypatch.setattr(reconciler, "MOST_QUESTIONS", 1)
     monkeypatch.setattr(coordinator, "SLICE", 1)
+    monkeypatch.setattr(tracker, "SLICE", 1)
     monkeypatch.setattr(assessment, "FEW", 0)
     monkeypatch.setattr(inboxes, "FEW", 1)
     monkeypatch.setattr(inboxes, "MOST_WORK", 1)

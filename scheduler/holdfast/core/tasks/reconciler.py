@@ -54,15 +54,15 @@ class Reconciler:
         """Whether questions are left for the next step."""
         return bool(self._unsent)
 
-    def start(self, task_ids: Iterable[str], now: float) -> None:
-        """Begin a round over these tasks; the first question is due at once. The silent ones stay
-        silent until they answer."""
+    def start(self, task_ids: Iterable[str], now: float, after: float = 0.0) -> None:
+        """Begin a round over these tasks; the first question is due `after` so many seconds. The
+        silent ones stay silent until they answer."""
         self._remaining, self._unsent = dict.fromkeys(task_ids), deque()
         asked = self._taken_over or {id_: self._asked[id_] for id_ in self.silent(now)}
         self._asked = {id_: at for id_, at in asked.items() if id_ in self._remaining}
         self._taken_over = {}
         self._delay = FIRST_DELAY
-        self._next = now - self._behind
+        self._next = now - self._behind + after
         self._next_round = now + self._period
 
     def ask(self, task_id: str, now: float) -> None:

@@ -26,7 +26,7 @@ from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.kills import PendingKills, TaskKiller
 from holdfast.core.tasks.normal_end import normal_end
 from holdfast.core.tasks.readiness import Readiness
-from holdfast.core.tasks.reconciler import Reconciler
+from holdfast.core.tasks.reconciler import FIRST_DELAY, Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after
 from holdfast.core.tasks.transfers import move_after, note_current
 from holdfast.core.tasks.unsettled import unsettled_tasks
@@ -146,12 +146,18 @@ class TaskTracker:
         return self._pending.has_more or self._reconciler.unfinished or self._silent.has_more
 
     def _begin_round(self, now: float) -> None:
-        """Ask for all tasks that the master knows, then for each that is in doubt."""
+        """Ask for all tasks that the master knows, then for each that is in doubt.
+
+        Many get the time to answer the first question, or the master would tell of each twice.
+        """
         unrecorded = self._ledger.unrecorded
         last = (self._ledger.roll_call,) if unrecorded.asks else ()
         tasks = (*unsettled_tasks(self._ledger), *unrecorded.tasks, *last)
-        self._reconciler.start(tasks, now)
+        are_many = len(tasks) > SLICE
+        self._reconciler.start(tasks, now, after=FIRST_DELAY if are_many else 0.0)
         self._out.send(Reconcile(()))
+        if are_many and unrecorded.asks:
+            self._out.send(Reconcile(((self._ledger.roll_call, NOWHERE),)))
 
     def _agent_of(self, task_id: str) -> str | None:
         if task_id == self._ledger.roll_call:

@@ -1,12 +1,16 @@
 """Who is asked about, and when again."""
 
+import pytest
+
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.records.plan import Status
+from holdfast.core.records.unrecorded import NOWHERE
+from holdfast.core.tasks import tracker
 from holdfast.core.tasks.reconciler import MOST_QUESTIONS, PERIOD, Reconciler
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.made_up_offers import service
-from tests.unit.core.world import World
+from tests.unit.core.world import MASTER, World, scheduler_of
 
 
 def asked(of: Reconciler, begin: int, end: int) -> dict[int, tuple[str, ...]]:
@@ -125,6 +129,20 @@ def test_very_many_are_asked_for_in_several_calls() -> None:
         calls.append(reconciliation.due(0.0))
     assert [len(call) for call in calls] == [MOST_QUESTIONS, MOST_QUESTIONS - 1, 1]
     assert {task for call in calls for task in call} == set(tasks) - {tasks[-2]}
+
+
+def test_of_many_tasks_only_those_are_asked_for_that_the_master_has_not_told_of(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(tracker, "SLICE", 2)
+    world = World(service(3), 3).settle(20)
+    *told, left = (world.task(f"db-{index}", "node").id for index in range(3))
+    world.scheduler = scheduler_of(world.core.ledger.service, world.store, world.now)
+    effects = world.step(ev.Subscribed("framework", MASTER))
+    roll_call = ef.Reconcile(((world.core.ledger.roll_call, NOWHERE),))
+    assert [e for e in effects if isinstance(e, ef.Reconcile)] == [ef.Reconcile(()), roll_call]
+    world.step(*(ev.StatusReceived(TaskStatus(id_, TaskState.RUNNING)) for id_ in told))
+    assert questions(world, 1.0) == [ef.Reconcile(((left, world.core.ledger.agent_of(left)),))]
 
 
 def test_an_answer_that_waits_in_a_backlog_is_no_silence() -> None:
