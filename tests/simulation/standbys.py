@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from holdfast.engine.loop import Engine
-from holdfast.state.seal import Handover, Seal, Sealer
+from holdfast.state.seal import Handover, Seal, Sealer, digest_of
 from holdfast.state.store import Fenced, Record, Writes, latest
 from tests.simulation import faults, resources
 from tests.simulation.scheduler import FencedStore, Records, Scheduler
@@ -54,7 +54,7 @@ class SealedStore(FencedStore):
         shared, former = self._shared, self._shared.node
         self.sealer = Sealer(former.created)
         for path, raw in self.records.items():
-            self.sealer.loaded(path, raw)
+            self.sealer.loaded(path, digest_of(path, raw))
         found = self.sealer.seal(former.version)
         self.handover = Handover(former.seal, found, former.written, shared.asked)
         shared.write_epoch(None)

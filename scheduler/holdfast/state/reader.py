@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from kazoo.exceptions import KazooException, NodeExistsError, NoNodeError
 from kazoo.protocol.states import ZnodeStat
 
+from holdfast.state.seal import digest_of
 from holdfast.state.store import RESERVED_PATHS, CorruptRecord, Record, decode, share_parts
 from holdfast.state.warm import Kept, kept_record
 from holdfast.zookeeper.client import DISCONNECTED, FailFastClient
@@ -46,21 +47,22 @@ class NodeReader:
     def records(
         self,
         kept: Mapping[str, Kept] | None = None,
-        seen: Callable[[str, bytes], None] = lambda path, raw: None,
+        seen: Callable[[str, int], None] | None = None,
     ) -> dict[str, Record | None]:
         """Return path -> record for the `nodes`; None for a folder.
 
         Records are decoded one by one, so that they are not in memory twice. A `kept` one is not
-        decoded again if its node has the same content. `seen` gets the node of each record.
+        decoded again if its node has the same content. `seen` gets the digest of each record.
         """
         found: dict[str, Record | None] = {}
         previous = None
         for path, raw in self.nodes():
             record = kept_record(kept, path, raw) if kept else None
+            digest = kept[path].digest if kept and record is not None else None
             if record is None and (record := self._decoded(path, raw)) is not None:
                 share_parts(record, previous)
-            if record is not None:
-                seen(path, raw)
+            if seen is not None and record is not None:
+                seen(path, digest or digest_of(path, raw))
             found[path] = previous = record
         return found
 

@@ -57,9 +57,9 @@ class Sealer:
         self._wanted = self._given = 0
         """The request of a standby that the next seal answers, and the last; 0 for no seal."""
 
-    def loaded(self, path: str, raw: bytes) -> None:
+    def loaded(self, path: str, digest: int) -> None:
         """Take in a stored record, once."""
-        self._digests[path] = digest = _digest(path, raw)
+        self._digests[path] = digest
         self._digest ^= digest
 
     def seal(self, version: int) -> Seal:
@@ -79,7 +79,7 @@ class Sealer:
         counts as written unless the block raises.
         """
         changed = {
-            path: 0 if raw is None else _digest(path, raw)
+            path: 0 if raw is None else digest_of(path, raw)
             for path, raw in batch.items()
             if path.partition("/")[0] not in RESERVED_PATHS
         }
@@ -95,5 +95,6 @@ class Sealer:
                 self._digests.pop(path, None)
 
 
-def _digest(path: str, raw: bytes) -> int:
+def digest_of(path: str, raw: bytes) -> int:
+    """Return the digest of one record."""
     return int.from_bytes(hashlib.sha256(b"%s\0%s" % (path.encode(), raw)).digest()[:16])

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple
 
+from holdfast.state.seal import digest_of
 from holdfast.state.store import CorruptRecord, Record, decode, share_parts
 
 Prepare = Callable[[str, Record], Record]
@@ -20,10 +21,11 @@ PAUSE_FACTOR = 10
 
 
 class Kept(NamedTuple):
-    """A record, and the content of the node that it was decoded from."""
+    """A record, and the content and the digest of the node that it was decoded from."""
 
     raw: bytes
     record: Record
+    digest: int
 
 
 def kept_record(kept: Mapping[str, Kept], path: str, raw: bytes) -> Record | None:
@@ -78,7 +80,7 @@ class WarmRecords:
                 except CorruptRecord:  # a folder, or damage that the leader reports when it loads
                     continue
                 record = self._prepare(path, share_parts(record, previous))
-                self._kept[path] = Kept(raw, record)
+                self._kept[path] = Kept(raw, record, digest_of(path, raw))
             gone.discard(path)
             previous = record
         for path in gone:

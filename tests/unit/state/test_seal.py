@@ -2,14 +2,14 @@
 
 import pytest
 
-from holdfast.state.seal import Seal, Sealer, read_seal
+from holdfast.state.seal import Seal, Sealer, digest_of, read_seal
 from holdfast.state.store import StoreUnavailable
 
 
 def loaded(**records: bytes) -> Sealer:
     sealer = Sealer(created=7)
     for path, raw in records.items():
-        sealer.loaded(path, raw)
+        sealer.loaded(path, digest_of(path, raw))
     return sealer
 
 

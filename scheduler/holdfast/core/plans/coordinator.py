@@ -448,6 +448,8 @@ class PlanCoordinator:
                     result = self._start(job, name, pod, move, now)
                     if (wanted := result.wanted) is None:
                         first = first or result.reason
+                    elif job is jobs[-1]:
+                        return result
                     elif pod and not move.join and self._headroom.grows(pod, wanted.spec):
                         otherwise = self._as_it_was(jobs[number + 1 :], pod, former, now)
                         return replace(result, wanted=replace(wanted, otherwise=otherwise))
