@@ -46,11 +46,13 @@ def _of_phases(phases: Sequence[Phase], size: int) -> Iterator[Row]:
 
 
 def _of_all(case: str, phases: Sequence[Phase]) -> Iterator[Row]:
-    steps = sorted(1000 * step for phase in phases for step in phase.steps)
+    steps = sorted(1000 * step.seconds for phase in phases for step in phase.steps)
     command = max(1000 * each for phase in phases for each in phase.commands)
     memory = max(phase.megabytes for phase in phases)
     yield Row(f"{case}: most memory", memory, "MB", MOST_MB, headline=True)
     yield Row(f"{case}: longest step", steps[-1], "ms", LONGEST_STEP_MS, headline=True)
+    cpu = max(1000 * phase.longest.cpu for phase in phases)
+    yield Row(f"{case}: most CPU time of a step", cpu, "ms", headline=True)
     yield Row(f"{case}: 99 of 100 steps", steps[len(steps) * 99 // 100], "ms", headline=True)
     yield Row(f"{case}: slowest answer to a command", command, "ms", headline=True)
 
@@ -66,7 +68,7 @@ def _details(runs: dict[str, list[Phase]]) -> str:
             f"{phase.cpu:.2f}",
             f"{phase.megabytes:.0f}",
             str(len(phase.steps)),
-            f"{1000 * max(phase.steps, default=0):.0f}",
+            f"{1000 * phase.longest.seconds:.0f}",
         )
         for run, phases in runs.items()
         for phase in phases

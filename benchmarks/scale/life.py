@@ -12,7 +12,7 @@ import requests
 
 from benchmarks import rig
 from benchmarks.rig import Failed, cpu_of, peak_mb, wait, zookeeper_client
-from benchmarks.scale.stage import Scheduler, Stage, stage
+from benchmarks.scale.stage import Scheduler, Stage, Step, stage
 from holdfast.http_session import open_session
 from holdfast.state.zookeeper import service_root
 
@@ -55,7 +55,7 @@ def svc_yml(name: str, count: int, version: int = 1) -> str:
 class Phase:
     """What one phase took: `seconds` by the clock, and `cpu` seconds of the scheduler.
 
-    `steps` are the seconds of its steps, `commands` those until a command was answered.
+    `commands` are the seconds until a command was answered.
     """
 
     name: str
@@ -63,7 +63,7 @@ class Phase:
     seconds: float = 0.0
     cpu: float = 0.0
     megabytes: float = 0.0
-    steps: list[float] = field(default_factory=list)
+    steps: list[Step] = field(default_factory=list)
     commands: list[float] = field(default_factory=list)
 
     @property
@@ -71,12 +71,21 @@ class Phase:
         """Instances a second."""
         return self.instances / self.seconds
 
+    @property
+    def longest(self) -> Step:
+        """The most of each measure among its steps."""
+        return Step(
+            max((each.seconds for each in self.steps), default=0.0),
+            max((each.cpu for each in self.steps), default=0.0),
+        )
+
     def __str__(self) -> str:
-        slow = sum(each > 0.1 for each in self.steps)
+        slow = sum(each.seconds > 0.1 for each in self.steps)
         return (
             f"{self.name} of {self.instances}: {self.seconds:.2f} s, {self.cpu:.2f} s of CPU,"
             f" {self.megabytes:.0f} MB; {slow} of {len(self.steps)} steps over 100 ms, the longest"
-            f" {max(self.steps, default=0) * 1000:.0f} ms; the slowest command"
+            f" {self.longest.seconds * 1000:.0f} ms ({self.longest.cpu * 1000:.0f} of CPU);"
+            " the slowest command"
             f" {max(self.commands, default=0) * 1000:.0f} ms"
         )
 

@@ -17,7 +17,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import psutil
 import requests
@@ -30,7 +30,14 @@ from holdfast.http_session import open_session
 MASTER_PORT = 5050
 DEADLINE_SECONDS = 900.0
 POLL_SECONDS = 0.1
-_STEP = re.compile(r" ms=([0-9.]+)")
+_STEP = re.compile(r"(?: cpu_ms=([0-9.]+) events=\d+)? ms=([0-9.]+)")
+
+
+class Step(NamedTuple):
+    """Seconds by the clock, and those in which the engine has computed."""
+
+    seconds: float
+    cpu: float
 
 
 @dataclass(slots=True)
@@ -46,14 +53,14 @@ class Scheduler:
         """Raises Failed if it has ended."""
         check_alive(self.process, self.log)
 
-    def steps(self) -> list[float]:
-        """Return the seconds of the steps that it has logged since the last call: all that were
-        slow, or have stored or sent anything."""
+    def steps(self) -> list[Step]:
+        """Return the steps that it has logged since the last call: all that were slow, or have
+        stored or sent anything. Earlier releases do not log their CPU time."""
         with self.log.open(errors="replace") as lines:
             lines.seek(self._read)
             text = lines.read()
             self._read = lines.tell()
-        return [float(each) / 1000 for each in _STEP.findall(text)]
+        return [Step(float(ms) / 1000, float(cpu or ms) / 1000) for cpu, ms in _STEP.findall(text)]
 
 
 class Stage:

@@ -17,6 +17,16 @@ def switch(on: bool) -> None:
             gc.disable()
 
 
+def collect_young() -> None:
+    """Look through the new objects now, unless collections are off.
+
+    Python does so by the number of objects made less those freed. While old ones go as fast as new
+    ones come, as offers do, the new ones pile up for one long pause.
+    """
+    if gc.isenabled():
+        gc.collect(0)
+
+
 @contextmanager
 def paused() -> Iterator[None]:
     """Let no allocation start a collection inside the block."""

@@ -14,6 +14,7 @@ from typing import Any, Protocol
 
 import structlog
 
+from holdfast import collector
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.overlap import may_pass
@@ -104,7 +105,8 @@ Aside = Callable[[Callable[[], list[CallResult]]], "Future[list[CallResult]]"]
 
 @dataclass(slots=True)
 class _Step:
-    """What the core has decided. For so many `seconds` the engine has taken no other events."""
+    """What the core has decided. For so many `seconds` the engine has taken no other events, and
+    for `cpu` of them it has computed."""
 
     at: float
     events: Sequence[ev.Event]
@@ -113,6 +115,7 @@ class _Step:
     commits: bool
     view: FrameworkView
     seconds: float = 0.0
+    cpu: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,6 +239,7 @@ class Engine:
                     self.finish()
                     return
                 self.cycle(batch)
+                collector.collect_young()
         finally:
             self._inbox.close()
             if self._lagging is not None:  # after an error: nobody else may use the store meanwhile
@@ -281,7 +285,7 @@ class Engine:
 
         While more waits to be decided, it may return before that is done: see `finish`.
         """
-        started = time.perf_counter()
+        started, cpu = time.perf_counter(), time.thread_time()
         taken = list(self._look_for_secrets())
         told = (*self._take_reports(), *events)
         taken += (without_secrets(event, self._delivery.masked) for event in told)
@@ -305,7 +309,7 @@ class Engine:
             self._lagging = self._begin_to_store(step)
         else:
             self._store_and_send(step)
-        step.seconds = time.perf_counter() - started
+        step.seconds, step.cpu = time.perf_counter() - started, time.thread_time() - cpu
         self._deferred = {id_ for id_ in self._stepping if id_ in self._answers}
         self._stepping = set()
         if not may_lag:
@@ -366,6 +370,7 @@ class Engine:
             events=len(step.events),
             writes=len(step.writes),
             seconds=step.seconds,
+            cpu=step.cpu,
             named=len(self.view.services) != 1,
         )
 

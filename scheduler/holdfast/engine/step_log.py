@@ -15,7 +15,13 @@ log = structlog.get_logger("holdfast.engine.loop")
 
 
 def log_step(
-    effects: Sequence[ef.Effect], *, events: int, writes: int, seconds: float, named: bool
+    effects: Sequence[ef.Effect],
+    *,
+    events: int,
+    writes: int,
+    seconds: float,
+    cpu: float,
+    named: bool,
 ) -> None:
     """Warnings for the operator have their own lines. The only service need not be `named`."""
     made = [effect for effect in effects if isinstance(effect, ef.Log)]
@@ -33,6 +39,7 @@ def log_step(
         events=events,
         writes=writes,
         calls=len(calls),
+        cpu_ms=round(cpu * 1000, 1),
         ms=round(seconds * 1000, 1),
     )
 
