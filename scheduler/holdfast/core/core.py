@@ -130,7 +130,7 @@ class Core:
 
     @property
     def work(self) -> int:
-        """How many events, instances and offers the last step has looked at."""
+        """How many events, instances and offers the last step has looked at, and its launches."""
         return self._parts.coordinator.work + self._offers_used
 
     @property
@@ -150,6 +150,12 @@ class Core:
             or ledger.turns
             or ledger.leaving()
         )
+
+    def may_know(self, agent_id: str) -> bool:
+        """Return whether the loss of an agent can matter, although nothing is reserved there."""
+        ledger = self.ledger
+        has_more = ledger.moves or ledger.replicated.volumes or ledger.uninstalling
+        return bool(has_more) or self._parts.unreachable.has_offered(agent_id, 0.0)
 
     def journalled(self) -> Iterator[Journalled | Log]:
         """Yield the commands of former times and each task's last failure, the oldest first."""
@@ -471,6 +477,7 @@ class Core:
         moves = parts.move_offers.use if may_move else None
         region, beside = self._session.home_region, parts.offers.beside
         result = parts.evaluator.use(offers, wanted, region, now, closing, moves, beside=beside)
+        self._offers_used += result.work
         parts.offers.drop(result.answered)
         self.unfinished |= bool(parts.offers)
         parts.out.count("offers.processed", len(result.answered))

@@ -4,6 +4,7 @@ One thread decides, and steps are stored and sent in their order. A crash betwee
 is harmless: the next start finds what was stored but not sent, and asks Mesos about it.
 """
 
+import operator
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent import futures
@@ -19,7 +20,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.overlap import may_pass
 from holdfast.core.framework.view import FrameworkView
-from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
+from holdfast.core.launch.secrets import AUTHORITY_PATH, Needs, needs
 from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
@@ -31,6 +32,7 @@ from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import Unavailable
+from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Store, StoreUnavailable, Writes
 from holdfast_executor.contract.drill import encode_order
 from holdfast_executor.contract.report import Report
@@ -170,6 +172,7 @@ class Engine:
         self._delivery = delivery or Delivery(None, None)
         self._follower = follower
         self._shortage = Shortage()
+        self._needs: tuple[Sequence[ServiceSpec], Needs] = (), Needs()
         self._steady = steady
         self._began = clock() - steady()
         self._pause = pause
@@ -380,7 +383,11 @@ class Engine:
 
     def _look_for_secrets(self) -> Iterable[ev.Event]:
         """Tell the core if a secret, or the list of missing ones, has changed."""
-        shortage = self._delivery.shortage(needs(self.view.configs.values()), self.now())
+        specs = list(self.view.configs.values())
+        known, needed = self._needs
+        if len(specs) != len(known) or not all(map(operator.is_, specs, known)):
+            self._needs = specs, (needed := needs(specs))
+        shortage = self._delivery.shortage(needed, self.now())
         if shortage != self._shortage:
             self._shortage = shortage
             yield ev.ShortageChanged(shortage)

@@ -6,6 +6,7 @@ ParseError if the message lacks a field that the API guarantees.
 
 import re
 from collections.abc import Iterable, Mapping
+from sys import intern
 from types import MappingProxyType
 from typing import Any
 
@@ -175,11 +176,12 @@ def _offer(message: Json) -> Offer:
             "subscribe with the MULTI_ROLE capability"
         )
     region, zone = parse_domain(message.get("domain"))
-    hostname: str = message["hostname"]
+    # Each service that gets an offer remembers these two.
+    agent_id, hostname = intern(message["agent_id"]["value"]), intern(message["hostname"])
     url = message.get("url")
     return Offer(
         id=message["id"]["value"],
-        agent_id=message["agent_id"]["value"],
+        agent_id=agent_id,
         hostname=hostname,
         ip=(url["address"].get("ip") if url else None) or hostname,
         role=allocation["role"],

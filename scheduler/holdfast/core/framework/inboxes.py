@@ -36,6 +36,8 @@ class Inboxes:
         self._woken: set[str] = set()
         self._ordered: set[str] = set()
         """Those with a command. It was checked against other services, so it must not wait."""
+        self._offered: set[str] = set()
+        """Those whose events have offers."""
         self._left: dict[str, None] = {}
         self._quiet: set[str] = set()
         self._alarms = Alarms()
@@ -49,6 +51,8 @@ class Inboxes:
         """Give the event to that service; `at_once` in this step, however long that gets."""
         self._events.setdefault(name, []).append(event)
         self._woken.add(name)
+        if isinstance(event, ev.OffersReceived):
+            self._offered.add(name)
         if at_once:
             self._ordered.add(name)
 
@@ -75,12 +79,17 @@ class Inboxes:
                         replicated and not ids.isdisjoint(replicated)
                     ):
                         yield name
-            case ev.AgentFailed(agent_id, executor_id):
+            case ev.AgentFailed(_, str(executor_id)) if named := services.named_by(executor_id):
+                yield from named
+            case ev.AgentFailed(agent_id):
                 for name, ledger in ledgers.items():
-                    if name not in self._quiet or ledger.index.has_any_on(agent_id):
+                    if ledger.index.has_any_on(agent_id):
                         yield name
-                    elif executor_id is None:
-                        self._events.setdefault(name, []).append(event)
+                    elif name in self._offered or services[name].core.may_know(agent_id):
+                        if name in self._quiet:
+                            self._events.setdefault(name, []).append(event)
+                        else:
+                            yield name
             case ev.OfferRescinded() | ev.AgentInspected() | ev.QuotasTold():
                 for name in services:
                     if name in self._quiet:
@@ -106,6 +115,7 @@ class Inboxes:
         """Return the events for a step of that service, and forget them."""
         self._left.pop(name, None)
         self._woken.discard(name)
+        self._offered.discard(name)
         return self._events.pop(name, [])
 
     def has_events(self, name: str) -> bool:

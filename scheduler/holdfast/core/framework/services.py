@@ -1,7 +1,7 @@
 """The services of a framework, and what is known of them without a look at all."""
 
 import itertools
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from immutables import Map
@@ -116,10 +116,14 @@ class Services(Mapping[str, HostedService]):
         """Return these services in the order they came."""
         return sorted(names, key=self._numbers.__getitem__)
 
+    def named_by(self, id_: str) -> Sequence[str]:
+        """Return the services whose tasks and executors have ids that begin like this one."""
+        return self._by_prefix.get(f"{id_.partition('__')[0]}__", ())
+
     def owner_of(self, task_id: str) -> str | None:
         """Return the service whose records know the task; if none does, the one that its id
         names."""
-        named = self._by_prefix.get(f"{task_id.partition('__')[0]}__", ())
+        named = self.named_by(task_id)
         for name in itertools.chain(named, self._services):
             if task_id in self.ledgers[name].index.owners:
                 return name

@@ -95,6 +95,8 @@ class Evaluation:
     decisions: list[str] = field(default_factory=list)
     unrecorded: Mapping[str, UnknownResource] = field(default_factory=dict)
     answered: frozenset[str] = frozenset()
+    work: int = 0
+    """That of the launches, in the units of MOST_WORK."""
 
     def refuse(self, name: str, hostname: str, why: str) -> None:
         """Note why that one agent does not start the instance."""
@@ -189,13 +191,13 @@ class OfferEvaluator:
         """Start as many of the wanted instances as one step may; whether any has not had its turn,
         or must wait for agents with more room."""
         ledger, owner = self._ledger, self._owner()
-        region, work = ledger.service.region or home_region, 0
+        region = ledger.service.region or home_region
         most = max(MOST_WORK / 4, MOST_WORK - 2 * self.events)
         for tried, some in enumerate(self._turns.due(round_, wanted)):
             tries = tried + agents.asked
             if len(result.started) >= MOST_LAUNCHES or tries >= MOST_TRIES:
                 return True
-            if round_.is_large and work + tries // TRIES_AS_ONE >= most:
+            if round_.is_large and result.work + tries // TRIES_AS_ONE >= most:
                 return True
             launch = self._launch(owner, some, agents, region, result, now)
             round_.tried[some.name] = some
@@ -203,7 +205,7 @@ class OfferEvaluator:
                 key, operations = launch
                 agents.taken(key)
                 todo[key] += operations
-                work += _work_of(operations)
+                result.work += _work_of(operations)
             elif (said := result.refusals.get(some.name)) is not None and agents.have_said(said):
                 result.refusals[some.name] = self._turns.refused(round_, some, said)
             elif agents.too_full and not round_.for_all:
