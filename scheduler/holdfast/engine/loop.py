@@ -223,7 +223,7 @@ class Engine:
 
     def events_of(self, service: str) -> EventLog:
         """Return recent events of one service. Thread-safe."""
-        return self._events_of.setdefault(service, EventLog())
+        return self._events_of.get(service) or self._events_of.setdefault(service, EventLog())
 
     def stop(self) -> None:
         """Let `run` return after the current cycle; tasks keep running."""
