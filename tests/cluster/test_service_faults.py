@@ -1,5 +1,6 @@
 """Bad input and faults on a real cluster: a clear error, and nothing lost."""
 
+import contextlib
 import signal
 import socket
 import subprocess
@@ -7,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import orjson
 import pytest
 import requests
 from kazoo.client import KazooClient
@@ -22,6 +24,7 @@ from tests.cluster.running_service import (
     Scheduler,
     wait_until,
 )
+from tests.cluster.test_wire import Framework
 
 HELLO = Path(__file__).parents[2] / "services" / "hello-world" / "svc.yml"
 
@@ -46,6 +49,35 @@ def test_second_scheduler_waits_and_takes_over(small: Cluster, tmp_path: Path) -
     finally:
         first.close()
         second.close()
+
+
+@pytest.mark.slow
+def test_a_leader_confirms_its_records_until_another_scheduler_has_the_framework(
+    small: Cluster, tmp_path: Path
+) -> None:
+    root, client = service_root("hello-world"), KazooClient(small.zookeeper_address)
+    first, second = Scheduler(small, HELLO, tmp_path), Scheduler(small, HELLO, tmp_path, port=8090)
+
+    def stands_by(standby: Scheduler) -> None:
+        standby.start()
+        wait_until("it has a seal", lambda: b'"seal"' in client.get(f"{root}/epoch")[0])
+
+    client.start()
+    with first.start(), second, contextlib.ExitStack() as stack:
+        stack.callback(client.close)
+        stack.callback(client.stop)
+        first.wait_well()
+        stands_by(second)
+        first.end(signal.SIGKILL)
+        second.wait_well(SESSION_SECONDS + 30)
+        assert "has confirmed that the records are current" in second.log
+        stands_by(first)
+        id_ = orjson.loads(client.get(f"{root}/framework")[0])["id"]
+        principal = "hello-world-principal"  # the master refuses another one
+        other = Framework(small.master_url, principal, framework_id=id_).start()
+        stack.callback(other.connection.stop)
+        assert second.exit_code() == EXIT_LEADERSHIP_LOST
+        wait_until("it doubts", lambda: "the former leader has not confirmed them" in first.log)
 
 
 def test_orderly_end_leaves_the_tasks(small: Cluster, tmp_path: Path) -> None:
