@@ -26,6 +26,7 @@ from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
 from holdfast.core.offers.evaluator import launched_tasks
+from holdfast.core.offers.held import has_unrecorded
 from holdfast.core.pacing import SLICE
 from holdfast.core.parts import Parts, Session
 from holdfast.core.plans.derive import stopped_words
@@ -246,8 +247,8 @@ class Core:
                 parts.out.count("offers.received", len(offers))
                 times = (now, session.behind_since, held_since)
                 parts.offers.add(offers, min(each for each in times if each is not None))
-                if parts.offers.beside.unexplained:
-                    self.ledger.unrecorded.found_volume()
+                if has_unrecorded(self.ledger, offers):
+                    self.ledger.unrecorded.found_reservation()
                 parts.unreachable.offered(offers, now)
                 parts.inverse_offers.seen(offers, now)
             case ev.OfferRescinded(offer_id):

@@ -130,6 +130,20 @@ def _grouped(
     return [[id_ for host in part for id_ in by_host[host]] for part in parts]
 
 
+def has_unrecorded(ledger: Ledger, offers: Iterable[Offer]) -> bool:
+    """Return whether something is reserved that no record has or gave up.
+
+    It need not be a volume: an executor holds that for a while after its tasks have ended.
+    """
+    return any(
+        not ledger.index.has_resource(id_ := resource.labels.get(RESOURCE_ID, ""))
+        and id_ not in ledger.given_up
+        for offer in offers
+        for resource in offer.resources
+        if resource.role == offer.role
+    )
+
+
 def _unexplained(ledger: Ledger, offers: Iterable[Offer]) -> dict[str, Offer]:
     """Return by id the offers with a volume of the service's roles that no record has."""
     return {

@@ -1,8 +1,8 @@
 """Decides whether a new leader has proof that its records are current.
 
 The former leader seals its records only while it has checked them against Mesos, and has seen no
-task and no volume that they lack. With exactly those records, the new leader knows all that the
-former one knew. So it may start instances as that one would have, without a wait for offers.
+task and no reservation that they lack. With exactly those records, the new leader knows all that
+the former one knew. So it may start instances as that one would have, without a wait for offers.
 """
 
 from holdfast.state.seal import Handover

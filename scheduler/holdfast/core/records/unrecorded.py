@@ -47,7 +47,7 @@ class Unrecorded:
         self._has_checked = False
         """Whether the first offers of the last subscription were seen."""
         self._has_found = False
-        """Whether this process has ever seen a task or a volume that no record has."""
+        """Whether this process has ever seen a task or a reservation that no record has."""
 
     def proven_current(self, now: float) -> None:
         """The process begins with records that `handover.py` does not doubt."""
@@ -70,8 +70,8 @@ class Unrecorded:
         self._awaits_offers = self._awaits_offers and now < self._offered_at
         self._has_checked = self._has_checked or now >= self._checked_at
 
-    def found_volume(self) -> None:
-        """An offer has a volume that no record has."""
+    def found_reservation(self) -> None:
+        """An offer has a volume, or another reservation, that no record has."""
         self._has_found = True
 
     def heard(self, status: TaskStatus) -> Iterator[Log]:
