@@ -4,7 +4,9 @@ python -m benchmarks core
 """
 
 import gc
+import itertools
 import resource
+import statistics
 import subprocess
 import sys
 import time
@@ -28,7 +30,6 @@ from benchmarks.situations import (
     costs_of_services,
     long_steps,
     many_services,
-    with_role,
 )
 from holdfast.core import events as ev
 from holdfast.service.encode import from_json
@@ -36,8 +37,11 @@ from holdfast.state.memory import MemoryStore
 
 SIZES = (100, 1_000, 10_000)
 HEADLINES = ("status, all runs", "status, deploying", "status, rolling update", "status, zone lost")
-TRIES = 5
-SECONDS_PER_TRY = 0.1
+ROUNDS = 25
+BATCHES_IN_A_TURN = 10
+SECONDS_OF_A_TURN = 0.05
+"""In each round, each size has a turn. That ends with the first of these limits."""
+
 MOST_RATIO = 1.5
 """How many times as much an event may cost with the most pods as with the fewest."""
 
@@ -56,26 +60,34 @@ RESTART_MB = 250.0
 """For a scheduler that starts with the records of the most pods, to the end of its first step."""
 
 
-def seconds(situation: Situation) -> float:
-    """CPU seconds of a step and a view, as the engine makes for each batch of events.
+def seconds(situations: Sequence[Situation]) -> list[float]:
+    """Return the CPU seconds of a step and a view in each situation: the median of its turns.
 
-    The lowest of several tries: what others on the machine add is always more.
+    They take turns, so that a machine whose speed drifts slows all alike. As in the scheduler, the
+    collector does not visit the records.
     """
+    gc.collect()
+    gc.freeze()
+    try:
+        rounds = ([_turn(each) for each in situations] for _ in range(ROUNDS))
+        whole = itertools.takewhile(all, rounds)
+        return [statistics.median(turns) for turns in zip(*whole, strict=True)]
+    finally:
+        gc.unfreeze()
+
+
+def _turn(situation: Situation) -> float:
+    """Return the mean CPU seconds of the next few batches; 0 if there are no more."""
     stepper, batches = situation
-    tries: list[float] = []
     count, started = 0, time.process_time()
-    for batch in batches:
+    for batch in itertools.islice(batches, BATCHES_IN_A_TURN):
         stepper.step(batch)
         while stepper.scheduler.unfinished:
             stepper.step([ev.Tick()])
         count += 1
-        elapsed = time.process_time() - started
-        if elapsed > SECONDS_PER_TRY:
-            tries.append(elapsed / count)
-            if len(tries) == TRIES:
-                return min(tries)
-            count, started = 0, time.process_time()
-    return min(tries, default=(time.process_time() - started) / max(count, 1))
+        if time.process_time() - started > SECONDS_OF_A_TURN:
+            break
+    return (time.process_time() - started) / count if count else 0.0
 
 
 class Restart(NamedTuple):
@@ -115,7 +127,7 @@ def start() -> None:
 
 
 def _of_services(services: Sequence[int]) -> list[Row]:
-    costs = [seconds(many_services(count)) for count in services]
+    costs = seconds([many_services(count) for count in services])
     name = "status, one of many services"
     return [
         *(Row(name, cost * 1000, "ms", size=n) for n, cost in zip(services, costs, strict=True)),
@@ -141,14 +153,12 @@ def _long_steps(pods: int) -> list[Row]:
 
 def report(sizes: Sequence[int] = SIZES, services: Sequence[int] = SERVICES) -> Report:
     """Measure each event with so many pods, and a status with so many services."""
-    costs = {name: [seconds(make(pods)) for pods in sizes] for name, make in SITUATIONS.items()}
-    role = seconds(with_role(sizes[0]))
+    costs = {name: seconds([make(pods) for pods in sizes]) for name, make in SITUATIONS.items()}
     started, memory, _ = restart(sizes[-1])
     rows = [
         *(Row(name, cost * 1000, "ms", size=pods, headline=name in HEADLINES)
             for name, row in costs.items() for pods, cost in zip(sizes, row, strict=True)),
         *(Row(f"{name}: ratio", max(row) / row[0], "", MOST_RATIO) for name, row in costs.items()),
-        Row("status, endpoint with a role", role * 1000, "ms", size=sizes[0]),
         *_long_steps(sizes[-1]),
         *_of_services(services),
         Row(f"CPU of a step at {sizes[0]} pods", costs["status, all runs"][0] * 1000, "ms",
@@ -157,4 +167,4 @@ def report(sizes: Sequence[int] = SIZES, services: Sequence[int] = SERVICES) -> 
         Row(f"start with {sizes[-1]:,} records, CPU", started, "s", RESTART_SECONDS),
         Row(f"start with {sizes[-1]:,} records, memory", memory, "MB", RESTART_MB),
     ]  # fmt: skip
-    return Report(f"CPU of one event by the number of pods, best of {TRIES} tries", rows)
+    return Report("CPU of one event by the number of pods, median of its turns", rows)

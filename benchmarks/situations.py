@@ -336,11 +336,27 @@ def update_with_failing_checks(pods: int) -> Situation:
     return _with_statuses(stepper)
 
 
-def with_role(pods: int) -> Situation:
+def _answers(pods: Iterable[Pod]) -> Iterator[ev.Event]:
+    """Yield what these instances say of their role: the first of the service leads."""
+    for pod in pods:
+        yield ev.RoleAnswered(NAME, "first", Answer(pod.name, pod.tasks[0].id, pod.index == 0))
+
+
+def _with_leader(pods: int) -> Stepper:
     stepper = deployed(Definition(pods, task=PORT, more=ROLE))
-    answers = (Answer(pod.name, pod.tasks[0].id, pod.index == 0) for pod in stepper.pods())
-    stepper.tell(ev.RoleAnswered(NAME, "first", answer) for answer in answers)
+    stepper.tell(_answers(stepper.pods()))
     assert stepper.scheduler.view(stepper.now).services[NAME].roles["first"].leader == "node-0"
+    return stepper
+
+
+def with_role(pods: int) -> Situation:
+    return _with_statuses(_with_leader(pods))
+
+
+def update_with_role(pods: int) -> Situation:
+    stepper = _with_leader(pods)
+    assert update(stepper, Definition(pods, task=PORT, more=ROLE)) == 1
+    assert not stepper.pods()[0].stopping
     return _with_statuses(stepper)
 
 
@@ -391,6 +407,8 @@ SITUATIONS: dict[str, Callable[[int], Situation]] = {
     "status, a third fails its check": failing_checks,
     "status, update while a third fails its check": update_with_failing_checks,
     "status, drills defined": with_drills,
+    "status, endpoint with a role": with_role,
+    "status, update with a role": update_with_role,
     "report of an executor": reporting,
     "100 statuses": hundred_statuses,
     "tick, idle": idle,

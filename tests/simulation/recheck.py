@@ -4,14 +4,16 @@ The second core is given the same events and ids. Before each step it forgets wh
 looked at, and takes the plans as `all_plans` derives them from the records.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import chain
+from functools import partial
+from itertools import chain, product
 from typing import Any
 
 from holdfast.core import effects as ef
 from holdfast.core.core import Core
 from holdfast.core.disruption.disruption_budget import DownInstances
+from holdfast.core.disruption.gate import Action
 from holdfast.core.disruption.overdue import OVERDUE_SECONDS
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.guard import claims_of
@@ -20,21 +22,26 @@ from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.core.framework.shared_names import StoredClashes
 from holdfast.core.instances.availability import is_down, is_recent
 from holdfast.core.offers.revive import subscribed_roles
+from holdfast.core.plans.by_name import PlansByName
 from holdfast.core.plans.claims import is_recoverys
 from holdfast.core.plans.coordinator import PlanCoordinator, launched_to_leave
 from holdfast.core.plans.derive import BUILT_IN, DECOMMISSION, DEPLOY, RECOVERY, all_plans
+from holdfast.core.plans.due_stops import DueStops
 from holdfast.core.plans.progress import Share
 from holdfast.core.plans.work_queue import Rank
 from holdfast.core.records.index import Index
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
 from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import surplus
 from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.recovery.failure import failure_of
 from holdfast.core.tasks.kills import AGAIN_SECONDS
 from holdfast_executor.contract.report import READINESS
 from tests.simulation.scheduler import TracedFramework
+
+STOPS_OF_PLANS = (Action.CORDON, Action.UPDATE, Action.PENDING_RESTART)
 
 
 class ForgetfulAgenda(PlanCoordinator):
@@ -45,6 +52,10 @@ class ForgetfulAgenda(PlanCoordinator):
         self._plans = all_plans(self.situation(now))
         self._candidates = {plan.name: self._in_turn(plan, now) for plan in self._plans}
         return gave_up
+
+    def plans(self, now: float, errors: tuple[str, ...] = ()) -> Mapping[str, Plan]:
+        self.renew_orders(now)
+        return {plan.name: plan for plan in all_plans(self.situation(now, errors=errors))}
 
     def _is_recoverys(self, plan: Plan, step: Step) -> bool:
         return plan.name != RECOVERY and is_recoverys(self._ledger, step.pod)
@@ -131,7 +142,7 @@ class Rechecked(TracedFramework):
         self._given = iter(list(self._noted))
         twin = _core(self._twin)
         gate, followers = twin._parts.gate, twin.ledger._followers
-        former = twin._parts.coordinator._changes, gate.down._unnoted
+        former = twin._parts.coordinator.queue._changes, gate.down._unnoted
         followers[:] = [names for names in followers if all(names is not old for old in former)]
         gate.down, gate.failing, gate.reconciled = DownInstances(twin.ledger), {}, False
         gate.leaders.successors._down = gate.down
@@ -173,6 +184,7 @@ def _compare_indexes(ledger: Ledger) -> None:
     known = ledger.index
     for part in ("owners", "holders", "volumes", "left", "left_roles"):
         _same(part, getattr(known, part), getattr(fresh, part))
+    _same("kinds", ledger.kinds.samples(), PodKinds(ledger.pods).samples())
     _same("stopping", known.stopping(), fresh.stopping())
     _same("alive", known.alive(), fresh.alive())
     _same("leaving", ledger.leaving(), next(iter(surplus(ledger.service, ledger.pods)), None))
@@ -205,6 +217,10 @@ def compare_watchers(core: Core, now: float) -> None:
                 continue  # this step has stopped it after it had sent its kills
             if task.live and killer.may(task, ledger.shutdown_delay(pod.type), now):
                 assert now - killer._at[task.id] < AGAIN_SECONDS, f"{task.id} is not killed again"
+    for runner in () if parts.schedule._changes else parts.schedule._runners or ():
+        own = (pod for pod in ledger.pods.values() if pod.type == runner.book.pod.type)
+        ended = {p.name for p in own if (t := p.task(runner.book.task)) and t.dead and not t.run}
+        _same("restored", runner.restored, ended)
     if not core.unfinished and not parts.uninstall.begun:
         _compare_decisions(core, now)
 
@@ -212,7 +228,7 @@ def compare_watchers(core: Core, now: float) -> None:
 def _compare_decisions(core: Core, now: float) -> None:
     """Who is down, and who has failed how. Between surveys the decisions may differ in the rest."""
     ledger, kept = core.ledger, core._parts.recovery.assessment
-    if core._parts.coordinator._changes or kept._changes:
+    if core._parts.coordinator.queue._changes or kept._changes:
         return  # this step has changed records after it had looked
     wanted = [pod for name, pod in ledger.pods.items() if ledger.rank(name) is not None]
     down = {pod.name for pod in wanted if is_down(ledger, pod) or is_recent(pod)}
@@ -222,6 +238,37 @@ def _compare_decisions(core: Core, now: float) -> None:
     _same("decided", set(kept.verdicts), {*kept._failures, *kept._lost, *kept._writers})
     due = [n for n, each in kept.verdicts.items() if each.deadline and each.deadline <= now]
     _same("past their deadline", kept.past_deadline(now), due)
+    _compare_plans(core, now)
+
+
+def _compare_plans(core: Core, now: float) -> None:
+    """The plans that commands get, and who is still to stop before a leader."""
+    ledger, coordinator = core.ledger, core._parts.coordinator
+    situation, progress = coordinator.situation(now), coordinator._progress
+    if coordinator.queue.to_take_in or coordinator._orders != (ledger.orders, ledger.last):
+        return
+    plans = all_plans(situation)
+    names = PlansByName(situation, ledger.leaving() is not None, partial(progress.whole, situation))
+    _same("names of plans", list(names), [plan.name for plan in plans])
+    for plan in plans:
+        _same(f"steps of {plan.name}", _bare(names[plan.name]), _bare(plan))
+    if not ledger.service.endpoints:
+        return
+    fresh = DueStops(ledger, progress, core._parts.gate.down)
+    fresh.changed(ledger.pods)
+    for key in product((spec.type for spec in ledger.service.pods), STOPS_OF_PLANS):
+        _same(f"due for {key}", list(coordinator._due.of(*key)), list(fresh.of(*key)))
+
+
+def _bare(plan: Plan) -> Plan:
+    """Return the plan without words. A pause may end before its instance has an alarm."""
+
+    def bare(step: Step) -> Step:
+        status = Status.PENDING if step.status is Status.DELAYED else step.status
+        return replace(step, status=status, message="")
+
+    phases = (replace(phase, steps=tuple(map(bare, phase.steps))) for phase in plan.phases)
+    return replace(plan, phases=tuple(phases), stopped="")
 
 
 class Sliced(TracedFramework):

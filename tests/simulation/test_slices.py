@@ -5,8 +5,8 @@ import pytest
 from holdfast.core import core
 from holdfast.core.core import Core
 from holdfast.core.framework import inboxes
-from holdfast.core.plans import coordinator
-from holdfast.core.plans.coordinator import PlanCoordinator
+from holdfast.core.plans import waiters
+from holdfast.core.plans.work_queue import WorkQueue
 from holdfast.core.recovery import assessment, policy
 from holdfast.core.tasks import reconciler, tracker
 from tests.simulation import faults
@@ -22,13 +22,13 @@ SEEDS = (0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2)))
 def _one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
     """A step looks at one instance of one service. One failure or two services count as many."""
 
-    def begin_step(self: PlanCoordinator, events: int) -> None:
+    def begin_step(self: WorkQueue, events: int) -> None:
         self._may_take, self._may_decide, self.work = 1, 1, events
 
-    monkeypatch.setattr(PlanCoordinator, "begin_step", begin_step)
+    monkeypatch.setattr(WorkQueue, "begin_step", begin_step)
     monkeypatch.setattr(core, "SLICE", 1)
     monkeypatch.setattr(reconciler, "MOST_QUESTIONS", 1)
-    monkeypatch.setattr(coordinator, "SLICE", 1)
+    monkeypatch.setattr(waiters, "SLICE", 1)
     monkeypatch.setattr(tracker, "SLICE", 1)
     monkeypatch.setattr(assessment, "FEW", 0)
     monkeypatch.setattr(inboxes, "FEW", 1)

@@ -132,7 +132,7 @@ class Core:
     @property
     def work(self) -> int:
         """How many events, instances and offers the last step has looked at, and its launches."""
-        return self._parts.coordinator.work + self._offers_used
+        return self._parts.coordinator.queue.work + self._offers_used
 
     @property
     def is_quiet(self) -> bool:
@@ -203,11 +203,11 @@ class Core:
         parts = self._parts
         parts.readiness.step(now)
         self._session.behind_since = None
-        if parts.uninstall.begun or not (self._behind or parts.coordinator.undecided):
+        if parts.uninstall.begun or not (self._behind or parts.coordinator.queue.undecided):
             parts.offers.advance(parts.coordinator.wanted.values())
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
-        parts.coordinator.begin_step(len(taken))
+        parts.coordinator.queue.begin_step(len(taken))
         parts.evaluator.events = len(taken)
         for event in taken:
             if not isinstance(event, ev.Command):
@@ -439,7 +439,7 @@ class Core:
             parts.waits.note(name, outcome, now)
         parts.schedule.observe(now)  # the deadline of a server that stops is stored with its stop
         parts.inverse_offers.answer(now)
-        return not parts.coordinator.undecided
+        return not parts.coordinator.queue.undecided
 
     def _catch_up(self, now: float) -> bool:
         """Take a slice of the changes into the picture. Return whether that is whole."""

@@ -2,6 +2,14 @@
 executors in Mesos.
 """
 
+from functools import lru_cache
+
+
+@lru_cache(maxsize=32)
+def names_of(pod_type: str, count: int) -> tuple[str, ...]:
+    """Return the names of so many instances of a type."""
+    return tuple(f"{pod_type}-{index}" for index in range(count))
+
 
 def type_of(name: str) -> str:
     """Return the pod type of an instance."""

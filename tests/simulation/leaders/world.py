@@ -7,6 +7,7 @@ from holdfast.core import events as ev
 from holdfast.core.roles.election import Answer
 from holdfast.core.roles.leaders import listening_tasks
 from tests.simulation.leaders.judge import LeaderJudge
+from tests.simulation.leaders.recheck import compare_elections
 from tests.simulation.leaders.servers import Servers
 from tests.simulation.scheduler import Scheduler
 from tests.simulation.world import World
@@ -26,6 +27,8 @@ class AskingScheduler(Scheduler):
         if not self.alive:
             return
         self._clock.after(ASK_SECONDS, self.ask_roles)
+        for service in self.framework._services.values():
+            compare_elections(service)
         for view in self.engine.view.services.values():
             (spec,) = view.service.endpoints
             answers = [

@@ -1,20 +1,23 @@
 """A step makes as many calls with many pods as with few, in each situation of `core`."""
 
 import itertools
+from dataclasses import replace
 
 import pytest
 
 from benchmarks import situations
 from benchmarks.in_memory import MASTER
 from benchmarks.situations import NAME, SITUATIONS, Situation
+from holdfast.core import events as ev
 from holdfast.core.effects import Decline, Write
-from holdfast.core.events import Subscribed
 from holdfast.core.pacing import SLICE
 from tests.unit.core.offers.test_work import calls
 
 FEW, MANY = 75, 300
 SURPLUS = 1.05
 """One more call for each pod would be more than this."""
+
+WITH_BACKUP = situations.Definition(1, more=situations.BACKUP)
 
 
 def calls_in(situation: Situation, batches: int = 4) -> int:
@@ -50,13 +53,44 @@ def test_a_status_makes_as_many_calls_with_many_services() -> None:
 def test_a_step_is_short_however_many_instances_change() -> None:
     def most_calls(pods: int) -> int:
         stepper = situations.stored_service(situations.Definition(pods))
-        stepper.step([Subscribed("framework", MASTER)])
+        stepper.step([ev.Subscribed("framework", MASTER)])
         steps = []
         while stepper.scheduler.unfinished:
             steps.append(calls(lambda: stepper.step([])))
         return max(steps)
 
     assert most_calls(6 * SLICE) <= most_calls(3 * SLICE) * SURPLUS
+
+
+@pytest.mark.parametrize(
+    ("command", "most"),
+    [
+        (ev.InterruptPlan("deploy", service=NAME), 15),
+        (ev.InterruptPlan("recovery", service=NAME), 15),
+        (ev.StartPlan("backup-all", service=NAME), 15),
+        (replace(WITH_BACKUP, command="serve anew"), 55),  # Mesos is asked about each task
+    ],
+    ids=["pause", "pause of recovery", "backup", "update"],
+)
+def test_a_command_makes_few_calls_for_each_instance(command, most: int) -> None:
+    def calls_with(pods: int) -> int:
+        stepper = situations.deployed(replace(WITH_BACKUP, pods=pods))
+        is_update = isinstance(command, situations.Definition)
+        order = replace(command, pods=pods).order if is_update else command
+        return calls(lambda: stepper.step([order]))
+
+    calls_with(1)  # builds what is built once in a process
+    assert calls_with(10 * SLICE) - calls_with(5 * SLICE) <= 5 * SLICE * most
+
+
+def test_the_instances_that_fail_their_check_are_not_counted_for_each_of_them() -> None:
+    def calls_for_each(pods: int) -> float:
+        definition = situations.Definition(pods, task=situations.CHECK)
+        stepper = situations.deployed(definition)
+        situations.report_all(stepper, stepper.pods(), failing_for=60.0)
+        return calls(lambda: situations.update(stepper, definition)) / pods
+
+    assert calls_for_each(MANY) <= calls_for_each(FEW) * SURPLUS
 
 
 def test_all_large_work_is_measured() -> None:

@@ -75,7 +75,7 @@ def watches() -> Iterator[list[LeaderWatch]]:
 
 def watching(watches: list[LeaderWatch], views: Mapping[str, View]) -> LeaderWatch:
     """The answers are decided on at once, as the engine would do."""
-    nothing = {"uninstalling": None, "deployed": None, "switchovers": ()}
+    nothing = {"uninstalling": None, "deployed": None, "switchovers": (), "follow": dict}
     ledger = SimpleNamespace(service=views[NAME].service, pods=views[NAME].pods, **nothing)
     leaders, lock = EndpointLeaders(ledger, {}), threading.Lock()
     list(leaders.step(time.monotonic()))

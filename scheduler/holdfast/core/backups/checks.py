@@ -24,6 +24,7 @@ from typing import NamedTuple
 from holdfast.core.backups.tasks import end_task, forgive, task_of
 from holdfast.core.instances.availability import is_down
 from holdfast.core.outbox import Outbox
+from holdfast.core.pacing import SLICE, take
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import BackupSource, Pod
 from holdfast.core.records.step_status import is_stopped_for_backup
@@ -131,14 +132,13 @@ class BackupChecks:
                 self._follow(question, now)
             elif now > asked.deadline + VALID_SECONDS:
                 del self._asked[question]
-        for name in list(self._changes):
+        for name in take(self._changes, 4 * SLICE):
             pod = self._ledger.pods.get(name)
             for task in pod.tasks if pod is not None else ():
                 if is_check(task.run) and not task.dead and task.stopping is None:
                     turn = self._ledger.turn_of(name, task.name)
                     if turn is None or turn.run != task.run:
                         end_task(self._ledger, name, task.name, "nobody waits for the check", now)
-        self._changes.clear()
 
     def _follow(self, question: _Question, now: float) -> None:
         ledger, asked, name = self._ledger, self._asked[question], question.name

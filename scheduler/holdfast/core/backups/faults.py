@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.records.backups import BackupOf, BackupRecord, Finding, FindingKind, Trial
+from holdfast.service.instance_names import names_of
 from holdfast.service.model import BackupSpec, ServiceSpec, trial_plan
 from holdfast.service.schedule import late_time, next_time
 
@@ -115,8 +116,8 @@ def _last(service: ServiceSpec, record: BackupRecord) -> Iterator[tuple[str, flo
     if backup.member:
         yield pod.type, last_made(backup, record, "")
         return
-    for index in range(pod.count):
-        yield f"{pod.type}-{index}", last_made(backup, record, f"{pod.type}-{index}")
+    for name in names_of(pod.type, pod.count):
+        yield name, record.last_of(name) if name in record.made else 0.0
 
 
 def _trials(service: ServiceSpec, record: BackupRecord) -> Iterable[tuple[str, Trial]]:

@@ -1,6 +1,6 @@
 """Says what has gone wrong in the last tries of backups, and what else an operator should know."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from holdfast.core.backups import limits
@@ -12,6 +12,7 @@ from holdfast.core.records.causes import OF_MOVES, STARTS_EMPTY, CauseCode
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.runs import InstanceResults, Result
 from holdfast.core.tasks.backup_end import backup_end
+from holdfast.service.instance_names import type_and_index
 
 
 def failures(book: RunBook, now: float) -> Iterator[Finding]:
@@ -74,8 +75,8 @@ def _failure(book: RunBook, known: InstanceResults, for_all: int, now: float) ->
     return f"{book.plan} of {name} could not test the backup {ago}: {last.words}"
 
 
-def remarks(book: RunBook, now: float) -> Iterator[Finding]:
-    """Yield what is no failure, but may surprise."""
+def remarks(book: RunBook, restored: Iterable[str], now: float) -> Iterator[Finding]:
+    """Yield what is no failure, but may surprise. `restored` is that of the `Runner`."""
     if book.log.suspended and book.is_scheduled:
         text = (
             f"the schedule of {book.plan} is suspended by `holdfast plan {book.log.suspended}`. To"
@@ -84,10 +85,10 @@ def remarks(book: RunBook, now: float) -> Iterator[Finding]:
         yield Finding(FindingKind.SUSPENDED, BackupOf(book.plan, book.pod.type), now, text)
     if not book.verifies and not book.backup.member and book.pod.min_serving_copies is None:
         yield from _not_restored(book, now)
-    yield from _warnings(book, now)
+    yield from _warnings(book, restored, now)
 
 
-def _warnings(book: RunBook, now: float) -> Iterator[Finding]:
+def _warnings(book: RunBook, restored: Iterable[str], now: float) -> Iterator[Finding]:
     """Yield the caveats of the last success of each instance, or of the one that was for all."""
     good = [(each.instance, each.good) for each in book.recorded() if each.good is not None]
     if book.backup.member:
@@ -100,8 +101,8 @@ def _warnings(book: RunBook, now: float) -> Iterator[Finding]:
                 f" {name} {book.task}`"
             )
             yield Finding(FindingKind.CAVEAT, BackupOf(book.plan, name), result.ended, text)
-    for name in () if book.verifies else book.names():
-        pod = book.ledger.pods.get(name)
+    for name in () if book.verifies else sorted(restored, key=type_and_index):
+        pod = book.ledger.pods.get(name) if book.ledger.rank(name) is not None else None
         task = pod.task(book.task) if pod is not None else None
         if task is not None and task.dead and not task.run and (end := backup_end(task)).caveats:
             text = f"{name} was restored. {warning_words(end.caveats, end.words)}"

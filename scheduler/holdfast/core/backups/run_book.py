@@ -1,7 +1,7 @@
 """Reads and writes the records of the runs of one plan, `backup-NAME` or `verify-NAME`."""
 
+from collections.abc import Sequence
 from dataclasses import replace
-from functools import cached_property
 from typing import NamedTuple
 
 from holdfast.core.backups import limits
@@ -12,6 +12,7 @@ from holdfast.core.records.backups_in_use import may_remove, removes
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.runs import HISTORY, InstanceResults, Result, ResultCode, Run, RunLog
+from holdfast.service.instance_names import names_of
 from holdfast.service.model import backup_task
 
 
@@ -33,10 +34,8 @@ class RunBook:
         self.verifies = plan != self.task
         self.stops = self.backup.stops and not self.verifies
         self.timeout = limits.timeout(self.backup, self.stops)
-
-    @cached_property
-    def _names(self) -> list[str]:
-        return [f"{self.pod.type}-{index}" for index in range(self.pod.count)]
+        self._names = names_of(self.pod.type, self.pod.count)
+        self._recorded: tuple[object, list[InstanceResults]] = None, []
 
     @property
     def log(self) -> RunLog:
@@ -56,15 +55,18 @@ class RunBook:
     def is_scheduled(self) -> bool:
         return bool(self.backup.verify_every if self.verifies else self.backup.schedule)
 
-    def names(self, run: Run | None = None) -> list[str]:
+    def names(self, run: Run | None = None) -> Sequence[str]:
         """Return the instances that svc.yml asks for; with a `run`, those that are in it."""
-        return list(self._names if run is None else filter(run.covers, self._names))
+        if run is not None and run.only:
+            return [run.only] if run.only in self._names else []
+        return self._names[: run.count if run is not None else None]
 
-    def recorded(self) -> list[InstanceResults]:
+    def recorded(self) -> Sequence[InstanceResults]:
         """Return the results of those of `names` that have any."""
-        results, plan = self.ledger.results, self.plan
-        found = (results.get((plan, name)) for name in self._names) if results else ()
-        return [known for known in found if known is not None]
+        if self._recorded[0] is not (results := self.ledger.results):
+            own = {known.instance: known for known in results.values() if known.plan == self.plan}
+            self._recorded = results, [own[name] for name in self._names if name in own]
+        return self._recorded[1]
 
     def known(self, name: str) -> InstanceResults:
         return self.ledger.results.get((self.plan, name)) or InstanceResults(self.plan, name)

@@ -8,7 +8,6 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from holdfast.core.backups.run_book import RunBook
-from holdfast.core.backups.tasks import task_of
 from holdfast.core.backups.tries import cancel
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.runs import Result, ResultCode, Run, Suspension
@@ -31,7 +30,7 @@ def start_run(
     if latest is not None and latest.rest is None and not latest.ended:
         book.close(latest, ResultCode.CANCELLED if only else ResultCode.SUPERSEDED, now)
     # After lost records, only the tasks know which numbers were used.
-    tasks = filter(None, (task_of(ledger, name, book.task) for name in book.names()))
+    tasks = filter(None, (pod.task(book.task) for pod in ledger.kinds.samples()))
     used = [id_.number for id_ in map(RunId.of, tasks) if id_.plan == book.plan]
     number = max([book.orders.run, latest.number if latest else 0, *used]) + 1
     scheduled = by == BY_SCHEDULE
@@ -46,7 +45,7 @@ def start_run(
 
 def stop_runs(book: RunBook, now: float) -> list[str]:
     """End all that is under way, and suspend the schedule. Return who had a turn."""
-    running = [name for name in book.names() if book.known(name).running is not None]
+    running = [known.instance for known in book.recorded() if known.running is not None]
     for name in running:
         cancel(book, name, ResultCode.CANCELLED, "its plan was stopped by the operator", now)
     latest = book.log.latest

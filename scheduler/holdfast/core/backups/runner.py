@@ -40,6 +40,8 @@ class Runner:
         self._retrying: dict[str, float] = {}
         """Those that have failed, and when they are tried again."""
         self._looked = self._at_work = 0.0
+        self.restored: set[str] = set()
+        """The instances in which the last launch of the task was a restore that has ended."""
 
     def observe(self, changed: Iterable[str], now: float) -> None:
         """Take in what has become of the tries. `changed` are the instances with a new record."""
@@ -93,18 +95,20 @@ class Runner:
         self._log, run = book.log, book.log.latest
         parked = self._parked if before and run and before.number == run.number else {}
         self._running, self._queue, self._parked, self._retrying = {}, {}, {}, {}
-        for known in book.recorded():
+        recorded = book.recorded()
+        for known in recorded:
             if known.running is not None:
                 self._running[known.instance] = None
                 tries.set_turn(book, known.instance, known.running)
         if run is not None and not run.ended:
+            results = {known.instance: known.of_run(run.number) for known in recorded}
+            rest = run.result(None)
             for name in book.names(run):
-                self._file(name, run)
+                self._file(name, results.get(name) or rest)
                 if name in parked and self._queue.pop(name, False) is None:
                     self._parked[name] = parked[name]
 
-    def _file(self, name: str, run: Run) -> None:
-        result = run.result(self.book.known(name))
+    def _file(self, name: str, result: Result) -> None:
         if result.code is ResultCode.WAITING:
             self._queue[name] = None
         elif result.code is ResultCode.RETRYING:
@@ -117,6 +121,8 @@ class Runner:
             self._log = None
             self._read()
         task = task_of(book.ledger, name, book.task)
+        is_restored = task is not None and task.dead and not task.run
+        (self.restored.add if is_restored else self.restored.discard)(name)
         stray = task is not None and not task.dead and task.stopping is None
         if stray and task and RunId.of(task).plan == book.plan and name not in self._running:
             end_task(book.ledger, name, book.task, "no run on record has started it", now)
@@ -136,7 +142,7 @@ class Runner:
         if book.backup.member and (result.code.is_good or is_bad) and run.rest is None:
             book.close(run, ResultCode.LEFT, now)
         elif run is latest:
-            self._file(name, run)
+            self._file(name, result)
 
     def _wake(self, run: Run, now: float) -> None:
         """Queue those whose pause or obstacle is over, and give up on those that stay down."""

@@ -145,7 +145,7 @@ class BackupSchedule:
             Finding(FindingKind.NO_REPOSITORY, of, now, why)
             for of, why in self.impossible().items()
         )
-        found += (each for book in books for each in remarks(book, now))
+        found += (each for r in self._runners or () for each in remarks(r.book, r.restored, now))
         found += suspended(ledger, now)
         before = {(each.kind, each.of): each.since for each in self.findings}
         self.findings = tuple(

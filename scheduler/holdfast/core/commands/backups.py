@@ -1,5 +1,7 @@
 """Carries out the commands on the runs of backups and test restores."""
 
+from collections.abc import Mapping
+
 from holdfast.core import events as ev
 from holdfast.core.backups import run_orders
 from holdfast.core.backups.deletion import being_deleted
@@ -14,7 +16,11 @@ from holdfast.service.model import TRIAL, backup_task, trial_plan
 
 
 def command_runs(
-    ledger: Ledger, shown: Plan, command: ev.PlanCommand, step: Step | None, now: float
+    ledger: Ledger,
+    plans: Mapping[str, Plan],
+    command: ev.PlanCommand,
+    step: Step | None,
+    now: float,
 ) -> tuple[Outcome, str]:
     """Carry out a command on the plan `backup-NAME` or `verify-NAME`. Raises CommandRefused."""
     book, plan = RunBook(ledger, command.target), command.target
@@ -37,7 +43,7 @@ def command_runs(
             before = book.log, book.orders
             ended = run_orders.stop_runs(book, now)
             if not ended and before == (book.log, book.orders):
-                return Outcome.DONE, unchanged(shown, command)
+                return Outcome.DONE, unchanged(plans[plan], command)
             text = f"{plan} was stopped"
             if ended:
                 text += f". {book.task} of {', '.join(ended)} is being stopped"
@@ -59,7 +65,7 @@ def command_runs(
         case _:
             raise Invalid(f"{command.verb} is not a command for plans")
     if not changed:
-        return Outcome.UNCHANGED, unchanged(shown, command)
+        return Outcome.UNCHANGED, unchanged(plans[plan], command)
     if book.log.suspended is not None:
         start = " or start a run" if book.log.suspended is Suspension.STOP else ""
         text += f". Its schedule is suspended until you type `holdfast plan resume {plan}`{start}"

@@ -37,7 +37,7 @@ from holdfast.core.moves.orders import cancel_move, empty_host, move_pod, stop_e
 from holdfast.core.offers.unexpected_resources import UnexpectedResources
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
 from holdfast.core.plans.coordinator import FORMER, PlanCoordinator
-from holdfast.core.plans.derive import RECOVERY, all_plans, deploy_orders, plans_named
+from holdfast.core.plans.derive import RECOVERY, deploy_orders
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.writers import Writer, unreachable_writers, what_to_do
 from holdfast.core.recovery.policy import RecoveryPolicy
@@ -232,11 +232,8 @@ class CommandHandler:
         whole_phase = command.phase if forced and command.step is None else None
         if whole_phase and (pod := to_give_up(self._ledger, whole_phase)) is not None:
             return give_up(self._ledger, pod, self._new_id, now) + self._has_left(pod.name, now)
-        self._coordinator.renew_orders(now)
-        situation = self._coordinator.situation(now, errors=self._errors)
-        if command.target in self._ledger.triggers:
-            return command_triggered(self._ledger, all_plans(situation), command, now)
-        return command_plan(self._ledger, plans_named(situation, command.target), command, now)
+        carry_out = command_triggered if command.target in self._ledger.triggers else command_plan
+        return carry_out(self._ledger, self._coordinator.plans(now, self._errors), command, now)
 
     def _end_maintenance(self, command: ev.EndMaintenance, now: float) -> str:
         ledger, host = self._ledger, command.target

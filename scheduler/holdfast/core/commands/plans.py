@@ -1,10 +1,11 @@
 """Carries out operators' commands on plans."""
 
 import re
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
+from holdfast.core.backups.adoption import run_plans
 from holdfast.core.commands.backups import command_runs
 from holdfast.core.commands.no_effect import must_have_steps, unchanged
 from holdfast.core.errors import Conflict, Invalid, NotFound, Outcome
@@ -28,22 +29,18 @@ STOPPED = Cause(CauseCode.PLAN_STOPPED, "its plan was stopped by the operator")
 
 
 def command_plan(
-    ledger: Ledger, plans: Sequence[Plan], command: ev.PlanCommand, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: ev.PlanCommand, now: float
 ) -> tuple[Outcome, str]:
     """Carry out a command on a plan, and return the answer. Raises CommandRefused."""
-    plan = next((plan for plan in plans if plan.name == command.target), None)
-    if plan is None:
-        names = ", ".join(plan.name for plan in plans)
-        raise NotFound(f"there is no plan {command.target}; the plans are {names}")
+    if command.target not in plans:
+        raise NotFound(f"there is no plan {command.target}; the plans are {', '.join(plans)}")
+    if command.target in run_plans(ledger):
+        return _command_runs(ledger, plans, command, now)
+    plan = plans[command.target]
     phase, step = _element(plan, command)
     custom = plan.name not in BUILT_IN
     if custom and isinstance(command, ev.StartPlan | ev.RestartPlan):
         must_have_steps(plan)
-    if plan.has_runs:
-        if isinstance(command, ev.StartPlan):
-            _check_parameters(ledger.service, plan, command)
-            _need_parameters(ledger.service, plan, command)
-        return command_runs(ledger, plan, command, step, now)
     known = ledger.orders.get(plan.name, PlanOverrides(plan.name, interrupted=custom))
     if plan.name == DEPLOY and known.about != ledger.target_id:
         known = replace(known, about=ledger.target_id, forced=frozenset(), canaries={})
@@ -96,11 +93,27 @@ def command_plan(
     return Outcome.DONE, text
 
 
+def _command_runs(
+    ledger: Ledger, plans: Mapping[str, Plan], command: ev.PlanCommand, now: float
+) -> tuple[Outcome, str]:
+    """The plan of a backup has a step for each instance. Few commands need to read it."""
+    name, service = command.target, ledger.service
+    has_element = command.phase is not None or command.step is not None
+    step = _element(plans[name], command)[1] if has_element else None
+    is_empty = not service.pod(run_plans(ledger)[name]).count
+    if is_empty and isinstance(command, ev.StartPlan | ev.RestartPlan):
+        must_have_steps(plans[name])
+    if isinstance(command, ev.StartPlan):
+        _check_parameters(service, command)
+        _need_parameters(service, command)
+    return command_runs(ledger, plans, command, step, now)
+
+
 def check_start(service: ServiceSpec, plan: Plan, command: ev.StartPlan) -> str:
     """Return what to add to the answer that a custom plan was started. Raises CommandRefused."""
     must_have_steps(plan)
-    _check_parameters(service, plan, command)
-    if not (empty := _need_parameters(service, plan, command)):
+    _check_parameters(service, command)
+    if not (empty := _need_parameters(service, command)):
         return ""
     return (
         f", but nothing sets {', '.join(empty)}, which its commands use. If they need it, type"
@@ -178,22 +191,22 @@ def _given(plan: str, names: Collection[str]) -> str:
     return f"To start it with them, type `holdfast plan start {plan} {given}`"
 
 
-def _need_parameters(service: ServiceSpec, plan: Plan, command: ev.StartPlan) -> Collection[str]:
+def _need_parameters(service: ServiceSpec, command: ev.StartPlan) -> Collection[str]:
     """Raise Invalid if its commands need more. Return those that they use, and that are empty."""
-    missing = missing_parameters(service, plan.name, command.parameters)
+    missing = missing_parameters(service, command.target, command.parameters)
     if missing.needed:
         raise Invalid(
-            f"{plan.name} needs {', '.join(missing.needed)}: its commands end at once without."
-            f" Nothing was changed. {_given(plan.name, missing.needed)}",
+            f"{command.target} needs {', '.join(missing.needed)}: its commands end at once without."
+            f" Nothing was changed. {_given(command.target, missing.needed)}",
         )
     return missing.empty
 
 
-def _check_parameters(service: ServiceSpec, plan: Plan, command: ev.StartPlan) -> None:
+def _check_parameters(service: ServiceSpec, command: ev.StartPlan) -> None:
     for name in command.parameters:
         if not PARAMETER.fullmatch(name):
             raise Invalid(f"{name!r} is not a valid parameter name: use letters, digits and _")
-        if (why := refused_parameter(service, plan.name, name)) is not None:
+        if (why := refused_parameter(service, command.target, name)) is not None:
             raise Invalid(f"{why}. Nothing was changed")
 
 

@@ -3,7 +3,7 @@
 As with backups, `pause` suspends the triggers until `resume`, and `stop` until `resume` or `start`.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping
 from dataclasses import replace
 
 from holdfast.core import events as ev
@@ -18,11 +18,11 @@ from holdfast.core.triggers import runs
 
 
 def command_triggered(
-    ledger: Ledger, plans: Sequence[Plan], command: ev.PlanCommand, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: ev.PlanCommand, now: float
 ) -> tuple[Outcome, str]:
     """Carry out a command on such a plan, and return the answer. Raises CommandRefused."""
     name = command.target
-    plan = next(plan for plan in plans if plan.name == name)
+    plan = plans[name]
     if ledger.triggers[name].open is not None and plan.status is Status.COMPLETE:
         # Its last task has ended in this very step.
         steps = frozenset((phase.name, step.name) for phase in plan.phases for step in phase.steps)
@@ -60,13 +60,12 @@ def _has_started(ledger: Ledger, name: str) -> None:
         ledger.put_triggers(replace(record, suspended=None, suspended_at=0.0))
 
 
-def _is_deployed(plans: Sequence[Plan]) -> bool:
-    (deploy,) = (plan for plan in plans if plan.name == DEPLOY)
-    return all(step.status is Status.COMPLETE for step in deploy.steps())
+def _is_deployed(plans: Mapping[str, Plan]) -> bool:
+    return all(step.status is Status.COMPLETE for step in plans[DEPLOY].steps())
 
 
 def _start(
-    ledger: Ledger, plans: Sequence[Plan], plan: Plan, command: ev.StartPlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], plan: Plan, command: ev.StartPlan, now: float
 ) -> str:
     name, run = plan.name, ledger.triggers[plan.name].open
     if run is None:
@@ -85,7 +84,7 @@ def _start(
     return text if run.whole else f"{text}. This run does not count for its triggers"
 
 
-def _stop(ledger: Ledger, plans: Sequence[Plan], command: ev.StopPlan, now: float) -> str:
+def _stop(ledger: Ledger, plans: Mapping[str, Plan], command: ev.StopPlan, now: float) -> str:
     name, text = command.target, f"{command.target} is not running"
     if (run := ledger.triggers[name].open) is not None:
         # A run that was paused before its first step is stopped, too.
@@ -110,7 +109,7 @@ def _pause(ledger: Ledger, name: str, now: float) -> tuple[Outcome, str]:
 
 
 def _resume(
-    ledger: Ledger, plans: Sequence[Plan], command: ev.ContinuePlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: ev.ContinuePlan, now: float
 ) -> tuple[Outcome, str]:
     name, record = command.target, ledger.triggers[command.target]
     if record.suspended is None and record.open is not None:
@@ -125,7 +124,7 @@ def _resume(
 
 
 def _restart(
-    ledger: Ledger, plans: Sequence[Plan], command: ev.RestartPlan, now: float
+    ledger: Ledger, plans: Mapping[str, Plan], command: ev.RestartPlan, now: float
 ) -> tuple[Outcome, str]:
     name = command.target
     outcome, text = command_plan(ledger, plans, command, now)

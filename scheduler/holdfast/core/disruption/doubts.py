@@ -23,6 +23,13 @@ class Doubts:
     def are_made_of(self, unready: frozenset[str], overdue: Mapping[str, float]) -> bool:
         return unready is self.unready and overdue is self._given
 
+    def against(self, name: str) -> tuple[frozenset[str], ...]:
+        """Return those of `unready` and `overdue` that count against the stop of that instance
+        alone. `too_many` has the rule."""
+        if name in self.unready:
+            return ()
+        return (self.unready,) if name in self.overdue else (self.unready, self.overdue)
+
     def fill(self, limit: int, pod_type: str, down: Collection[str]) -> bool:
         """Return whether with those that are `down` they leave no room for one more."""
         doubted = self.by_type.get(pod_type, set())

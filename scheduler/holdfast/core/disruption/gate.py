@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection, Container, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
+from functools import lru_cache
 
 from holdfast.core.disruption.cordon import deactivated
 from holdfast.core.disruption.disruption_budget import DownInstances, exceeds, too_many
@@ -128,7 +129,7 @@ class StopRequest:
     then: Requirement | None = None  # what a plan launches next; by default the whole instance
     together: Collection[str] = ()  # all instances that stop with it, itself included
     besides: Collection[str] | None = None  # also down then; by default those on serviced agents
-    ahead: Collection[str] = ()  # of its type, and still to stop for the same reason
+    ahead: Collection[str] = ()  # those of its type that are to stop for the same reason
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,7 +161,7 @@ class Gate:
         self.overdue = OverdueReports(ledger)
         self._unready = UnreadyInstances(ledger)
         self._doubts = Doubts(ledger, frozenset(), {})
-        self._obstacles: dict[tuple[str, bool], tuple[tuple[object, ...], str]] = {}
+        self._obstacles: dict[tuple[str, int], tuple[tuple[object, ...], str]] = {}
         successors = Successors(ledger, self.down, weakly(self.doubtful))
         self.leaders = LeaderRules(ledger, switchovers, successors)
         self.failing: dict[str, str] = {}
@@ -255,7 +256,7 @@ class Gate:
             case Rule.QUEUE:
                 limit = (then.spec if then else ledger.service.pod(pod.type)).max_unavailable
                 full = exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,))
-                return Reason("", most=limit, pod_type=pod.type) if full else None
+                return _held_back(pod.type, limit) if full else None
             case Rule.RECONCILED:
                 text = "Mesos has not reported the state of the other instances yet"
                 return None if self.reconciled else text
@@ -306,16 +307,19 @@ class Gate:
         ledger, pod, down = self._ledger, request.pod, self.down
         besides = down.going() if request.besides is None else request.besides
         names = request.together or (pod.name,)
-        doubtful = (doubts.unready, doubts.overdue) if doubts else ()
+        doubtful: tuple[frozenset[str], ...] = (doubts.unready, doubts.overdue) if doubts else ()
         if request.together or ledger.rank(pod.name) is None:
             return str(too_many(ledger.service, down.current, names, besides, *doubtful) or "")
+        doubtful = doubts.against(pod.name) if doubts else ()
         counted = down.names, besides, *doubtful
         if sum(map(len, counted)) + down.unnoted < ledger.service.pod(pod.type).max_unavailable:
+            return ""
+        if not down.unnoted and down.fails(pod.name):
             return ""
         if down.unnoted or any(pod.name in each for each in counted):
             return str(too_many(ledger.service, down.current, names, besides, *doubtful) or "")
         # An update asks for thousands that serve, and the answer is the same for each.
-        key, basis = (pod.type, bool(doubts)), (down.names, doubts, tuple(besides))
+        key, basis = (pod.type, len(doubtful)), (down.names, doubts, tuple(besides))
         if key not in self._obstacles or self._obstacles[key][0] != basis:
             found = too_many(ledger.service, down.current, names, besides, *doubtful)
             self._obstacles[key] = basis, found.obstacle if found else ""
@@ -325,6 +329,12 @@ class Gate:
     def _starts_again(self, pod: Pod) -> bool:
         """Return whether svc.yml asks for the instance, and some task of it may still run."""
         return self._ledger.rank(pod.name) is not None and not all(t.dead for t in pod.tasks)
+
+
+@lru_cache(maxsize=256)
+def _held_back(pod_type: str, limit: int) -> Reason:
+    """In an update, thousands of instances share this reason."""
+    return Reason("", most=limit, pod_type=pod_type)
 
 
 def blocked_by(ledger: Ledger, name: str, writers: Sequence[Writer]) -> Reason | None:

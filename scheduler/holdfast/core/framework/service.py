@@ -100,6 +100,7 @@ class HostedService:
     def _begin(self, former: Core | None) -> None:
         """Go on with the definition that the records have now."""
         self.ledger.begin_anew()
+        self._leaders.follow()
         self._refused = self._refusals()
         self._target_id = self.ledger.target_id
         self.core = self._make(self.ledger, self._refused)

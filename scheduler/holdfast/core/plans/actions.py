@@ -69,8 +69,7 @@ class Work:
     @property
     def known(self) -> tuple[str, ...]:
         """The tasks that the pod has under that configuration."""
-        names = {task.name for task in self.spec.tasks}
-        return tuple(name for name in self.tasks if name in names)
+        return tuple(filter(self.spec.set_ids.__contains__, self.tasks))
 
     def restarts_by(self, move: Move) -> bool:
         """Return whether the move is the stop that `restart` asks for."""
@@ -167,7 +166,7 @@ def _in_the_way(
         text = f"its definition needs a later executor ({', '.join(lack.features)})"
         cause = NEW_CONFIGURATION if changed else Cause(CauseCode.NEW_CONFIGURATION, text)
         return _stop([t for t in pod.tasks if t.live], cause)
-    has = {task.name for task in work.spec.tasks}
+    has = work.spec.set_ids
     gone = [t for t in pod.tasks if t.live and t.stopping is None and t.name not in has]
     if gone:
         return _stop(gone, TASK_REMOVED)
@@ -190,7 +189,7 @@ def _in_the_way(
         if others:
             text = f"essential task {essential[0]} failed"
             return _stop(others, Cause(CauseCode.ESSENTIAL_FAILED, text, essential[0]))
-    sets = {work.spec.resources(work.spec.task(name)).id for name in opened}
+    sets = {work.spec.set_ids[name] for name in opened}
     same_set = [
         task
         for task in pod.tasks
@@ -198,7 +197,7 @@ def _in_the_way(
         and task.stopping is None
         and task.name not in opened
         and task.name in has
-        and work.spec.resources(work.spec.task(task.name)).id in sets
+        and work.spec.set_ids[task.name] in sets
     ]
     if not same_set:
         return None

@@ -97,7 +97,7 @@ def jobs_of(ledger: Ledger, name: str, shares: Sequence[Share]) -> list[Job]:
         return []
     pod_type, index = ledger.instance(name)
     spec, pod = ledger.service.pod(pod_type), ledger.pods.get(name)
-    sets = {task.name: spec.resources(task).id for task in spec.tasks}
+    sets = spec.set_ids
     anew = is_recoverys(ledger, name)
     tasks = pod.tasks if pod is not None else ()
     coming = {t.name for t in tasks if t.live and not has_arrived(ledger, pod_type, t)}

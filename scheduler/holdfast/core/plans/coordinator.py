@@ -5,27 +5,27 @@ was decided of an instance stands until something that it depends on changes: on
 instance looked at again.
 
 That has two stages, each in slices. `update` takes changes into the picture: the steps of plans,
-and who is down. `moves` decides, and only on a whole picture.
+and who is down. `moves` decides, and only on a whole picture. `WorkQueue` chooses the instances.
 """
 
 import shlex
 import sys
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from heapq import heappush
+from functools import partial
 
 from sortedcontainers import SortedDict
 
 from holdfast.core.disruption.cordon import deactivated, rest_reason
-from holdfast.core.disruption.doubts import Doubts
-from holdfast.core.disruption.gate import OF_LEADERS, Action, Gate, Rule, StopRequest, blocked_by
+from holdfast.core.disruption.gate import Action, Gate, StopRequest, blocked_by
 from holdfast.core.instances.availability import fails_as_it_is, fails_since, is_broken
 from holdfast.core.instances.encryption import cannot_encrypt, key_wait
 from holdfast.core.instances.requirement import NOTHING, Reason, Requirement, WorkResult
 from holdfast.core.offers.headroom import Headroom
 from holdfast.core.offers.unreachable_agents import UnreachableAgents
-from holdfast.core.pacing import SLICE, Alarms, take
+from holdfast.core.pacing import Alarms
 from holdfast.core.plans.actions import Start, Stop, Wait, next_move
+from holdfast.core.plans.by_name import PlansByName
 from holdfast.core.plans.claims import Job, is_recoverys, jobs_of, paused_by, turn_shares
 from holdfast.core.plans.derive import (
     DECOMMISSION,
@@ -36,14 +36,17 @@ from holdfast.core.plans.derive import (
     custom_specs,
     decommission_phase,
     deploy_spec,
+    stopped_words,
     update_fails,
 )
+from holdfast.core.plans.due_stops import DueStops
 from holdfast.core.plans.finished import Finished
 from holdfast.core.plans.leader_last import leaders_last
 from holdfast.core.plans.progress import Progress, Share
 from holdfast.core.plans.start_order import StartOrder
 from holdfast.core.plans.stopping import TaskStopper
-from holdfast.core.plans.work_queue import Entry, HeldBack, Rank, next_alarm
+from holdfast.core.plans.waiters import Waiters
+from holdfast.core.plans.work_queue import Rank, WorkQueue, next_alarm, ranked
 from holdfast.core.records.kept_kind import fitted
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.moves import MovePhase
@@ -72,9 +75,6 @@ LEFT_OUT = (
 )
 
 FORMER = "it keeps its former definition"
-
-ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
-"""Who may not serve, who is down, and which agents are being serviced."""
 
 LAST: Rank = (sys.maxsize, 0)
 """The place of the instance that leaves next: after all that are wanted."""
@@ -106,39 +106,17 @@ class PlanCoordinator:
         self._progress = Progress()
         self._finished = Finished()
         self._orders: tuple[Mapping[str, PlanOverrides], tuple[str, ...]] | None = None
-        self._changes = ledger.follow()
-        self._changed = dict.fromkeys(ledger.instance_names())
-        """The instances that `update` has yet to take in."""
-        self._changed_types: set[str] = set()
-        self._queue: list[Entry] = []
-        self._queued: set[str] = set()
-        self._gone: dict[str, None] = {}
-        """What `moves` has yet to look at: a heap, its names, and those that nobody asks for."""
-        self._may_take = self._may_decide = SLICE
-        self.work = 0
-        """How many events and instances this step has looked at."""
+        self.queue = WorkQueue(ledger)
+        self._waiters = Waiters(self.queue, gate, storage.waiting)
+        self._due = DueStops(ledger, self._progress, gate.down)
         self.behind = False
         """Whether the last `update` has left changes, so that the picture is not whole."""
-        self.undecided = False
-        """Whether the last `moves` has left instances, so that `wanted` is not up to date."""
         self._situation = self.situation(0.0)
         self._alarms = Alarms()
-        self._held = HeldBack()
         self._start_order = StartOrder(ledger, unreachable)
-        self._for_writers: set[str] = set()
-        """Those that wait until another task has left their external volumes."""
-        self._for_ready: set[str] = set()
-        """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
-        self._for_leaders: set[str] = set()
-        """Those that wait for a role or a switchover, or as leaders for their followers."""
-        self._weights: Mapping[str, int] = {}
-        self._ready_by: ReadinessBasis | None = None
-        self._types_for_ready: set[str] = set()
-        self._waiting: set[str] = set()
-        """Those that must not be stopped before Mesos has told all, or while an update fails."""
         self._outcomes: dict[str, WorkResult] = {}
         self.wanted: SortedDict[Rank, Requirement] = SortedDict()
-        """The tasks to start, in the order of the service."""
+        """The tasks to start, in the order of the service. Outdated while `queue.undecided`."""
 
     def set_shortage(self, shortage: Shortage) -> None:
         """From now on these cannot be had: whoever waits is looked at again."""
@@ -152,7 +130,7 @@ class PlanCoordinator:
         self._look_at_waiting()
 
     def _look_at_waiting(self) -> None:
-        self._enqueue(name for name, known in self._outcomes.items() if known.reason)
+        self.queue.enqueue(name for name, known in self._outcomes.items() if known.reason)
 
     def situation(
         self,
@@ -220,10 +198,29 @@ class PlanCoordinator:
             forced = frozenset() if spec is deploy else known.forced
             ledger.put_orders(replace(known, about=about, canaries=canaries, forced=forced))
 
-    def begin_step(self, events: int) -> None:
-        """Allow a slice of work, and what so many events bring: otherwise it might never end."""
-        self._may_take = self._may_decide = SLICE + events
-        self.work = events
+    def plans(self, now: float, errors: tuple[str, ...] = ()) -> Mapping[str, Plan]:
+        """Return the plans as they are now, for a command."""
+        self.renew_orders(now)
+        situation = self.situation(now, errors=errors)
+        leaves = self._ledger.leaving() is not None
+        return PlansByName(situation, leaves, partial(self._kept_plan, situation))
+
+    def _kept_plan(self, situation: PlanInputs, name: str) -> Plan:
+        """Only the steps of instances that have changed are derived. `update` still takes these
+        in."""
+        queue, ledger = self.queue, self._ledger
+        queue.look_again(self._alarms.due(situation.now))
+        queue.collect_changes()
+        self._follow_orders(situation)
+        changed = [each for _, each in ranked(ledger, queue.to_take_in)]
+        self._update_progress(situation, changed)
+        plan = self._progress.whole(situation, name)
+        if name != DEPLOY:
+            return plan
+        suspects = sorted(ranked(ledger, {*self._gate.failing, *changed}))
+        pods = filter(None, (situation.pods.get(each) for _, each in suspects))
+        why = next(filter(None, (update_fails(situation, pod) for pod in pods)), "")
+        return replace(plan, errors=situation.errors, stopped=why and stopped_words(why))
 
     def update(self, going: frozenset[str], now: float) -> bool:
         """Take in what changed, and end what no plan has any more; true if a place was given up.
@@ -231,77 +228,56 @@ class PlanCoordinator:
         What is on the agents `going` counts as down: they are being serviced.
         """
         self.renew_orders(now)
-        ledger, gate, down = self._ledger, self._gate, self.down
+        ledger, gate, down, queue = self._ledger, self._gate, self.down, self.queue
         if going != down.serviced:
             changed, down.serviced = sorted(going ^ down.serviced), going
-            self._look_again(n for agent in changed for n in ledger.index.on_agent(agent))
+            queue.look_again(n for agent in changed for n in ledger.index.on_agent(agent))
         was_reconciled, gate.reconciled = gate.reconciled, self._readiness.knows_all(now)
         if gate.reconciled and not was_reconciled:
-            self._enqueue(self._waiting)
-        self._look_again(self._alarms.due(now))
-        self._look_again(self._headroom.due(now))
-        self._look_again(gate.checks.due(now))
-        self._look_at_changes()
-        if not self.behind and not self.undecided:
-            self._poll(now)
+            queue.enqueue(self._waiters.for_others)
+        queue.look_again(self._alarms.due(now))
+        queue.look_again(self._headroom.due(now))
+        queue.look_again(gate.checks.due(now))
+        queue.collect_changes()
+        if not self.behind and not queue.undecided:
+            self._waiters.poll(self._outcomes, now)
+            if ledger.last and not (self._progress.begun and self._progress.deployed):
+                queue.enqueue(ledger.last)
         leaving = ledger.leaving()
-        if self._orders != (basis := (ledger.orders, ledger.last)):
-            self._orders = dict(basis[0]), basis[1]
-            if self._progress.renew(self.situation(now)):
-                self._look_again(ledger.instance_names())
-        gave_up = bool(self._changed or leaving) and self._take_in(leaving, now)
-        self.behind = bool(self._changed)
-        if not self.behind and not self.undecided:
-            self._wake_dependants()
+        if self._orders != (ledger.orders, ledger.last):
+            self._follow_orders(self.situation(now))
+        gave_up = bool(queue.to_take_in or leaving) and self._take_in(leaving, now)
+        self.behind = bool(queue.to_take_in)
+        if not self.behind and not queue.undecided and (types := queue.take_changed_types()):
+            queue.enqueue(self._start_order.affected_by(types))
+            queue.enqueue(self._waiters.for_writers)
         return gave_up
 
-    def _poll(self, now: float) -> None:
-        """Look at those of which no record tells when they can go on."""
-        weights = self._gate.leaders.known.weights
-        self._enqueue(self._for_leaders)
-        if weights != self._weights:
-            concerned, self._weights = (*weights, *self._weights), weights
-            self._enqueue(n for n in concerned if self._outcomes.get(n, NOTHING).reason)
-        if self._ledger.last and not (self._progress.begun and self._progress.deployed):
-            self._enqueue(self._ledger.last)
-        if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
-            before, self._ready_by = self._ready_by, known
-            is_full = all(self._gate.is_full(type_, now) for type_ in self._types_for_ready)
-            if len(self._for_ready) <= SLICE or not is_full:
-                self._types_for_ready.clear()
-                self._enqueue(self._for_ready)
-            elif before is None or before[0] is not known[0]:
-                # The rule spares those that are doubted themselves. The others go on waiting.
-                self._enqueue(self._for_ready & (known[0].unready | known[0].overdue))
+    def _follow_orders(self, situation: PlanInputs) -> None:
+        self._orders = situation.orders, situation.last
+        if self._progress.renew(situation):
+            self.queue.look_again(self._ledger.instance_names())
 
-    def _readiness_basis(self, now: float) -> ReadinessBasis:
-        return self._gate.doubts(now), self.down.names, self.down.serviced
-
-    def _wake_dependants(self) -> None:
-        """Look at the instances that wait for one that has changed."""
-        if self._changed_types:
-            self._enqueue(self._start_order.affected_by(self._changed_types))
-            self._enqueue(self._for_writers)
-            self._changed_types.clear()
+    def _update_progress(self, situation: PlanInputs, changed: Sequence[str]) -> None:
+        others = self._progress.update(situation, changed)
+        self.queue.enqueue(others)
+        self._due.changed((*changed, *others))
 
     def _take_in(self, leaving: Pod | None, now: float) -> bool:
         """Bring the picture up to date with a slice of the changes. Returns as `update`."""
-        gate = self._gate
-        names = take(self._changed, self._may_take)
-        wanted = [name for _, name in sorted(self._ranked(names))]
+        gate, ledger = self._gate, self._ledger
+        taken = self.queue.take_slice()
+        wanted = [name for _, name in sorted(ranked(ledger, taken))]
         phase = decommission_phase(self.situation(now), leaving) if leaving is not None else None
         gave_up = self._stopper.end_unplanned(wanted, leaving, now)
         if gave_up and phase is not None:
-            self._finished = self._finished.under(self._ledger.target_id).decommissioned(phase)
-        if self._changes:
-            names = list(dict.fromkeys((*names, *self._changes)))
-            wanted = [name for _, name in self._ranked(names)]
-            self._changed_types.update(map(type_of, take(self._changes, len(self._changes))))
-        self._may_take -= len(names)
-        self.work += len(names)
+            self._finished = self._finished.under(ledger.target_id).decommissioned(phase)
+        if (names := self.queue.with_changes(taken)) is not taken:
+            wanted = [name for _, name in ranked(ledger, names)]
         self._situation = self.situation(now)
-        self._enqueue(names)
-        self._enqueue(self._progress.update(self._situation, wanted))
+        ledger.kinds.catch_up(names)
+        self.queue.enqueue(names)
+        self._update_progress(self._situation, wanted)
         other_failures = False
         for name in names:
             self.down.note(name, now)
@@ -312,63 +288,35 @@ class PlanCoordinator:
             else:
                 gate.failing.pop(name, None)
         if other_failures:
-            self._enqueue(self._waiting)
+            self.queue.enqueue(self._waiters.for_others)
         return gave_up
 
     def started(self, name: str) -> None:
         """Note what recovery has launched: its plan shows that for longer than it is under way."""
-        wanted = self._outcomes[name].wanted
+        wanted = self._outcomes.get(name, NOTHING).wanted
         if wanted is None or wanted.run is not None:
             return
         if (phase := self._progress.recovery_of(name)) is not None:
             self._finished = self._finished.under(self._ledger.target_id).recovered(name, phase)
-
-    def _look_at_changes(self) -> None:
-        if self._changes:
-            self._changed_types.update(map(type_of, self._changes))
-            self._changed.update(self._changes)
-            self._changes.clear()
-
-    def _look_again(self, names: Iterable[str]) -> None:
-        """Have the instances taken into the picture again, and then decided on."""
-        self._changed.update(dict.fromkeys(names))
-
-    def _enqueue(self, names: Iterable[str]) -> None:
-        """Have the instances decided on again."""
-        for name in names:
-            if name in self._queued:
-                continue
-            if (rank := self._ledger.rank(name)) is None:
-                self._gone[name] = None
-            else:
-                self._queued.add(name)
-                heappush(self._queue, (rank, name))
 
     def moves(self, now: float) -> dict[str, WorkResult]:
         """Make a slice of the moves that need no offer; the rest are the tasks `wanted`.
 
         Returns what came of the instances that were looked at.
         """
-        gone, self._gone = self._gone, {}
+        gone = self.queue.take_gone()
         leaving = self._ledger.leaving()
         if leaving is None:
             self.wanted.pop(LAST, None)
         looked_at: list[str] = []
-        held = HeldBack() if self._readiness.is_behind(now) else self._held  # none could be stopped
-        while (entry := held.next(self._queue, self.down.by_type)) is not None:
-            self._queued.discard(entry[1])
-            if len(looked_at) >= self._may_decide:
-                self._enqueue((entry[1],))
-                break
-            self._look_at(*entry, now)
-            looked_at.append(entry[1])
-        self.undecided = entry is not None
-        self.work += len(looked_at)
+        for rank, name in self.queue.to_decide(
+            self.down.by_type, not self._readiness.is_behind(now)
+        ):
+            self._look_at(rank, name, now)
+            looked_at.append(name)
         for name in gone:
             self._outcomes.pop(name, None)
-            self._for_writers.discard(name)
-            self._for_ready.discard(name)
-            self._for_leaders.discard(name)
+            self._waiters.forget(name)
             self._headroom.forget(name)
         if leaving is not None:  # few things tell when it goes on, and it is but one
             self._look_at(LAST, leaving.name, now)
@@ -376,13 +324,13 @@ class PlanCoordinator:
         return {name: self._outcomes.get(name, NOTHING) for name in (*gone, *looked_at)}
 
     def _look_at(self, rank: Rank, name: str, now: float) -> None:
-        self._held.discard(rank)
-        self._waiting.discard(name)
-        self._for_writers.discard(name)
-        self._for_ready.discard(name)
-        self._for_leaders.discard(name)
+        self.queue.held.discard(rank)
+        self._waiters.forget(name)
         outcome = self._decide(rank, name, now)
-        self._outcomes[name] = outcome
+        if outcome == NOTHING:
+            self._outcomes.pop(name, None)
+        else:
+            self._outcomes[name] = outcome
         if outcome.wanted is not None:
             self.wanted[rank] = outcome.wanted
         else:
@@ -396,12 +344,7 @@ class PlanCoordinator:
     @property
     def waits_for_writers(self) -> bool:
         """Whether an instance waits until another task has left its external volumes."""
-        return bool(self._for_writers)
-
-    def _ranked(self, names: Iterable[str]) -> list[Entry]:
-        """Those of the instances that are wanted, with their place in the order of the service."""
-        ranked = ((self._ledger.rank(name), name) for name in names)
-        return [(rank, name) for rank, name in ranked if rank is not None]
+        return bool(self._waiters.for_writers)
 
     def _decide(self, rank: Rank, name: str, now: float) -> WorkResult:
         """Make the move that is to be made for the instance."""
@@ -478,7 +421,7 @@ class PlanCoordinator:
             return WorkResult(reason)
         writers = [] if move.join else possible_writers(self._ledger, name, job.config_id)
         if reason := blocked_by(self._ledger, name, writers):
-            self._for_writers.add(name)
+            self._waiters.for_writers.add(name)
             return WorkResult(reason)
         if not move.join and (why := self._storage.supply(name, job.work.spec, now)):
             return WorkResult(Reason(why))
@@ -508,52 +451,15 @@ class PlanCoordinator:
         """Stop the tasks if the gate allows it. If not, note when to ask again, and return why."""
         pod = request.pod
         if pod.name in self._gate.leaders.known.weights:
-            request.ahead = self._ahead(request)
-        denial = self._gate.denial(request, now)
-        if denial is not None and self._depends_on_lead(pod, denial.rule):
-            self._for_leaders.add(pod.name)  # the lead may change meanwhile
-        if denial is None:
-            self._stopper.stop(pod, Stop(tuple(request.tasks), request.reason))
-            self.down.note(pod.name, now)
-            return None
-        if denial.reason.most is not None:
-            self._held.add(rank, pod.name, pod.type, denial.reason.most)
-        elif denial.rule is Rule.WRITERS:
-            self._for_writers.add(pod.name)
-        elif denial.rule in (Rule.STORAGE, Rule.STOPPABLE):
-            self._storage.waiting.add(pod.name)
-        elif denial.rule is Rule.READY:
-            self._for_ready.add(pod.name)
-            self._types_for_ready.add(pod.type)
-            if len(self._for_ready) == 1:  # later ones must not hide a change from the first
-                self._ready_by = self._readiness_basis(now)
-        elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
-            self._waiting.add(pod.name)
-        return denial.reason
-
-    def _depends_on_lead(self, pod: Pod, rule: Rule) -> bool:
-        """Return whether a rule on leaders has denied the stop, or was applied before that one."""
-        known = self._gate.leaders.known
-        applied = rule in OF_LEADERS or rule is Rule.CHECK or pod.name in known.weights
-        return applied and next(known.of_type(pod.type), None) is not None
-
-    def _ahead(self, request: StopRequest) -> list[str]:
-        """Return the others of its type that serve, and are to stop for the same reason."""
-        ledger, pod_type = self._ledger, request.pod.type
-        names = (f"{pod_type}-{index}" for index in range(ledger.service.pod(pod_type).count))
-        pods = (ledger.pods[name] for name in names if name in ledger.pods)
-        serving = (
-            p for p in pods if p.has_live_tasks and not (p.stopping or self.down.fails(p.name))
-        )
-        return [p.name for p in serving if p is not request.pod and self._is_due(p, request.action)]
-
-    def _is_due(self, pod: Pod, action: Action) -> bool:
-        if pod.reservation is not None and pod.reservation.hostname in self._ledger.cordons:
-            return action is Action.CORDON
-        if action is Action.UPDATE:
-            (_, steps), *_ = self._progress.shares(pod.type, pod.index, broken=False)
-            return any(step.status is Status.PENDING for step in steps)
-        return action is Action.PENDING_RESTART and pod.restart is not None
+            request.ahead = self._due.of(pod.type, request.action)
+        if (denial := self._gate.denial(request, now)) is not None:
+            self._waiters.denied(rank, pod, denial, now)
+            return denial.reason
+        self._stopper.stop(pod, Stop(tuple(request.tasks), request.reason))
+        self.down.note(pod.name, now)
+        self._due.changed((pod.name,))
+        self.queue.charge_stop()
+        return None
 
     def _as_it_was(
         self, jobs: Iterable[Job], pod: Pod, former: PodSpec | None, now: float
@@ -632,7 +538,7 @@ class PlanCoordinator:
             return True
         if not fails_as_it_is(self._ledger, pod, now):
             return False
-        self._waiting.add(pod.name)
+        self._waiters.for_others.add(pod.name)
         return self._gate.other_failure(pod.name) is None
 
     def _is_ailing(self, pod: Pod, now: float) -> bool:

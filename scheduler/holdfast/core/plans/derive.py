@@ -3,6 +3,7 @@
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from holdfast.core.instances.pod_plans import (
     LEAVE,
@@ -87,15 +88,6 @@ def all_plans(situation: PlanInputs) -> tuple[Plan, ...]:
         plans.append(decommission)
     plans += [custom_plan(situation, spec) for spec in custom_specs(situation.service)]
     return tuple(map(_each_reason_once, plans))
-
-
-def plans_named(situation: PlanInputs, name: str) -> tuple[Plan, ...]:
-    """Return that plan alone, without the reasons of steps. For a built-in one but `deploy`, or for
-    an unknown name, return all."""
-    if name == DEPLOY:
-        return (deploy_plan(situation),)
-    specs = (spec for spec in custom_specs(situation.service) if spec.name == name)
-    return tuple(custom_plan(situation, spec) for spec in specs) or all_plans(situation)
 
 
 def _each_reason_once(plan: Plan) -> Plan:
@@ -273,19 +265,21 @@ def custom_orders(orders: Mapping[str, PlanOverrides], name: str) -> PlanOverrid
     return orders.get(name, PlanOverrides(name, interrupted=True))
 
 
-def recovery_plan(situation: PlanInputs) -> Plan:
+def recovery_plan(situation: PlanInputs, open_: Mapping[str, Phase] | None = None) -> Plan:
     """Return the plan that brings back what ran before; one phase for each pod that is not well.
 
     One that is being replaced goes by the steps of `replace`, if there are any. What must be
     restarted after a replacement has its phase until it is stopped, and then as what is not well.
     What was recovered before keeps its phase, unless the plan or that phase is paused: it must not
     look complete while the next failure is not recovered. A paused phase stays without steps.
+    `open_` has each `recovery_phase` by instance, if they are known.
     """
     orders = situation.orders.get(RECOVERY, PlanOverrides(RECOVERY))
     names = (f"{spec.type}-{index}" for spec, index in situation.service.instances())
     done = {} if orders.interrupted else situation.finished.under(situation.target_id).recovery
     before = {name: phase for name, phase in done.items() if phase.name not in orders.phases}
-    phases = (recovery_phase(situation, name) or before.get(name) for name in names)
+    phase_of = partial(recovery_phase, situation) if open_ is None else open_.get
+    phases = (phase_of(name) or before.get(name) for name in names)
     found = [phase for phase in phases if phase is not None]
     paused = sorted(orders.phases - {phase.name for phase in found})
     found += [Phase(name, Strategy.SERIAL, (), interrupted=True) for name in paused]

@@ -52,7 +52,7 @@ def _outlives(pod: Pod, spec: PodSpec, tasks: Sequence[str], run: str) -> bool:
     """Return whether the executor still has a task after all that `tasks` displace are stopped."""
     if spec.stops_for(run.rpartition("/")[0]):
         return False
-    sets = {task.name: spec.resources(task).id for task in spec.tasks}
+    sets = spec.set_ids
     needed = {sets[name] for name in tasks}
     return any(
         task.live and task.stopping is None and task.name in sets and sets[task.name] not in needed

@@ -23,6 +23,7 @@ from holdfast.core.plans.derive import (
     instance_steps,
     last_indexes,
     recovery_phase,
+    recovery_plan,
 )
 from holdfast.core.records.overrides import PlanOverrides
 from holdfast.core.records.plan import Phase, Plan, Status, Step
@@ -94,11 +95,17 @@ class PhaseProgress:
     def steps_of(self, index: int) -> tuple[Step, ...]:
         return self._steps.get(index, ())
 
+    def whole(self) -> Phase:
+        """Return the phase with the steps of all instances."""
+        indexes = sorted(self._steps.keys() - self._later.keys(), reverse=self.spec.reverse)
+        steps = tuple(step for index in (*indexes, *self._later) for step in self.steps_of(index))
+        return Phase(self.spec.name, self.spec.strategy, steps, self.interrupted)
+
     def released_of(self, index: int) -> list[Step]:
         """Those steps of the instance that only the order of the others holds up."""
         if self.interrupted:
             return []
-        _, held = self.gate
+        held = self._held[0] if self._held else None
         places = (self._position(index, number) for number in range(len(self.steps_of(index))))
         return [
             step
@@ -108,8 +115,9 @@ class PhaseProgress:
 
     def candidates_of(self, index: int) -> list[Step]:
         """That step of the instance that may be worked on now, if any."""
-        first, _ = self.gate
-        if self.spec.strategy in SERIAL and (first is None or first.instance != index):
+        if self.spec.strategy in SERIAL and (
+            not (first := self.gate[0]) or first.instance != index
+        ):
             return []
         return self.released_of(index)[:1]
 
@@ -187,6 +195,16 @@ class PlanProgress:
         open_ = [phase for phase in self._phases if not phase.complete]
         return open_[:1] if self._spec.strategy in SERIAL else open_
 
+    def whole(self) -> Plan:
+        """Return the plan with the steps of all instances."""
+        phases = tuple(phase.whole() for phase in self._phases)
+        return Plan(self.name, self._spec.strategy, phases, (), self.orders.interrupted)
+
+    def candidates_of(self, pod_type: str, index: int) -> list[Step]:
+        """Return the steps of the instance that have their turn."""
+        turn = (phase for phase in self._in_turn() if phase.spec.pod == pod_type)
+        return [step for phase in turn for step in phase.candidates_of(index)]
+
     def share(self, pod_type: str, index: int, broken: bool) -> Share:
         """Return what the plan has to do with an instance.
 
@@ -194,9 +212,9 @@ class PlanProgress:
         up all others (max-unavailable) and so must not have to wait for them.
         """
         phases = [phase for phase in self._phases if phase.spec.pod == pod_type]
-        turn = [phase for phase in self._in_turn() if phase.spec.pod == pod_type]
-        candidates = [step for phase in turn for step in phase.candidates_of(index)]
+        candidates = self.candidates_of(pod_type, index)
         if broken and not candidates and self.name == DEPLOY:
+            turn = (phase for phase in self._in_turn() if phase.spec.pod == pod_type)
             candidates = [step for phase in turn for step in phase.released_of(index)][:1]
         part = Plan(
             self.name,
@@ -276,15 +294,26 @@ class Progress:
             *(plan.share(pod_type, index, broken) for plan in plans),
         ]
 
+    def is_next_to_deploy(self, pod_type: str, index: int) -> bool:
+        """Return whether the instance has its turn in the deploy plan, which has not begun it."""
+        steps = self._plans[DEPLOY].candidates_of(pod_type, index)
+        return any(step.status is Status.PENDING for step in steps)
+
+    def whole(self, situation: PlanInputs, name: str) -> Plan:
+        """Return the plan as of the last `update`, without errors and why it has stopped."""
+        if name == RECOVERY:
+            return recovery_plan(situation, self._recovery)
+        return self._plans[name].whole()
+
     def recovery_of(self, name: str) -> Phase | None:
         """Return what is to be recovered of an instance."""
         return self._recovery.get(name)
 
     def _recovers(self, name: str) -> Share:
         orders = self._recovery_orders or PlanOverrides(RECOVERY)
-        phase = self._recovery.get(name)
-        phases = (phase,) if phase else ()
-        plan = Plan(RECOVERY, Strategy.PARALLEL, phases, (), orders.interrupted)
+        if (phase := self._recovery.get(name)) is None:
+            return Plan(RECOVERY, Strategy.PARALLEL, (), (), orders.interrupted), ()
+        plan = Plan(RECOVERY, Strategy.PARALLEL, (phase,), (), orders.interrupted)
         return plan, plan.candidates()
 
     @property

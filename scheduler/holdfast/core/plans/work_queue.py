@@ -1,18 +1,29 @@
-"""Queue of the pod instances to look at, with those that wait for others or for a time."""
+"""Chooses the pod instances that a step looks at, within the budget of the step.
+
+An instance passes two stages. First its changes are taken into the picture; then it is decided on.
+"""
 
 import heapq
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from math import inf
 
 from sortedcontainers import SortedDict
 
+from holdfast.core.pacing import SLICE, take
+from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
-from holdfast.service.instance_names import type_and_index
+from holdfast.service.instance_names import type_of
 
 Rank = tuple[int, int]
 """Where a pod instance stands in the order of the service: its type, and its index."""
 
 Entry = tuple[Rank, str]
+
+Down = Mapping[str, Collection[str]]
+"""The instances that count as down, by pod type."""
+
+ENQUEUED_FOR_A_DECISION = 100
+"""To enqueue so many instances costs about as much as to decide on one."""
 
 
 class HeldBack:
@@ -20,42 +31,149 @@ class HeldBack:
 
     def __init__(self) -> None:
         self._groups: dict[tuple[str, int], SortedDict[Rank, str]] = {}
-        self._where: dict[Rank, set[tuple[str, int]]] = {}
 
-    def add(self, rank: Rank, name: str, pod_type: str, most: int) -> None:
-        """It waits until fewer than `most` instances of the type are down."""
-        self._where.setdefault(rank, set()).add((pod_type, most))
-        self._groups.setdefault((pod_type, most), SortedDict())[rank] = name
+    def add(self, rank: Rank, name: str, most: int, down: Down) -> None:
+        """It waits until fewer than `most` others of its type are down.
+
+        Discard it when it begins or ceases to count as down itself.
+        """
+        pod_type = type_of(name)
+        key = pod_type, most + (name in down.get(pod_type, ()))
+        if key not in self._groups:
+            self._groups[key] = SortedDict()
+        self._groups[key][rank] = name
 
     def discard(self, rank: Rank) -> None:
-        for key in self._where.pop(rank, ()):
+        for key in [key for key, group in self._groups.items() if rank in group]:
             del self._groups[key][rank]
             if not self._groups[key]:
                 del self._groups[key]
 
-    def next(self, queue: list[Entry], down: Mapping[str, Collection[str]]) -> Entry | None:
-        """Return the next instance to look at: of the queue, a heap, or of those that need not wait
-        any more."""
+    def first_free(self, down: Down) -> Entry | None:
+        """Return the first instance that need not wait any more."""
         free = [
-            entry
-            for (pod_type, most), group in self._groups.items()
-            if (entry := _free(group, down.get(pod_type, ()), most)) is not None
+            group.peekitem(0)
+            for (pod_type, limit), group in self._groups.items()
+            if len(down.get(pod_type, ())) < limit
         ]
-        first = min(free, default=None)
-        if first is not None and (not queue or first < queue[0]):
+        return min(free, default=None)
+
+
+class WorkQueue:
+    """Follows the ledger. To begin with, all wanted instances count as changed."""
+
+    def __init__(self, ledger: Ledger) -> None:
+        self._ledger = ledger
+        self._changes = ledger.follow()
+        self._to_take_in = dict.fromkeys(ledger.instance_names()) | self._changes
+        self._changes.clear()
+        self._changed_types = {spec.type for spec in ledger.service.pods}
+        self._to_decide: list[Entry] = []
+        self._queued: set[str] = set()
+        self._gone: dict[str, None] = {}
+        """What is yet to be decided on: a heap, its names, and those that nobody asks for."""
+        self.held = HeldBack()
+        self._may_take = self._may_decide = SLICE
+        self.work = 0
+        """How many events and instances this step has looked at."""
+        self.undecided = False
+        """Whether the last `to_decide` has left instances."""
+
+    def begin_step(self, events: int) -> None:
+        """Allow a slice of work, and what so many events bring: otherwise it might never end."""
+        self._may_take = self._may_decide = SLICE + events
+        self.work = events
+
+    # -- the first stage ------------------------------------------------------------------------
+
+    def look_again(self, names: Iterable[str]) -> None:
+        """Have the instances taken into the picture again, and then decided on."""
+        self._to_take_in.update(dict.fromkeys(names))
+
+    def collect_changes(self) -> None:
+        """Do the same for the instances whose records have changed."""
+        if self._changes:
+            self.look_again(self._take_changes())
+
+    @property
+    def to_take_in(self) -> Collection[str]:
+        """The instances that the picture may have wrong, as of the last `collect_changes`."""
+        return self._to_take_in.keys()
+
+    def take_slice(self) -> list[str]:
+        """Remove as many of `to_take_in` as the step can afford, and return them."""
+        return self._charged(take(self._to_take_in, self._may_take))
+
+    def with_changes(self, names: list[str]) -> list[str]:
+        """Return that slice, and the instances that have changed since it was taken."""
+        if not self._changes:
+            return names
+        known = set(names)
+        return names + self._charged([name for name in self._take_changes() if name not in known])
+
+    def take_changed_types(self) -> set[str]:
+        """Return the pod types with a changed record since the last call."""
+        changed, self._changed_types = self._changed_types, set()
+        return changed
+
+    def _take_changes(self) -> list[str]:
+        self._changed_types.update(map(type_of, self._changes))
+        return take(self._changes, len(self._changes))
+
+    def _charged(self, names: list[str]) -> list[str]:
+        self._may_take -= len(names)
+        self.work += len(names)
+        return names
+
+    # -- the second stage -----------------------------------------------------------------------
+
+    def enqueue(self, names: Iterable[str]) -> None:
+        """Have the instances decided on again. Thousands at once leave the step no other work."""
+        before = len(self._queued)
+        for name in names:
+            if name in self._queued:
+                continue
+            if (rank := self._ledger.rank(name)) is None:
+                self._gone[name] = None
+            else:
+                self._queued.add(name)
+                heapq.heappush(self._to_decide, (rank, name))
+        self._may_decide -= (len(self._queued) - before) // ENQUEUED_FOR_A_DECISION
+
+    def take_gone(self) -> list[str]:
+        """Remove the enqueued instances that svc.yml does not ask for, and return them."""
+        return take(self._gone, len(self._gone))
+
+    def to_decide(self, down: Down, may_stop: bool) -> Iterator[Entry]:
+        """Yield as many instances as the step can afford, in the order of the service.
+
+        If instances `may_stop`, those are among them that need not be held back any more.
+        """
+        while (entry := self._next(down, may_stop)) is not None:
+            self._queued.discard(entry[1])
+            if self._may_decide <= 0:
+                self.enqueue((entry[1],))
+                break
+            self._may_decide -= 1
+            self.work += 1
+            yield entry
+        self.undecided = entry is not None
+
+    def charge_stop(self) -> None:
+        """A stop costs as much again as its decision: it writes a record, and sends kills."""
+        self._may_decide -= 1
+
+    def _next(self, down: Down, may_stop: bool) -> Entry | None:
+        first = self.held.first_free(down) if may_stop else None
+        if first is not None and (not self._to_decide or first < self._to_decide[0]):
             return first
-        return heapq.heappop(queue) if queue else None
+        return heapq.heappop(self._to_decide) if self._to_decide else None
 
 
-def _free(group: SortedDict[Rank, str], down: Collection[str], most: int) -> Entry | None:
-    """Return the first instance for which fewer than `most` others are down."""
-    if len(down) < most:
-        return group.keys()[0], group.values()[0]
-    if len(down) > most:
-        return None
-    type_rank, _ = group.keys()[0]
-    entries = (((type_rank, type_and_index(name)[1]), name) for name in down)
-    return min((entry for entry in entries if entry[0] in group), default=None)
+def ranked(ledger: Ledger, names: Iterable[str]) -> list[Entry]:
+    """Return those of the instances that are wanted, with their place in the service."""
+    entries = ((ledger.rank(name), name) for name in names)
+    return [(rank, name) for rank, name in entries if rank is not None]
 
 
 def next_alarm(pod: Pod | None, now: float, also: float | None) -> float:

@@ -29,6 +29,7 @@ from holdfast.core.records.leading import (
 from holdfast.core.records.overrides import OVERRIDES, PlanOverrides
 from holdfast.core.records.packed_executor import packed
 from holdfast.core.records.peer_addresses import PeerAddresses
+from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import DestroyIntent, Pod, Retired, surplus
 from holdfast.core.records.policy import WITHOUT_POLICY
 from holdfast.core.records.replacements import HISTORY, ReplacementHistory
@@ -64,7 +65,7 @@ from holdfast.core.records.uninstall import (
 from holdfast.core.records.unrecorded import ROLL_CALL, Unrecorded, newest
 from holdfast.service.changes import pod_changed, running_part
 from holdfast.service.encode import pod_config_id, to_json
-from holdfast.service.instance_names import task_prefix, type_and_index, type_of
+from holdfast.service.instance_names import names_of, task_prefix, type_and_index, type_of
 from holdfast.service.model import PodSpec, ServiceSpec, VolumeKind
 from holdfast.service.one_off import task_changed
 from holdfast.service.policy.guardrails import Guardrails
@@ -181,6 +182,7 @@ class Ledger:
         """By agent id and pod type, until when the agent is left out, and why. Not stored."""
         self.replicated = ReplicatedRecords(self._write, self.look_again)
         self.index = Index()
+        self.kinds = PodKinds(self.pods)
         self._kept: Map[str, Pod] = Map()
         self._followers: list[dict[str, None]] = []
         self._listeners: list[dict[str, None]] = []
@@ -227,6 +229,7 @@ class Ledger:
         if pod.replicated:
             self.replicated.retire(pod, (), leaves, self.finished(pod))
         self.index.remove_pod(pod, for_good=True)
+        self.kinds.changed(name)
         self._addresses[pod.type].put(pod, None)
         self._kept = self._kept.delete(name)
         self._surplus.discard(name)
@@ -468,15 +471,18 @@ class Ledger:
     def change_target(self, service: ServiceSpec, target_id: str) -> None:
         """Give the service another configuration. Whatever was derived from this ledger is stale
         afterwards: a new core goes on with it."""
-        self.service, self.target_id = service, target_id
+        former, self.service, self.target_id = self.service, service, target_id
         self.configs[target_id] = service
         self.updating = self.deployed is not None
         self._types = _types(service)
         counts = {spec.type: spec.count for spec in service.pods}
-        self._surplus = {n for n, pod in self.pods.items() if pod.index >= counts.get(pod.type, 0)}
+        cut = (n for s in former.pods for n in names_of(s.type, s.count)[counts.get(s.type, 0) :])
+        self._surplus = {
+            name for name in (*self._surplus, *cut) if name in self.pods and self.rank(name) is None
+        }
         self._next_to_leave = None
         self.store_target()
-        self.drop_unused_configs()
+        self.drop_unused_configs(self.kinds.samples())
         self.forget_pauses()
 
     def store_target(self) -> None:
@@ -492,10 +498,11 @@ class Ledger:
         self.configs[config_id] = service
         self._write(config_path(config_id), to_json(service))
 
-    def drop_unused_configs(self) -> None:
-        """Forget the configurations that no pod instance needs, nor what one has left behind."""
+    def drop_unused_configs(self, pods: Iterable[Pod]) -> None:
+        """Forget the configurations that no pod instance needs, nor what one has left behind.
+        `pods` has at least one instance of each kind."""
         used = {self.target_id, self.deployed, *self.replicated.configs()}
-        for pod in (*self.pods.values(), *(left.former for left in self.retired.values())):
+        for pod in (*pods, *(left.former for left in self.retired.values())):
             for task in pod.tasks:
                 used.add(task.config_id)
                 used.add(task.reached)
@@ -560,7 +567,7 @@ class Ledger:
 
     def instance_names(self) -> list[str]:
         """Every wanted pod instance, in the order of the service."""
-        return [f"{spec.type}-{index}" for spec, index in self.service.instances()]
+        return [name for spec in self.service.pods for name in names_of(spec.type, spec.count)]
 
     def rank(self, name: str) -> tuple[int, int] | None:
         """Return where a wanted pod instance stands in the order of the service; None when
@@ -772,6 +779,7 @@ class Ledger:
         self.pods[name] = pod
         self._kept = self._kept.set(name, pod)
         self.index.add_pod(pod)
+        self.kinds.changed(name)
         if pod.source is not None:
             self.restores.under_way[name] = pod.source
         else:

@@ -104,7 +104,7 @@ def open_ledger(
     _fill(ledger, stored)
     if target is None:
         ledger.store_target()
-    ledger.drop_unused_configs()
+    ledger.drop_unused_configs(ledger.pods.values())
     ledger.forget_pauses()
     return ledger
 

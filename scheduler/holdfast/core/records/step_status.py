@@ -1,6 +1,6 @@
 """Computes the status of a pod instance's tasks on the way to their goals."""
 
-from collections.abc import Collection, Container, Iterable, Iterator
+from collections.abc import Collection, Container, Iterable
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -8,7 +8,7 @@ from holdfast.core.records.causes import CauseCode, has_code
 from holdfast.core.records.plan import Status
 from holdfast.core.records.pods import Pod, Task
 from holdfast.mesos.messages import TaskState
-from holdfast.service.model import Goal, PlanSpec, PodSpec, ServiceSpec, TaskSpec
+from holdfast.service.model import Goal, PodSpec, ServiceSpec, TaskSpec
 
 RESTART = "restart"
 """The run of a task that an operator wants launched anew when its step's turn comes."""
@@ -150,23 +150,12 @@ def _is_not_elsewhere(task: Task | None, aim: Aim) -> bool:
 
 def planned_tasks(service: ServiceSpec, pod_type: str, index: int) -> tuple[str, ...]:
     """Return the tasks the deploy plan launches in that pod instance, each once."""
-    return tuple(dict.fromkeys(_launched_by((service.deploy,), service, pod_type, index)))
+    return service.launched_in(pod_type, index).by_deploy
 
 
 def any_plan_tasks(service: ServiceSpec, pod_type: str, index: int) -> frozenset[str]:
     """Return the tasks that some plan launches in that pod instance."""
-    return frozenset(_launched_by((service.deploy, *service.plans), service, pod_type, index))
-
-
-def _launched_by(
-    plans: Iterable[PlanSpec], service: ServiceSpec, pod_type: str, index: int
-) -> Iterator[str]:
-    spec = service.pod(pod_type)
-    for plan in plans:
-        for phase in plan.phases:
-            if phase.pod == pod_type:
-                for step in phase.steps_of(spec, index):
-                    yield from step
+    return service.launched_in(pod_type, index).by_any_plan
 
 
 def unwell(

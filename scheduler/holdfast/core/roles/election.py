@@ -9,6 +9,11 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
+from typing import TypeVar
+
+from immutables import Map
+
+T = TypeVar("T")
 
 SILENT_SECONDS = 10.0
 """A leader that does not answer keeps its clients for so long: it may only be busy."""
@@ -81,6 +86,10 @@ class Election:
     or claimed to. `running` has the task id of each instance that runs. Nothing is decided until
     all of them were `asked` by this scheduler; then it is `known`. `late` have restarted, or joined
     a service that was deployed already.
+
+    The rest spares a look at all instances. `claimants` are those of `seen` that claim. `changed`
+    are those with news in `seen` or `running`; its reader empties it. `new_leader` says that the
+    others have not been compared with `elected` yet.
     """
 
     elected: str | None = None
@@ -88,29 +97,48 @@ class Election:
     seen: Mapping[str, Seen] = field(default_factory=dict)
     late: frozenset[str] = frozenset()
     running: Mapping[str, str] = field(default_factory=dict)
-    asked: frozenset[str] = frozenset()
+    asked: Mapping[str, bool] = field(default_factory=dict)
     known: bool = False
     leader: str | None = None
+    claimants: frozenset[str] = frozenset()
+    changed: frozenset[str] = frozenset()
+    new_leader: bool = False
 
     @property
     def withheld(self) -> tuple[str, ...]:
         """The instances that say they lead, and do not get the clients."""
-        others = (name for name, seen in self.seen.items() if seen.claims and name != self.leader)
-        return tuple(sorted(others)) if self.known else ()
+        return tuple(sorted(self.claimants - {self.leader})) if self.known else ()
 
 
 def with_running(
     election: Election, running: Mapping[str, str], now: float, *, deployed: bool = False
 ) -> Election:
-    """Take in which tasks run. What other tasks said is forgotten, but not who has led.
+    """Take in all tasks that run, as `with_tasks` does."""
+    tasks = {name: running.get(name) for name in (*running, *election.running, *election.seen)}
+    return with_tasks(election, tasks, now, deployed=deployed)
+
+
+def with_tasks(
+    election: Election, tasks: Mapping[str, str | None], now: float, *, deployed: bool = False
+) -> Election:
+    """Take in which task runs in each of these instances, if any. What other tasks said is
+    forgotten, but not who has led.
 
     `deployed` says that the service's first deployment was complete before.
     """
-    seen = {name: s for name, s in election.seen.items() if running.get(name) == s.task_id}
-    late = election.late | (election.seen.keys() - seen.keys())
-    if deployed:
-        late |= {n for n in running if n not in seen and election.running.get(n) != running[n]}
-    return _decided(replace(election, running=running, seen=seen, late=late), now)
+    seen = election.seen
+    ended = {name for name, id_ in tasks.items() if name in seen and seen[name].task_id != id_}
+    other = {name: id_ for name, id_ in tasks.items() if election.running.get(name) != id_}
+    if ended or other:
+        new = {name for name, id_ in other.items() if deployed and id_ and name not in seen}
+        late = (ended | new) - election.late
+        election = replace(
+            _with_seen(election, dict.fromkeys(ended)),
+            running=_updated(election.running, other),
+            late=election.late | late if late else election.late,
+            changed=election.changed.union(ended, other),
+        )
+    return _decided(election, now)
 
 
 def with_answer(election: Election, answer: Answer, now: float) -> Election:
@@ -118,25 +146,55 @@ def with_answer(election: Election, answer: Answer, now: float) -> Election:
     name = answer.instance
     if election.running.get(name) != answer.task_id:
         return election
-    seen = dict(election.seen)
+    own = election.seen.get(name)
     if answer.leads is not None:
-        seen[name] = _after(seen.get(name), answer, answer.leads, now)
-    elif name in seen:
-        seen[name] = replace(seen[name], silent=True)
-    election = replace(election, seen=seen, asked=election.asked | {name})
-    compared = {each: _compared(election, each) for each in seen}
-    return _decided(replace(election, seen=compared), now)
+        own = _after(own, answer, answer.leads, now)
+    elif own is not None:
+        own = replace(own, silent=True)
+    election = _with_seen(election, {name: own})
+    # A follower is compared with the leader alone, and a claimant with the other claimants.
+    concerns_all = name == election.elected or election.new_leader
+    names = election.seen if concerns_all else election.claimants | ({name} if own else set())
+    compared = ((each, _compared(election, each)) for each in names)
+    news = {each: seen for each, seen in compared if seen is not election.seen[each]}
+    asked = _updated(election.asked, {name: True})
+    return _decided(replace(_with_seen(election, news), asked=asked, new_leader=False), now)
+
+
+def _with_seen(election: Election, news: Mapping[str, Seen | None]) -> Election:
+    """Change `seen`, and what follows from it. None forgets an instance."""
+    if not news:
+        return election
+    claiming = (name for name, seen in news.items() if seen is not None and seen.claims)
+    return replace(
+        election,
+        seen=_updated(election.seen, news),
+        claimants=election.claimants.difference(news).union(claiming),
+        changed=election.changed.union(news),
+    )
+
+
+def _updated(known: Mapping[str, T], news: Mapping[str, T | None]) -> Mapping[str, T]:
+    """Return a changed copy, which shares the rest with the former one."""
+    new = (known if isinstance(known, Map) else Map(known)).mutate()
+    for name, value in news.items():
+        if value is not None:
+            new[name] = value
+        elif name in new:
+            del new[name]
+    return new.finish()
 
 
 def with_leader(election: Election, name: str) -> Election:
     """Give the clients to that instance. All others that have led or claim to are doubted."""
-    claimants = {each for each, seen in election.seen.items() if seen.leads}
-    former = election.former | claimants | ({election.elected} if election.elected else set())
-    seen = {
-        each: replace(s, rose=False, standing=Standing.UNKNOWN if s.leads else s.standing)
-        for each, s in election.seen.items()
+    claims = {
+        each: replace(seen, rose=False, standing=Standing.UNKNOWN)
+        for each, seen in election.seen.items()
+        if seen.leads
     }
-    return replace(election, elected=name, leader=name, former=former - {name}, seen=seen)
+    former = election.former.union(claims, (election.elected,) if election.elected else ())
+    election = _with_seen(election, claims)
+    return replace(election, elected=name, leader=name, former=former - {name}, new_leader=True)
 
 
 def _after(before: Seen | None, answer: Answer, leads: bool, now: float) -> Seen:
@@ -167,10 +225,10 @@ def _compared(election: Election, name: str) -> Seen:
         slack = HANDOVER_SECONDS if election.elected else -math.inf
         rivals = {
             other
-            for other, seen in election.seen.items()
-            if other != name and seen.claims and _together(own, seen) >= slack
+            for other in election.claimants
+            if other != name and _together(own, election.seen[other]) >= slack
         }
-        return replace(own, rivals=own.rivals | rivals)
+        return own if rivals <= own.rivals else replace(own, rivals=own.rivals | rivals)
     leader = election.seen.get(election.elected or "")
     if own.silent or own.ready is False or leader is None or not leader.claims:
         return own
@@ -180,6 +238,8 @@ def _compared(election: Election, name: str) -> Seen:
     elif leader.at >= own.since and (own.claimed or own.ready or _lasted(own) >= FOLLOW_SECONDS):
         standing = Standing.FOLLOWED
     settled = _lasted(own) >= FOLLOW_SECONDS and _start_is_known(election, name)
+    if standing <= own.standing and (own.settled or not settled):
+        return own
     return replace(own, standing=max(own.standing, standing), settled=own.settled or settled)
 
 
@@ -201,12 +261,12 @@ def _lasted(seen: Seen) -> float:
 
 
 def _decided(election: Election, now: float) -> Election:
-    if not election.known and not election.running.keys() <= election.asked:
+    if not election.known and not all(name in election.asked for name in election.running):
         return election
     last = election.seen.get(election.elected or "")
     holds = last is not None and last.leads and (last.claims or now - last.at <= SILENT_SECONDS)
     election = replace(election, known=True, leader=election.elected if holds else None)
-    claimants = [n for n, seen in election.seen.items() if seen.claims and n != election.elected]
+    claimants = election.claimants - {election.elected}
     winners = [name for name in claimants if _wins(election, name)]
     if len(winners) == 1:
         return with_leader(election, winners[0])

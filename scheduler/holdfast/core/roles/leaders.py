@@ -1,19 +1,28 @@
 """Keeps the elections of all endpoints of a service, and has them stored before they are shown."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core.errors import Conflict, NotFound
+from holdfast.core.pacing import take
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.load import Stored
 from holdfast.core.records.pods import Pod, Task
-from holdfast.core.roles.election import Answer, Election, with_answer, with_leader, with_running
+from holdfast.core.roles.election import (
+    Answer,
+    Election,
+    with_answer,
+    with_leader,
+    with_running,
+    with_tasks,
+)
 from holdfast.core.roles.records import ROLES_PATH, elections_to_json, stored_elections
 from holdfast.core.roles.role import Role, role_of
 from holdfast.core.roles.status import RoleStatus
 from holdfast.mesos.messages import TaskState
 from holdfast.service.extra_model import EndpointSpec
+from holdfast.service.instance_names import type_of
 from holdfast.service.model import ServiceSpec
 
 
@@ -52,6 +61,16 @@ class EndpointLeaders:
         self._deployed = ledger.deployed is not None
         self._roles: Mapping[str, Role] = {}
         self.status: Mapping[str, RoleStatus] = {}
+        self._changes: dict[str, None] = {}
+        self._followed: dict[str, tuple[str | None, str | None, int]] = {}
+        """By endpoint, the pod type, port and count for which all records have been looked at."""
+        self.follow()
+
+    def follow(self) -> None:
+        """Follow the changes of the ledger. Repeat that after its `begin_anew`."""
+        left, self._changes = self._changes, self._ledger.follow()
+        self._changes.clear()
+        self._changes.update(left)
 
     def roles(self, now: float) -> Mapping[str, Role]:
         """Return what is sure of each endpoint with a `role`, for the next step of the core."""
@@ -91,26 +110,23 @@ class EndpointLeaders:
 
     def step(self, now: float) -> Iterator[ef.Effect]:
         """Take in which tasks run. Yield the record if it has changed, and lines for the log."""
-        ledger, before = self._ledger, self._elections
-        self._elections = {}
-        for spec in ledger.service.endpoints:
-            if spec.role is not None:
-                tasks = listening_tasks(ledger.service, ledger.pods, spec)
-                running = {name: task.id for name, task in tasks.items()}
-                election = _of_pod(before.get(spec.name, Election()), spec)
-                self._elections[spec.name] = with_running(
-                    election, running, now, deployed=self._deployed
-                )
+        ledger, changed = self._ledger, take(self._changes, len(self._changes))
+        specs = [spec for spec in ledger.service.endpoints if spec.role is not None]
+        elections = {spec.name: self._with_tasks(spec, changed, now) for spec in specs}
+        self._followed = {spec.name: self._basis(spec) for spec in specs}
         self._deployed = ledger.deployed is not None
-        record = elections_to_json(self._elections)
+        record = elections_to_json(elections, self._record)
+        before, self._record = self._record, record
         done = ledger.uninstalling is not None and ledger.uninstalling.deregistering
-        if record != self._record and not done:
-            self._record = record
+        if record != before and not done:
             yield ef.Write(ROLES_PATH, record)
         status = {
             name: _status(election, self.status.get(name), now)
-            for name, election in self._elections.items()
+            for name, election in elections.items()
             if election.known
+        }
+        self._elections = {
+            name: replace(election, changed=frozenset()) for name, election in elections.items()
         }
         for name, each in status.items():
             told = self.status.get(name)
@@ -124,23 +140,48 @@ class EndpointLeaders:
                 yield ef.Log(f"endpoint {name}: {each.leader or 'no instance'} leads")
         self.status = status
 
+    def _basis(self, spec: EndpointSpec) -> tuple[str | None, str | None, int]:
+        return spec.pod, spec.port, self._ledger.service.pod(spec.pod or "").count
+
+    def _with_tasks(self, spec: EndpointSpec, changed: Iterable[str], now: float) -> Election:
+        """Return the election of the endpoint with the tasks that run now."""
+        ledger = self._ledger
+        election = _of_pod(self._elections.get(spec.name, Election()), spec)
+        if self._followed.get(spec.name) != self._basis(spec):
+            tasks = listening_tasks(ledger.service, ledger.pods, spec)
+            running = {name: task.id for name, task in tasks.items()}
+            return with_running(election, running, now, deployed=self._deployed)
+        own = (
+            name for name in changed if type_of(name) == spec.pod and ledger.rank(name) is not None
+        )
+        found = ((name, listening_task(ledger.pods.get(name), spec)) for name in own)
+        ids = {name: task.id if task else None for name, task in found}
+        return with_tasks(election, ids, now, deployed=self._deployed)
+
 
 def _status(election: Election, before: RoleStatus | None, now: float) -> RoleStatus:
+    """`before` is the status as it was when `changed` was last emptied."""
+    names = election.changed if before else frozenset(election.running)
     before = before or RoleStatus(None, since=now)
-    leader, withheld, seen = election.leader, election.withheld, election.seen
+    leader, withheld = election.leader, election.withheld
     same = bool(withheld) if before.withheld else not withheld and leader == before.leader
-    silent = {
-        name: before.silent.get(name, now)
-        for name in election.running
-        if name not in seen or seen[name].silent
-    }
-    starting = frozenset(
-        name
-        for name, each in seen.items()
-        if each.ready is False and not (each.leads or each.silent)
-    )
+    silent, starting = before.silent, before.starting
+    if other := {name for name in names if _is_silent(election, name) != (name in silent)}:
+        kept = {name: since for name, since in silent.items() if name not in other}
+        silent = kept | {name: now for name in sorted(other) if name not in silent}
+    if other := {name for name in names if _is_starting(election, name) != (name in starting)}:
+        starting ^= other
     since = before.since if same else now
     return RoleStatus(leader, withheld, election.elected, since, silent, starting)
+
+
+def _is_silent(election: Election, name: str) -> bool:
+    return name in election.running and (name not in election.seen or election.seen[name].silent)
+
+
+def _is_starting(election: Election, name: str) -> bool:
+    seen = election.seen.get(name)
+    return seen is not None and seen.ready is False and not (seen.leads or seen.silent)
 
 
 def _of_pod(election: Election, spec: EndpointSpec) -> Election:

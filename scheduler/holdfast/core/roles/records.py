@@ -9,18 +9,32 @@ from holdfast.core.roles.election import Election, Seen, Standing
 ROLES_PATH = "roles"
 
 
-def elections_to_json(elections: Mapping[str, Election]) -> Record | None:
-    """Return the record; None without endpoints. It has no times, so it changes rarely."""
-    endpoints = {
-        endpoint: {
-            "elected": election.elected,
-            "former": sorted(election.former),
-            "late": sorted(election.late),
-            "seen": {name: _seen_to_json(seen) for name, seen in election.seen.items()},
-        }
-        for endpoint, election in elections.items()
-    }
+def elections_to_json(
+    elections: Mapping[str, Election], before: Record | None = None
+) -> Record | None:
+    """Return the record; None without endpoints. It has no times, so it changes rarely.
+
+    `before` is the record as it was when `changed` was last emptied. The rest is taken from it.
+    """
+    known = before["endpoints"] if before else {}
+    endpoints = {name: _to_json(each, known.get(name)) for name, each in elections.items()}
     return {"endpoints": endpoints} if endpoints else None
+
+
+def _to_json(election: Election, before: Record | None) -> Record:
+    seen, late = (before["seen"], before["late"]) if before else ({}, [])
+    names = sorted(election.changed if before else election.seen)
+    entries = {n: _seen_to_json(election.seen[n]) if n in election.seen else None for n in names}
+    if news := {name: entry for name, entry in entries.items() if entry != seen.get(name)}:
+        seen = seen | news
+        for name in (name for name, entry in news.items() if entry is None):
+            del seen[name]
+    return {
+        "elected": election.elected,
+        "former": sorted(election.former),
+        "late": late if len(late) == len(election.late) else sorted(election.late),  # it only grows
+        "seen": seen,
+    }
 
 
 def stored_elections(stored: Stored) -> dict[str, Election]:

@@ -1,8 +1,9 @@
 """The role of an endpoint, as the decisions on stops and switchovers need to know it."""
 
+from collections.abc import Callable, Container
 from dataclasses import dataclass
 
-from holdfast.core.roles.election import Election, Standing
+from holdfast.core.roles.election import Election, Seen, Standing
 
 FRESH_SECONDS = 5.0
 """An older answer is no evidence: instances are asked once a second, and get 3 s to answer."""
@@ -25,19 +26,39 @@ class Role:
     since: float = 0.0
     likely: str | None = None
     claimants: frozenset[str] = frozenset()
-    deny: frozenset[str] = frozenset()
-    followers: frozenset[str] = frozenset()
+    deny: Container[str] = frozenset()
+    followers: Container[str] = frozenset()
+
+
+@dataclass(frozen=True, slots=True)
+class _Saying(Container[str]):
+    """The instances whose answer is fresh at that time, and passes the test."""
+
+    election: Election
+    now: float
+    test: Callable[[Seen], bool]
+
+    def __contains__(self, name: object) -> bool:
+        seen = self.election.seen.get(name) if isinstance(name, str) else None
+        return seen is not None and _is_fresh(seen, self.now) and self.test(seen)
+
+
+def _is_fresh(seen: Seen, now: float) -> bool:
+    return not seen.silent and now - seen.at <= FRESH_SECONDS
+
+
+def _denies(seen: Seen) -> bool:
+    return not seen.leads
+
+
+def _follows(seen: Seen) -> bool:
+    return not seen.leads and seen.ready is not False and seen.standing >= Standing.FOLLOWED
 
 
 def role_of(election: Election, pod: str, before: Role | None, now: float) -> Role:
     """Return what is sure now. `before` is the last result for that endpoint."""
-    fresh = {
-        name: seen
-        for name, seen in election.seen.items()
-        if not seen.silent and now - seen.at <= FRESH_SECONDS
-    }
-    claimants = frozenset(name for name, seen in fresh.items() if seen.leads)
-    deny = frozenset(fresh.keys() - claimants)
+    claimants = frozenset(n for n in election.claimants if _is_fresh(election.seen[n], now))
+    deny = _Saying(election, now, _denies)
     likely = None if election.elected in deny else election.elected
     doubt = _doubt(election, claimants, likely)
     return Role(
@@ -48,11 +69,7 @@ def role_of(election: Election, pod: str, before: Role | None, now: float) -> Ro
         likely=likely,
         claimants=claimants,
         deny=deny,
-        followers=frozenset(
-            name
-            for name in deny
-            if fresh[name].ready is not False and fresh[name].standing >= Standing.FOLLOWED
-        ),
+        followers=_Saying(election, now, _follows),
     )
 
 
@@ -66,6 +83,6 @@ def _doubt(election: Election, claimants: frozenset[str], likely: str | None) ->
         return f"several instances say that they lead: {names}"
     if claimants:
         return f"{names} says that it leads, but its election was not seen"
-    if likely in election.running:
+    if likely is not None and likely in election.running:
         return f"{likely}, which led last, does not answer"
     return "no instance says that it leads"

@@ -8,6 +8,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from holdfast.core.records.kept_kind import with_kept_kind
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pod_kinds import PodKinds
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.sizes import as_all_are
 from holdfast.core.records.step_status import vital_tasks
@@ -70,12 +72,13 @@ def _asked(pod: PodSpec) -> Iterator[tuple[str, VolumeSpec]]:
 def existing(known: StoredService) -> Existing:
     """Return what exists of the service."""
     target, configs = known.service, known.configs
-    held = [pod for pod in known.pods.values() if pod.reservation is not None]
+    samples = (known.kinds if isinstance(known, Ledger) else PodKinds(known.pods)).samples()
+    held = [pod for pod in samples if pod.reservation is not None]
     given_up = [left.former for left in known.retired.values()]
     used: dict[str, list[Pod]] = defaultdict(list)
     wanted = {spec.type: spec for spec in target.pods}
     paths: dict[str, set[str]] = defaultdict(set)
-    for pod in _one_of_each_kind(known.pods.values()):
+    for pod in samples:
         if pod.may_hold_data or (pod.replicated and (pod.tasks or pod.type in wanted)):
             used[pod.type].append(pod)
         for id_ in pod.replicated:
@@ -97,21 +100,6 @@ def existing(known: StoredService) -> Existing:
         {type_: _left(specs[type_], used[type_]) for type_ in specs},
         taken_disk(known.pods, known.replicas, known.sizes),
     )
-
-
-def _one_of_each_kind(pods: Iterable[Pod]) -> Iterable[Pod]:
-    """Return the one with the highest index of all instances that `existing` cannot tell apart."""
-    last: dict[object, Pod] = {}
-    for pod in pods:
-        volumes = pod.reservation.volumes if pod.reservation else ()
-        kind = (
-            *(pod.type, pod.replicated, pod.may_hold_data, pod.tasks and pod.launched_with),
-            *[(task.name, task.reached) for task in pod.tasks],
-            *[(v.path, v.size_mb, v.kind, v.profile, v.encryption) for v in volumes],
-        )
-        if kind not in last or last[kind].index < pod.index:
-            last[kind] = pod
-    return last.values()
 
 
 def launched_as(known: StoredService) -> dict[str, PodSpec]:

@@ -69,7 +69,8 @@ def update(
     if errors:
         return errors
     ledger.change_target(definition, config_id(definition))
-    for pod in [pod for pod in ledger.pods.values() if never_started(pod)]:
+    samples = filter(never_started, ledger.kinds.samples())
+    for pod in [pod for sample in samples for pod in ledger.kinds.like(sample)]:
         tasks = (replace(task, failures=0, not_before=0.0) for task in pod.tasks)
         ledger.put_pod(replace(pod, tasks=tuple(tasks)))  # perhaps the cause is mended
     return _settled(ledger)

@@ -303,6 +303,16 @@ class PodSpec:
         """Return the tasks that run again after a change."""
         return tuple(task for task in self.tasks if task.reruns)
 
+    @cached_property
+    def usual_tasks(self) -> tuple[str, ...]:
+        """Return the names of the tasks that a phase without `steps` launches."""
+        return tuple(task.name for task in self.tasks if task.backup is None)
+
+    @cached_property
+    def set_ids(self) -> Mapping[str, str]:
+        """Return the id of the resource set of each task, by its name."""
+        return {task.name: self.resources(task).id for task in self.tasks}
+
     @property
     def requirements(self) -> tuple[Constraint, ...]:
         """Return the placement rules that can forbid an agent: all but SPREAD."""

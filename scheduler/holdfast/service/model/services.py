@@ -57,7 +57,7 @@ class PhaseSpec:
     def steps_of(self, pod: PodSpec, index: int) -> tuple[tuple[str, ...], ...]:
         """Return the tasks that each step starts in the instance `index`; can be empty."""
         if not self.steps:
-            return (tuple(task.name for task in pod.tasks if task.backup is None),)
+            return (pod.usual_tasks,)
         listed = {entry.instance: entry.steps for entry in self.steps}
         return listed.get(index, listed.get(None, ()))
 
@@ -75,6 +75,13 @@ class PlanSpec:
     strategy: Strategy = Strategy.SERIAL
     parameters: tuple[str, ...] = ()
     triggers: Triggers | None = None
+
+
+class Launched(NamedTuple):
+    """The tasks of an instance that the deploy plan launches, in order, and that any plan does."""
+
+    by_deploy: tuple[str, ...]
+    by_any_plan: frozenset[str]
 
 
 @dataclass(frozen=True)
@@ -145,6 +152,36 @@ class ServiceSpec:
     def triggered(self) -> Mapping[str, PlanSpec]:
         """Return the plans that start by themselves, by name."""
         return {plan.name: plan for plan in self.plans if plan.triggers is not None}
+
+    def launched_in(self, type_: str, index: int) -> Launched:
+        """Return what plans launch in a pod instance. Raises KeyError if there is no such pod."""
+        key = type_, index if index in self._listed_instances else None
+        if key not in self._launched:
+            pod = self.pod(type_)
+            deploy, *others = (
+                [
+                    task
+                    for phase in plan.phases
+                    if phase.pod == type_
+                    for step in phase.steps_of(pod, index)
+                    for task in step
+                ]
+                for plan in (self.deploy, *self.plans)
+            )
+            self._launched[key] = Launched(
+                tuple(dict.fromkeys(deploy)), frozenset(deploy).union(*others)
+            )
+        return self._launched[key]
+
+    @cached_property
+    def _listed_instances(self) -> frozenset[int | None]:
+        """Return the indexes for which some phase has steps of their own."""
+        phases = (phase for plan in (self.deploy, *self.plans) for phase in plan.phases)
+        return frozenset(entry.instance for phase in phases for entry in phase.steps)
+
+    @cached_property
+    def _launched(self) -> dict[tuple[str, int | None], Launched]:
+        return {}
 
     def steps_in(self, plan: str, type_: str, index: int) -> tuple[tuple[str, ...], ...]:
         """What a plan launches in a pod instance, step by step; nothing without such a plan."""

@@ -5,12 +5,11 @@ from itertools import combinations
 from pathlib import Path
 
 import pytest
-from sortedcontainers import SortedDict
 
 import holdfast
 from holdfast.core.disruption.disruption_budget import exceeds
 from holdfast.core.disruption.gate import FORCE_SKIPS, Action, Rule, StopRequest
-from holdfast.core.plans.work_queue import _free
+from holdfast.core.plans.work_queue import HeldBack
 from holdfast.core.records.causes import Cause, CauseCode
 from holdfast.service.disruption_model import DisruptionCheck
 from tests.unit.core.test_plan_engine import build, task
@@ -129,13 +128,10 @@ def test_a_denial_names_the_first_rule_that_is_not_skipped() -> None:
 @pytest.mark.parametrize("limit", [1, 2, 3])
 def test_the_queue_of_plans_wakes_the_first_that_the_budget_allows(limit) -> None:
     names = ["db-0", "db-1", "db-2", "db-3"]
-    waiting = SortedDict({(1, 1): "db-1", (1, 2): "db-2"})
+    waiting = {(1, 1): "db-1", (1, 2): "db-2"}
     for down in (chosen for size in range(5) for chosen in combinations(names, size)):
+        held = HeldBack()
+        for rank, name in waiting.items():
+            held.add(rank, name, limit, {"db": down})
         allowed = (entry for entry in waiting.items() if not exceeds(limit, down, [entry[1]]))
-        assert _free(waiting, down, limit) == next(allowed, None), down
-
-
-def test_the_queue_of_plans_does_not_search_all_that_wait():
-    waiting = SortedDict({(0, 1): "db-1"})
-    waiting.items = lambda: pytest.fail("a step would take longer with more instances")
-    assert _free(waiting, ["db-0"], 1) is None
+        assert held.first_free({"db": down}) == next(allowed, None), down

@@ -4,7 +4,8 @@ No rule waits for a role for ever. If it stays unknown, or a switchover fails, t
 one without a role does: `max-unavailable` and the disruption check protect the data.
 """
 
-from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Container, Iterator, Mapping, Sequence
+from itertools import islice
 
 from holdfast.core.disruption.leaders.successors import (
     Fitness,
@@ -58,13 +59,15 @@ class LeaderRules:
 
     # -- the rules ------------------------------------------------------------------------------
 
-    def last(self, pod: Pod, ahead: Iterable[str]) -> str | None:
+    def last(self, pod: Pod, ahead: Collection[str]) -> str | None:
         """A leader waits for the instances that are to stop for the same reason."""
         weights = self.known.weights
-        first = [name for name in ahead if weights.get(name, 0) < weights.get(pod.name, 0)]
-        if not first:
+        own = weights.get(pod.name, 0)
+        later = {name for name, weight in weights.items() if weight >= own and name in ahead}
+        if not own or not (count := len(ahead) - len(later)):
             return None
-        names = ", ".join(first[:3]) + (f" and {len(first) - 3} more" if first[3:] else "")
+        first = islice((name for name in ahead if name not in later), 3)
+        names = ", ".join(first) + (f" and {count - 3} more" if count > 3 else "")
         return f"it leads {self.known.leads[pod.name]}, so it stops last, after {names}"
 
     def switchover(self, pod: Pod, tasks: Collection[str]) -> str | None:

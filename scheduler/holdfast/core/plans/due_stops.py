@@ -1,0 +1,55 @@
+"""Finds the instances that serve, and are still to stop. Their leader waits for them."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
+
+from sortedcontainers import SortedSet
+
+from holdfast.core.disruption.disruption_budget import DownInstances
+from holdfast.core.disruption.gate import Action
+from holdfast.core.plans.progress import Progress
+from holdfast.core.records.ledger import Ledger
+from holdfast.core.records.pods import Pod
+from holdfast.service.instance_names import type_and_index, type_of
+
+
+class DueStops:
+    """Looks at an instance only when somebody asks, and if it has changed since."""
+
+    def __init__(self, ledger: Ledger, progress: Progress, down: DownInstances) -> None:
+        self._ledger, self._progress, self._down = ledger, progress, down
+        self._changed: set[str] = set()
+        self._due: dict[tuple[str, Action], SortedSet[str]] = defaultdict(
+            lambda: SortedSet(key=type_and_index)
+        )
+
+    def changed(self, names: Iterable[str]) -> None:
+        """Note that the records of these instances have changed, or whether they have a turn."""
+        self._changed.update(names)
+
+    def of(self, pod_type: str, action: Action) -> Collection[str]:
+        """Return the instances of the type that are to stop for that reason, by index."""
+        added: dict[tuple[str, Action], list[str]] = defaultdict(list)
+        for name in self._changed:
+            pod = self._ledger.pods.get(name) if self._ledger.rank(name) is not None else None
+            actions = tuple(self._actions(pod)) if pod is not None else ()
+            for key, names in self._due.items():
+                if name in names and key[1] not in actions:
+                    names.remove(name)
+            for each in actions:
+                added[type_of(name), each].append(name)
+        self._changed = set()
+        for key, new in added.items():
+            self._due[key].update(new)
+        return self._due[pod_type, action]
+
+    def _actions(self, pod: Pod) -> Iterator[Action]:
+        if not pod.has_live_tasks or pod.stopping or self._down.fails(pod.name):
+            return
+        if pod.reservation is not None and pod.reservation.hostname in self._ledger.cordons:
+            yield Action.CORDON
+            return
+        if self._progress.is_next_to_deploy(pod.type, pod.index):
+            yield Action.UPDATE
+        if pod.restart is not None:
+            yield Action.PENDING_RESTART

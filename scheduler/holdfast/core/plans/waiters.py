@@ -1,0 +1,83 @@
+"""Remembers which instances wait for others, and enqueues them when they may be able to go on."""
+
+from collections.abc import Mapping
+
+from holdfast.core.disruption.doubts import Doubts
+from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule
+from holdfast.core.instances.requirement import NOTHING, WorkResult
+from holdfast.core.pacing import SLICE
+from holdfast.core.plans.work_queue import Rank, WorkQueue
+from holdfast.core.records.pods import Pod
+
+ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
+"""Who may not serve, who is down, and which agents are being serviced."""
+
+
+class Waiters:
+    """The instances of which their own record does not tell when they can go on."""
+
+    def __init__(self, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
+        """Those that wait for their storage are added to `for_storage`."""
+        self._queue, self._gate, self._for_storage = queue, gate, for_storage
+        self.for_writers: set[str] = set()
+        """Those that wait until another task has left their external volumes."""
+        self.for_others: set[str] = set()
+        """Those that must not be stopped before Mesos has told all, or while an update fails."""
+        self._for_ready: set[str] = set()
+        """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
+        self._ready_by: ReadinessBasis | None = None
+        self._types_for_ready: set[str] = set()
+        self._for_leaders: set[str] = set()
+        """Those that wait for a role or a switchover, or as leaders for their followers."""
+        self._weights: Mapping[str, int] = {}
+
+    def denied(self, rank: Rank, pod: Pod, denial: Denial, now: float) -> None:
+        """Note when to ask the gate again about the stop of the instance."""
+        if self._depends_on_lead(pod, denial.rule):
+            self._for_leaders.add(pod.name)  # the lead may change meanwhile
+        if denial.reason.most is not None:
+            self._queue.held.add(rank, pod.name, denial.reason.most, self._gate.down.by_type)
+        elif denial.rule is Rule.WRITERS:
+            self.for_writers.add(pod.name)
+        elif denial.rule in (Rule.STORAGE, Rule.STOPPABLE):
+            self._for_storage.add(pod.name)
+        elif denial.rule is Rule.READY:
+            self._for_ready.add(pod.name)
+            self._types_for_ready.add(pod.type)
+            if len(self._for_ready) == 1:  # later ones must not hide a change from the first
+                self._ready_by = self._readiness_basis(now)
+        elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
+            self.for_others.add(pod.name)
+
+    def forget(self, name: str) -> None:
+        """The instance is decided on anew, or nobody asks for it any more."""
+        self.for_others.discard(name)
+        self.for_writers.discard(name)
+        self._for_ready.discard(name)
+        self._for_leaders.discard(name)
+
+    def poll(self, outcomes: Mapping[str, WorkResult], now: float) -> None:
+        """Enqueue those that depend on who leads, or on who is ready."""
+        queue, weights = self._queue, self._gate.leaders.known.weights
+        queue.enqueue(self._for_leaders)
+        if weights != self._weights:
+            concerned, self._weights = (*weights, *self._weights), weights
+            queue.enqueue(name for name in concerned if outcomes.get(name, NOTHING).reason)
+        if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
+            before, self._ready_by = self._ready_by, known
+            is_full = all(self._gate.is_full(type_, now) for type_ in self._types_for_ready)
+            if len(self._for_ready) <= SLICE or not is_full:
+                self._types_for_ready.clear()
+                queue.enqueue(self._for_ready)
+            elif before is None or before[0] is not known[0]:
+                # The rule spares those that are doubted themselves. The others go on waiting.
+                queue.enqueue(self._for_ready & (known[0].unready | known[0].overdue))
+
+    def _readiness_basis(self, now: float) -> ReadinessBasis:
+        return self._gate.doubts(now), self._gate.down.names, self._gate.down.serviced
+
+    def _depends_on_lead(self, pod: Pod, rule: Rule) -> bool:
+        """Return whether a rule on leaders has denied the stop, or was applied before that one."""
+        known = self._gate.leaders.known
+        applied = rule in OF_LEADERS or rule is Rule.CHECK or pod.name in known.weights
+        return applied and next(known.of_type(pod.type), None) is not None
