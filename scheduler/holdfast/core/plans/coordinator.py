@@ -287,6 +287,8 @@ class PlanCoordinator:
                 gate.failing[name] = why
             else:
                 gate.failing.pop(name, None)
+        if gate.leaders.known.roles:  # otherwise nobody asks
+            self._due.catch_up(wanted)
         if other_failures:
             self.queue.enqueue(self._waiters.for_others)
         return gave_up

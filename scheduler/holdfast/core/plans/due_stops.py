@@ -14,7 +14,7 @@ from holdfast.service.instance_names import type_and_index, type_of
 
 
 class DueStops:
-    """Looks at an instance only when somebody asks, and if it has changed since."""
+    """A change only marks an instance. `catch_up` files it, or else the next question does."""
 
     def __init__(self, ledger: Ledger, progress: Progress, down: DownInstances) -> None:
         self._ledger, self._progress, self._down = ledger, progress, down
@@ -29,19 +29,20 @@ class DueStops:
 
     def of(self, pod_type: str, action: Action) -> Collection[str]:
         """Return the instances of the type that are to stop for that reason, by index."""
-        added: dict[tuple[str, Action], list[str]] = defaultdict(list)
-        for name in self._changed:
+        self.catch_up(list(self._changed))
+        return self._due[pod_type, action]
+
+    def catch_up(self, names: Iterable[str]) -> None:
+        """File these instances as they are now."""
+        for name in names:
+            self._changed.discard(name)
             pod = self._ledger.pods.get(name) if self._ledger.rank(name) is not None else None
             actions = tuple(self._actions(pod)) if pod is not None else ()
-            for key, names in self._due.items():
-                if name in names and key[1] not in actions:
-                    names.remove(name)
-            for each in actions:
-                added[type_of(name), each].append(name)
-        self._changed = set()
-        for key, new in added.items():
-            self._due[key].update(new)
-        return self._due[pod_type, action]
+            for (_, action), due in self._due.items():
+                if action not in actions:
+                    due.discard(name)
+            for action in actions:
+                self._due[type_of(name), action].add(name)
 
     def _actions(self, pod: Pod) -> Iterator[Action]:
         if not pod.has_live_tasks or pod.stopping or self._down.fails(pod.name):
