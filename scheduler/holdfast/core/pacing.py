@@ -5,7 +5,7 @@ from itertools import islice
 from math import inf
 
 SLICE = 64
-"""How many pod instances a step looks at, besides one for each of its events."""
+"""How many pod instances a step looks at, unless it has about as many events."""
 
 
 def take(names: dict[str, None], most: int) -> list[str]:

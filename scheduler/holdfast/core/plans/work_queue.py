@@ -80,8 +80,8 @@ class WorkQueue:
         """Whether the last `to_decide` has left instances."""
 
     def begin_step(self, events: int) -> None:
-        """Allow a slice of work, and what so many events bring: otherwise it might never end."""
-        self._may_take = self._may_decide = SLICE + events
+        """Allow a slice of work, and more than the events bring: otherwise it might never end."""
+        self._may_take = self._may_decide = max(SLICE, events + SLICE // 4)
         self.work = events
 
     # -- the first stage ------------------------------------------------------------------------
