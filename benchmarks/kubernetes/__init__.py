@@ -18,12 +18,14 @@ def report(machines: int = MACHINES) -> Report:
     programs = control_plane.programs()
     rows = []
     for job in JOBS:
-        theirs = by_kubernetes.place(programs, job, machines)
+        theirs = by_kubernetes.place(programs, job, machines, scores_fewest=False)
+        tuned = by_kubernetes.place(programs, job, machines, scores_fewest=True)
         click.echo(f"{job.name}: kube-scheduler took {theirs.seconds:.1f} s", err=True)
         ours = by_holdfast.place(job, machines)
         job.check("kube-scheduler", theirs, machines)
+        job.check("kube-scheduler", tuned, machines)
         job.check("Holdfast", ours, machines)
-        rows += within(job.name, _rows(job, ours, theirs, machines))
+        rows += within(job.name, _rows(job, ours, theirs, tuned, machines))
     starting = by_holdfast.place(JOBS[0], machines, starts=True)
     name = f"{JOBS[0].name}: stored by Holdfast while its tasks start"
     rows.append(Row(name, machines / starting.seconds, "/s", headline=True))
@@ -31,12 +33,13 @@ def report(machines: int = MACHINES) -> Report:
     return Report(f"{machines:,} instances on as many machines, beside {version}", rows)
 
 
-def _rows(job: Job, ours: Placed, theirs: Placed, count: int) -> list[Row]:
+def _rows(job: Job, ours: Placed, theirs: Placed, tuned: Placed, count: int) -> list[Row]:
     ratio = theirs.seconds / ours.seconds
     return [
         Row("stored by Holdfast", count / ours.seconds, "/s", headline=True),
         Row("stored by kube-scheduler", count / theirs.seconds, "/s", headline=True),
         Row("Holdfast / kube-scheduler", ratio, "", job.least, at_least=True, headline=True),
+        Row("Holdfast / tuned kube-scheduler", tuned.seconds / ours.seconds, "", headline=True),
         Row("CPU of Holdfast's scheduler for an instance", 1000 * ours.cpu / count, "ms"),
         Row("CPU of kube-scheduler for an instance", 1000 * theirs.cpu / count, "ms"),
         Row("machines that Holdfast used", len(ours.instances)),

@@ -20,14 +20,14 @@ _ONLY_METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 """Spares the API server's time, which is part of what is measured."""
 
 
-def place(programs: Path, job: Job, machines: int) -> Placed:
+def place(programs: Path, job: Job, machines: int, scores_fewest: bool) -> Placed:
     """Time it from the first stored binding to the last. All pods exist before the scheduler."""
     with control_plane(programs) as plane:
         plane.create("/api/v1/nodes", [_node(number) for number in range(machines)])
         plane.create(PODS, [_pod(number, job) for number in range(machines)])
         version = plane.get(f"{PODS}?limit=1")["metadata"]["resourceVersion"]
         wait_for_calm()
-        with plane.scheduler() as (process, check):
+        with plane.scheduler(scores_fewest) as (process, check):
             names = _bindings(plane, version, check)
             bound = {next(names)}
             began, before = time.monotonic(), cpu_of(process)

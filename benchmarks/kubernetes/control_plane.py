@@ -91,7 +91,8 @@ class ControlPlane:
             yield running
 
     @contextmanager
-    def scheduler(self) -> Iterator[Running]:
+    def scheduler(self, scores_fewest: bool) -> Iterator[Running]:
+        """By default it scores about a quarter of 3,000 nodes. The fewest are 100."""
         cluster = {"server": self._url, "certificate-authority": str(self._certificate)}
         access = {
             "apiVersion": "v1",
@@ -104,7 +105,7 @@ class ControlPlane:
         settings = {
             "apiVersion": "kubescheduler.config.k8s.io/v1",
             "kind": "KubeSchedulerConfiguration",
-            "percentageOfNodesToScore": 1,  # its fastest: it still looks for 100 that fit
+            "percentageOfNodesToScore": 1 if scores_fewest else 0,
             "leaderElection": {"leaderElect": False},
             "clientConnection": {
                 "kubeconfig": self._file("kubeconfig", json.dumps(access)),
