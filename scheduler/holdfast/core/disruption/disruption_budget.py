@@ -93,7 +93,8 @@ class DownInstances:
         fails = pod is not None and is_down(self._ledger, pod)
         down = fails or (pod is not None and is_recent(pod))
         held = pod.reservation if pod is not None else None
-        names = self.by_type.setdefault(type_of(name), SortedSet())
+        if (names := self.by_type.get(type_of(name))) is None:
+            names = self.by_type[type_of(name)] = SortedSet()
         serviced = held is not None and held.agent_id in self.serviced
         if down or serviced:
             names.add(name)

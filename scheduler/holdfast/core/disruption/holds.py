@@ -24,12 +24,12 @@ def holds(
 ) -> set[Hold]:
     """Return all that applies to an instance. `cordons` are the hosts in maintenance mode."""
     place = pod.reservation if pod else None
-    applies = {
-        Hold.PAUSED: paused,
-        Hold.DRAINED: pod is not None and pod.drained,
-        Hold.CORDONED: place is not None and place.hostname in cordons,
-        Hold.SERVICED: serviced,
-        Hold.BACKUP: is_stopped_for_backup(pod),
-        Hold.MOVE: move is not None and move.phase is MovePhase.STOPPED and not move.offline,
-    }
-    return {hold for hold in Hold if applies[hold]}
+    applies = (
+        (Hold.PAUSED, paused),
+        (Hold.DRAINED, pod is not None and pod.drained),
+        (Hold.CORDONED, place is not None and place.hostname in cordons),
+        (Hold.SERVICED, serviced),
+        (Hold.BACKUP, is_stopped_for_backup(pod)),
+        (Hold.MOVE, move is not None and move.phase is MovePhase.STOPPED and not move.offline),
+    )
+    return {hold for hold, is_so in applies if is_so}

@@ -518,11 +518,10 @@ class Ledger:
     def take_writes(self) -> list[tuple[str, dict[str, Any] | None]]:
         """Return what must be stored before anything is sent; each path once, in order of
         change."""
+        for pod in [record for record in self._writes.values() if isinstance(record, Pod)]:
+            self._write(records.pod_path(pod.name), records.pod_to_json(pod))
         writes, self._writes = self._writes, {}
-        return [
-            (path, records.pod_to_json(record) if isinstance(record, Pod) else record)
-            for path, record in writes.items()
-        ]
+        return [(path, record) for path, record in writes.items() if not isinstance(record, Pod)]
 
     # -- questions ----------------------------------------------------------------------------
 
