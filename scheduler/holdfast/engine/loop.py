@@ -25,16 +25,15 @@ from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
+from holdfast.engine.messages import message_of
 from holdfast.engine.step_log import log_step, told_of
 from holdfast.engine.timer import Timer
-from holdfast.mesos import calls
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import Unavailable
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Store, StoreUnavailable, Writes
-from holdfast_executor.contract.drill import encode_order
 from holdfast_executor.contract.report import Report
 
 TICK_SECONDS = 1.0
@@ -302,7 +301,7 @@ class Engine:
         effects = self._core.step(taken, self._now)
         self.finish()
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
-        may_lag = not writes and self._may_lag()
+        may_lag = bool(effects) and not writes and self._may_lag()
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)
@@ -523,32 +522,3 @@ class Engine:
         else:
             unknown = result.outcome is CallOutcome.UNKNOWN
             self._failed.append(ev.CallFailed(call, result.reason, sent=unknown))
-
-
-def message_of(effect: ef.Worded | ef.Ack) -> dict[str, Any]:
-    """Return the v1 call for an effect."""
-    match effect:
-        case ef.Accept(offer_ids, operations, refuse_seconds):
-            return calls.accept(offer_ids, operations, refuse_seconds)
-        case ef.Decline(offer_ids, refuse_seconds):
-            return calls.decline(offer_ids, refuse_seconds)
-        case ef.AcceptInverse(offer_ids, refuse_seconds):
-            return calls.accept_inverse_offers(offer_ids, refuse_seconds)
-        case ef.DeclineInverse(offer_ids, refuse_seconds):
-            return calls.decline_inverse_offers(offer_ids, refuse_seconds)
-        case ef.Suppress(roles):
-            return calls.suppress(roles)
-        case ef.Revive(roles):
-            return calls.revive(roles)
-        case ef.Kill(task_id, agent_id):
-            return calls.kill(task_id, agent_id)
-        case ef.TellExecutor(agent_id, executor_id, order):
-            return calls.message(agent_id, executor_id, encode_order(order))
-        case ef.Teardown():
-            return calls.teardown()
-        case ef.Reconcile(tasks):
-            return calls.reconcile(tasks)
-        case ef.Acknowledge(task_id, agent_id, uuid):
-            return calls.acknowledge(task_id, agent_id, uuid)
-        case ef.AcknowledgeOperation(operation_id, uuid, agent_id, provider):
-            return calls.acknowledge_operation(operation_id, uuid, agent_id, provider)

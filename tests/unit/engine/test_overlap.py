@@ -91,6 +91,13 @@ def test_a_step_does_not_lag_if_no_other_follows():
     assert rig.did == ["decide 1", "store 1", "send 1"]
 
 
+def test_a_step_without_effects_leaves_nothing_to_hurry_for():
+    rig = Rig()
+    rig.step = lambda events, now: []
+    rig.engine.cycle([ev.Tick()])
+    assert rig.engine._lagging is None
+
+
 def test_a_fenced_scheduler_sends_nothing_of_either_step():
     with ThreadPoolExecutor(1) as thread:
         rig = Rig(thread.submit)

@@ -1,0 +1,36 @@
+"""Turns the calls of the core into messages for the master."""
+
+from typing import Any
+
+from holdfast.core import effects as ef
+from holdfast.mesos import calls
+from holdfast_executor.contract.drill import encode_order
+
+
+def message_of(effect: ef.Worded | ef.Ack) -> dict[str, Any]:
+    """Return the v1 call for an effect."""
+    match effect:
+        case ef.Accept(offer_ids, operations, refuse_seconds):
+            return calls.accept(offer_ids, operations, refuse_seconds)
+        case ef.Decline(offer_ids, refuse_seconds):
+            return calls.decline(offer_ids, refuse_seconds)
+        case ef.AcceptInverse(offer_ids, refuse_seconds):
+            return calls.accept_inverse_offers(offer_ids, refuse_seconds)
+        case ef.DeclineInverse(offer_ids, refuse_seconds):
+            return calls.decline_inverse_offers(offer_ids, refuse_seconds)
+        case ef.Suppress(roles):
+            return calls.suppress(roles)
+        case ef.Revive(roles):
+            return calls.revive(roles)
+        case ef.Kill(task_id, agent_id):
+            return calls.kill(task_id, agent_id)
+        case ef.TellExecutor(agent_id, executor_id, order):
+            return calls.message(agent_id, executor_id, encode_order(order))
+        case ef.Teardown():
+            return calls.teardown()
+        case ef.Reconcile(tasks):
+            return calls.reconcile(tasks)
+        case ef.Acknowledge(task_id, agent_id, uuid):
+            return calls.acknowledge(task_id, agent_id, uuid)
+        case ef.AcknowledgeOperation(operation_id, uuid, agent_id, provider):
+            return calls.acknowledge_operation(operation_id, uuid, agent_id, provider)
