@@ -32,7 +32,7 @@ class Ensemble(Records):
     def __init__(self) -> None:
         super().__init__()
         self.node = EpochNode()
-        self.transactions = self.request = 0
+        self.transactions = self.request = self.seen = 0
         self.asked: int | None = None
 
     def write_epoch(self, seal: Seal | None) -> None:
@@ -56,7 +56,7 @@ class SealedStore(FencedStore):
         for path, raw in self.records.items():
             self.sealer.loaded(path, digest_of(path, raw))
         found = self.sealer.seal(former.version)
-        self.handover = Handover(former.seal, found, former.written, shared.asked)
+        self.handover = Handover(former.seal, found, former.written, shared.asked, shared.seen)
         shared.write_epoch(None)
         shared.asked, shared.request, self._version = None, 0, shared.node.version
         return super().load()
@@ -147,6 +147,12 @@ class StandbyWorld(World):
             self.restore_records()
             self.records.node = self._copy[1]
             self.reconnect()
+
+    def restore_online(self) -> None:
+        """The same while ZooKeeper runs. The standby has looked at the node `epoch` before."""
+        if self._copy is not None:
+            self.restore_records()
+            self.records.seen, self.records.node = self.records.node.written, self._copy[1]
 
     def reconnect(self) -> None:
         self.records.asked = None

@@ -59,6 +59,10 @@ STORIES: dict[str, tuple[Story, Bug]] = {
         ignores_the_version,
     ),
     "a snapshot": ([*OUTDATED, (30.0, "restore_snapshot"), (5.0, "kill")], ignores_the_connection),
+    "a snapshot that is restored online": (
+        [*OUTDATED, (30.0, "restore_online"), (0.0, "kill")],
+        judges(lambda h: replace(h, seen=0)),
+    ),
     "a leader that dies in its first second": ([*FOUND, (1.1, "kill")], confirms_unchecked),
     "a leader that has found a task": ([*FOUND, (20.0, "kill")], confirms_what_it_found),
     "a leader that has found a volume": (

@@ -374,6 +374,9 @@ class Core:
         parts.inverse_offers.failed(event.call)
         if isinstance(event.call, Reconcile):
             parts.reconciler.unsent()
+            if not event.call.tasks and self.ledger.unrecorded.asks:
+                self.ledger.unrecorded.ask_anew()
+                parts.reconciler.repeat_round(now)
         if isinstance(event.call, Suppress | Revive):
             parts.demand.subscribed(suppressed=False)  # perhaps it has arrived, perhaps not
 

@@ -474,7 +474,6 @@ class Leader:
             call_all=connection.call_all,
             has_unread=connection.has_unread,
             seal=lambda: self.store.seal(core.confirms_records),
-            aside=ThreadPoolExecutor(1, thread_name_prefix="store-and-send").submit,
         )
         self.monitor.clock = engine.now
         self.prepared.awaited.came(engine, connection)
@@ -484,7 +483,6 @@ class Leader:
             self.records.store_conversion()
             if options.uninstall and not core.ended:
                 engine.cycle(())  # Nobody must read that it has begun before that is stored.
-                engine.finish()
 
         try:
             self.server.start(store)
@@ -551,7 +549,7 @@ class Leader:
                 engine.cycle(first_events)
                 connection.start()
             if not ending.stop.is_set():
-                engine.run()
+                engine.run(ThreadPoolExecutor(1, thread_name_prefix="store-and-send").submit)
                 self._end_seal()
         finally:
             if reporter:

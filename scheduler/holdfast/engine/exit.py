@@ -72,16 +72,19 @@ def end_without_zookeeper(store: ZooKeeperStore, session_timeout: float, ending:
     back when a master fails over.
     """
     seen = time.monotonic()
-    while not ending.stop.wait(WATCH_SECONDS) and not store.wiped:
+    while not store.wiped and time.monotonic() - seen <= session_timeout:
+        time.sleep(WATCH_SECONDS)
         if store.connected:
             seen = time.monotonic()
-        elif time.monotonic() - seen > session_timeout:
-            reason = f"ZooKeeper has been unreachable for {session_timeout:g} s"
-            ending(
-                Fatal(
-                    f"{reason}, so another scheduler may lead now. This one stops; tasks keep "
-                    "running. Start it again: it will wait for ZooKeeper",
-                    EXIT_LEADERSHIP_LOST,
-                )
+    if store.wiped:
+        return
+    if not ending.stop.is_set():
+        reason = f"ZooKeeper has been unreachable for {session_timeout:g} s"
+        ending(
+            Fatal(
+                f"{reason}, so another scheduler may lead now. This one stops; tasks keep "
+                "running. Start it again: it will wait for ZooKeeper",
+                EXIT_LEADERSHIP_LOST,
             )
-            store.close()  # a commit would wait for ZooKeeper
+        )
+    store.close()  # a commit would wait for ZooKeeper, also the last one of a scheduler that stops

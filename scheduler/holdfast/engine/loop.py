@@ -18,7 +18,7 @@ import structlog
 from holdfast import collector
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.framework.overlap import may_pass
+from holdfast.core.framework.overlap import may_pass, without_early_questions
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, Needs, needs
 from holdfast.core.shortage import Shortage
@@ -146,13 +146,11 @@ class Engine:
         call_all: CallAll | None = None,
         has_unread: Callable[[], bool] = bool,
         seal: Callable[[], bool] = bool,
-        aside: Aside | None = None,
     ) -> None:
         """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
         what `link.call` does for each message, in less time. `has_unread` tells whether events of
         the master wait on their connection. `seal` is called between a step and its commit, and
-        tells whether the store needs a commit even without records. With `aside`, a step is stored
-        and sent while the next one is decided, where the core allows that.
+        tells whether the store needs a commit even without records.
 
         `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
         starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
@@ -164,7 +162,7 @@ class Engine:
         self._call_all = call_all or partial(map, link.call)
         self._has_unread = has_unread
         self._seal = seal
-        self._aside = aside
+        self._aside: Aside | None = None
         self._lagging: _Lagging | None = None
         self._new_id = new_id
         self._ask = ask
@@ -230,10 +228,12 @@ class Engine:
 
     # -- the loop -----------------------------------------------------------------------------
 
-    def run(self) -> None:
+    def run(self, aside: Aside | None = None) -> None:
         """Run cycles until stopped. An error of the store ends the loop: the scheduler must not act
-        any more.
+        any more. With `aside`, a step is stored and sent while the next one is decided, where the
+        core allows that.
         """
+        self._aside = aside
         try:
             while True:
                 batch = self._batch()
@@ -285,7 +285,7 @@ class Engine:
     def cycle(self, events: Iterable[ev.Event]) -> None:
         """Run one step of the core, store its records, then send its calls and acknowledgements.
 
-        While more waits to be decided, it may return before that is done: see `finish`.
+        Within `run` it may return before that is done: see `finish`.
         """
         started, cpu = time.perf_counter(), time.thread_time()
         taken = list(self._look_for_secrets())
@@ -300,6 +300,7 @@ class Engine:
         taken[:0] = self._backlog()
         effects = self._core.step(taken, self._now)
         self.finish()
+        effects = without_early_questions(effects, self._failed)
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
         may_lag = bool(effects) and not writes and self._may_lag()
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]

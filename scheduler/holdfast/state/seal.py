@@ -31,12 +31,14 @@ class Handover:
     `seal` was in the node `epoch`, which the transaction `written` had changed last. `found` is the
     seal that fits this node and the records that were loaded. In the transaction `asked`, this
     scheduler asked for a seal; None if it did not, or has lost that connection since.
+    `seen` is the latest transaction that it ever saw change the node.
     """
 
     seal: Seal | None
     found: Seal
     written: int
     asked: int | None
+    seen: int = 0
 
 
 def read_seal(stored: Any) -> Seal | None:

@@ -85,6 +85,7 @@ class ZooKeeperStore:
         self._sealer = Sealer()
         self._former: tuple[Seal | None, ZnodeStat | None] = None, None
         """The node `epoch` as the former leader has left it."""
+        self._seen = 0
         self._closing = Lock()
         self.stood_by = False
         self._required = OldestReader()
@@ -152,7 +153,7 @@ class ZooKeeperStore:
         def stand_by() -> None:
             meanwhile()
             with contextlib.suppress(NoAuthError):  # `load` reports it, if it lasts
-                self._warm.refresh(self._reader.last_write, self._reader.nodes)
+                self._warm.refresh(self._last_write, self._reader.nodes)
 
         with self._session.explained():
             while not stop.is_set():
@@ -226,7 +227,7 @@ class ZooKeeperStore:
         seal, former = self._former
         if former is not None:
             found = self._sealer.seal(former.version)
-            self.handover = Handover(seal, found, former.mzxid, self._election.asked)
+            self.handover = Handover(seal, found, former.mzxid, self._election.asked, self._seen)
         records = {path: record for path, record in nodes.items() if record is not None}
         check_features(records, f"at {self._root}")
         self._required = OldestReader(list(records.items()))
@@ -318,6 +319,11 @@ class ZooKeeperStore:
         with self._closing:  # kazoo cannot close while another thread still stops it
             self._client.stop()
             self._client.close()
+
+    def _last_write(self) -> int | None:
+        written = self._reader.last_write()
+        self._seen = max(self._seen, written or 0)
+        return written
 
     def _delete_own(self) -> None:
         """Delete our nodes that are not records, if they still exist and we still lead."""

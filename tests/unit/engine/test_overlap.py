@@ -7,7 +7,7 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.framework.overlap import may_lag
+from holdfast.core.framework.overlap import may_lag, without_early_questions
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT, unknown
 from holdfast.state.memory import MemoryStore
@@ -24,10 +24,11 @@ class Rig:
 
     unfinished = may_lag = True
 
-    def __init__(self, aside=Late):
+    def __init__(self):
         self.did, self.told, self.result, self.error = [], [], SENT, None
         self._empty = scheduler_of(service(), MemoryStore(), 0.0).view(0.0)
-        self.engine = Engine(self, self, self, str, print, aside=aside)
+        self.engine = Engine(self, self, self, str, print)
+        self.engine._aside = Late  # as within `run`
 
     def step(self, events, now):
         self.told.append([type(event).__name__ for event in events])
@@ -100,18 +101,18 @@ def test_a_step_without_effects_leaves_nothing_to_hurry_for():
 
 def test_a_fenced_scheduler_sends_nothing_of_either_step():
     with ThreadPoolExecutor(1) as thread:
-        rig = Rig(thread.submit)
+        rig = Rig()
         rig.error = Fenced("another leads")
         with pytest.raises(Fenced):
-            rig.engine.run()
+            rig.engine.run(thread.submit)
     assert rig.did == ["decide 1", "decide 2"]
 
 
 def test_an_engine_that_is_stopped_stores_and_sends_all_that_it_has_decided():
     with ThreadPoolExecutor(1) as thread:
-        rig = Rig(thread.submit)
+        rig = Rig()
         threading.Timer(0.05, rig.engine.stop).start()
-        rig.engine.run()
+        rig.engine.run(thread.submit)
         steps = range(1, len(rig.told) + 1)
         carried_out = [each for each in rig.did if not each.startswith("decide")]
         assert carried_out == [f"{what} {n}" for n in steps for what in ("store", "send")]
@@ -142,3 +143,19 @@ def test_a_step_that_takes_an_offer_back_does_not_lag():
     assert decline in effects
     assert world.core.withdrawing
     assert not world.scheduler.may_lag
+
+
+def test_no_question_for_a_doubted_launch_goes_before_its_offer_is_taken_back():
+    launch = {"type": "LAUNCH", "launch": {"task_infos": [{"task_id": {"value": "new"}}]}}
+    failed = [ev.CallFailed(ef.Accept(("offer",), (launch,), 1.0), "no answer", sent=True)]
+    others = [ef.Reconcile(()), ef.Kill("old", None)]
+    both = ef.Reconcile((("new", None), ("old", None)))
+    effects = [*others, both, ef.Reconcile((("new", None),)), ef.Kill("new", None)]
+    assert without_early_questions(effects, []) == effects
+    assert without_early_questions(effects, failed) == [*others, ef.Reconcile((("old", None),))]
+
+
+def test_a_cycle_before_the_run_is_stored_when_it_returns():
+    rig = Rig()
+    Engine(rig, rig, rig, str, print).cycle([ev.Tick()])
+    assert rig.did == ["decide 1", "store 1", "send 1"]

@@ -441,6 +441,12 @@ class FrameworkScheduler:
             self._inboxes.put_all(event)
             return
         maker = self._out.maker_of(event.call)
+        if event.call == FOR_ALL:  # one has asked for all that wait for the answer
+            waiting = [n for n, ledger in self._services.ledgers.items() if ledger.unrecorded.asks]
+            self._asked_for_all = None if waiting else self._asked_for_all
+            for name in waiting:
+                if name != maker:
+                    self._inboxes.put(name, event)
         if maker in self._services:
             self._inboxes.put(maker, event)
             return

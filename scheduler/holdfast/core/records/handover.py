@@ -19,8 +19,11 @@ def why_in_doubt(handover: Handover | None) -> str | None:
         return "the confirmation of the former leader is a copy"
     if seal.records != found.records:
         return "they differ from those that the former leader has written"
-    # A snapshot of ZooKeeper has a seal that fits, and the sessions. But a restore ends all
-    # connections, and a leader that has lost a transaction cannot write another one.
+    # A snapshot of ZooKeeper has a seal that fits, and the sessions. A leader that has lost a
+    # transaction cannot write another one. A restart of ZooKeeper ends all connections; the command
+    # `restore` of version 3.9 does not.
+    if handover.written < handover.seen:
+        return "ZooKeeper has gone back: this scheduler has seen later ones"
     if handover.asked is None or handover.written < handover.asked:
         return "the former leader has not written since this scheduler last connected to ZooKeeper"
     return None

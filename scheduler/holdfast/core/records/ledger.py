@@ -62,7 +62,7 @@ from holdfast.core.records.uninstall import (
     Uninstalling,
     holding_path,
 )
-from holdfast.core.records.unrecorded import ROLL_CALL, Unrecorded, newest
+from holdfast.core.records.unrecorded import Unrecorded, newest
 from holdfast.service.changes import pod_changed, running_part
 from holdfast.service.encode import pod_config_id, to_json
 from holdfast.service.instance_names import names_of, task_prefix, type_and_index, type_of
@@ -542,7 +542,7 @@ class Ledger:
     @property
     def roll_call(self) -> str:
         """A task that never was: see `Unrecorded`."""
-        return f"{self.task_prefix}{ROLL_CALL}"
+        return f"{self.task_prefix}{self.unrecorded.roll_call}"
 
     def owner_of(self, task_id: str) -> str | None:
         """Return the pod instance or retired reservation whose task this is."""

@@ -39,6 +39,7 @@ class Unrecorded:
         self.tasks: dict[str, str] = {}
         """By id the agent, or its id, of each."""
         self._told = not begun
+        self._attempt = 0
         self._offered_at = 0.0
         self._awaits_offers = False
         self._proven_until = -inf
@@ -57,6 +58,15 @@ class Unrecorded:
     def asks(self) -> bool:
         """Whether the master has yet to tell of all tasks."""
         return not self._told
+
+    @property
+    def roll_call(self) -> str:
+        """The end of the id of the task that never was."""
+        return f"{self._attempt}__{ROLL_CALL}" if self._attempt else ROLL_CALL
+
+    def ask_anew(self) -> None:
+        """The question for all tasks may not have arrived, so that roll call proves nothing."""
+        self._attempt += 1
 
     def subscribed(self, now: float) -> None:
         """Agents begin to offer what they have."""
@@ -78,7 +88,7 @@ class Unrecorded:
         """Take what the master says of a task that no record knows, and that nobody gave up."""
         id_ = status.task_id
         if id_.endswith(f"__{ROLL_CALL}"):
-            self._told = True
+            self._told |= id_.endswith(f"__{self.roll_call}")
         elif runs(status):
             if id_ not in self.tasks:
                 text = f"{id_} runs on agent {status.agent_id}, but no record knows it: the records"

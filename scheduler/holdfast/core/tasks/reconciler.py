@@ -10,6 +10,7 @@ does not count here.
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
+from math import inf
 
 FIRST_DELAY = 1.0
 MAX_DELAY = 30.0
@@ -38,6 +39,7 @@ class Reconciler:
         self._delay = FIRST_DELAY
         self._last = self._next = 0.0
         self._next_round = 0.0
+        self._first_by = inf
 
     def take_over(self, former: "Reconciler") -> None:
         """In the first round, count the silence from when `former` asked the same master."""
@@ -55,14 +57,14 @@ class Reconciler:
         return bool(self._unsent)
 
     def start(self, task_ids: Iterable[str], now: float, after: float = 0.0) -> None:
-        """Begin a round over these tasks; the first question is due `after` so many seconds. The
-        silent ones stay silent until they answer."""
+        """Begin a round over these tasks; the first question is due `after` so many seconds, and
+        within MAX_DELAY also in a backlog. The silent ones stay silent until they answer."""
         self._remaining, self._unsent = dict.fromkeys(task_ids), deque()
         asked = self._taken_over or {id_: self._asked[id_] for id_ in self.silent(now)}
         self._asked = {id_: at for id_, at in asked.items() if id_ in self._remaining}
         self._taken_over = {}
         self._delay = FIRST_DELAY
-        self._next = now - self._behind + after
+        self._next, self._first_by = now - self._behind + after, now + MAX_DELAY
         self._next_round = now + self._period
 
     def ask(self, task_id: str, now: float) -> None:
@@ -113,15 +115,21 @@ class Reconciler:
                 return
             yield task_id
 
+    def repeat_round(self, now: float) -> None:
+        """Have the next round begin soon."""
+        self._next_round = min(self._next_round, now + FIRST_DELAY)
+
     def round_due(self, now: float) -> bool:
         return now >= self._next_round
 
     def due(self, now: float) -> tuple[str, ...]:
         """Return the tasks to ask for now, sorted; empty while the backoff runs."""
+        is_overdue = now >= self._first_by
         now -= self._behind
         if not self._unsent:
-            if not self._remaining or now < self._next:
+            if not self._remaining or (now < self._next and not is_overdue):
                 return ()
+            self._first_by = inf
             self._unsent = deque(self._remaining)
             self._last, self._next = now, now + self._delay
             self._delay = min(MAX_DELAY, self._delay * 2)

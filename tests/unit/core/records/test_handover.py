@@ -25,6 +25,7 @@ PROOF = Handover(SEAL, SEAL, written=100, asked=90)
         (replace(PROOF, found=replace(SEAL, created=95)), "a copy"),
         (replace(PROOF, found=replace(SEAL, version=41)), "a copy"),
         (replace(PROOF, found=replace(SEAL, records="abd")), "differ"),
+        (replace(PROOF, seen=101), "gone back"),
         (replace(PROOF, asked=None), "connected"),
         (replace(PROOF, asked=101), "connected"),
     ],

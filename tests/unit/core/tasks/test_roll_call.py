@@ -1,0 +1,56 @@
+"""A new scheduler starts nothing until the master has surely told of all tasks."""
+
+import pytest
+
+from holdfast.core import effects as ef
+from holdfast.core import events as ev
+from holdfast.core.framework.inboxes import FEW
+from holdfast.core.framework.outbox import FOR_ALL
+from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.core.tasks.reconciler import MAX_DELAY, Reconciler
+from holdfast.mesos.messages import TaskState, TaskStatus
+from tests.unit.core.framework.test_scheduler import MultiWorld
+from tests.unit.core.world import MASTER, Process
+
+
+def answers(effects):
+    asked = (id_ for e in effects if isinstance(e, ef.Reconcile) for id_, _ in e.tasks)
+    calls = [id_ for id_ in asked if id_.endswith("roll-call")]
+    return [ev.StatusReceived(TaskStatus(id_, TaskState.UNKNOWN)) for id_ in calls]
+
+
+@pytest.mark.parametrize("services", [1, FEW + 1])
+def test_a_roll_call_counts_only_after_a_question_for_all_that_has_arrived(services):
+    world = MultiWorld()
+    for number in range(services):
+        assert world.host(f"s{number}") == 200
+    ledgers = world.scheduler._services.ledgers.values()
+    for ledger in ledgers:
+        ledger.unrecorded = Unrecorded(begun=True)
+
+    def step(*events, after=0.0):
+        effects = Process.step(world, *events, after=after)
+        while world.scheduler.unfinished:
+            effects += Process.step(world)
+        return effects
+
+    first = Process.step(world, ev.Subscribed("framework", MASTER))
+    assert FOR_ALL in first
+    later = step(ev.CallFailed(FOR_ALL, "HTTP 503", sent=False), *answers(first))
+    step(*answers(later))
+    assert all(ledger.unrecorded.asks for ledger in ledgers)
+    again = step(ev.Tick(), after=1.5)
+    questions = [effect for effect in again if isinstance(effect, ef.Reconcile)]
+    assert questions[0] == FOR_ALL
+    step(*answers(again))
+    assert not any(ledger.unrecorded.asks for ledger in ledgers)
+
+
+def test_the_first_question_is_asked_also_in_an_endless_backlog():
+    reconciler = Reconciler()
+    reconciler.start(["a"], 0.0, after=1.0)
+    asked = []
+    for now in range(1, 100):
+        reconciler.was_behind(0.0, now)
+        asked += [now] if reconciler.due(now) else []
+    assert asked == [MAX_DELAY]

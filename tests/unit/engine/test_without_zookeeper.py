@@ -1,0 +1,20 @@
+"""No commit waits for ever for a ZooKeeper that is away."""
+
+import threading
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from holdfast.engine.exit import end_without_zookeeper
+
+
+@pytest.mark.parametrize("stops", [False, True])
+def test_the_store_is_closed_also_while_the_scheduler_stops(stops):
+    store = SimpleNamespace(wiped=False, connected=False, close=Mock())
+    ending = Mock(stop=threading.Event())
+    if stops:
+        ending.stop.set()
+    end_without_zookeeper(store, 0.01, ending)
+    store.close.assert_called_once_with()
+    assert ending.called is not stops
