@@ -2,6 +2,7 @@
 while the one before is still to be stored and sent."""
 
 from holdfast.core import events as ev
+from holdfast.core.records.causes import CauseCode
 from holdfast.engine.loop import Engine
 from tests.simulation.scheduler import Scheduler
 
@@ -40,11 +41,20 @@ class BusyScheduler(Scheduler):
         batch, self._inbox = self._inbox[:end], self._inbox[end:]
         return batch
 
+    def _replaced(self):
+        ledgers = self.framework._services.ledgers.values()
+        left = (each for ledger in ledgers for each in ledger.retired.values())
+        return {each.id for each in left if each.reason.code is CauseCode.POLICY_REPLACE}
+
     def _cycle_soon(self, low, high):
         super()._cycle_soon(low, high + 0.1)
 
     def _cycle(self):
+        before = self._replaced()
+        waits = sum(isinstance(event, OF_THE_MASTER) for event in self._inbox) > 1
         super()._cycle()
+        if self.alive and waits and self._replaced() - before:
+            self.seen.add("NEWS: a policy has replaced an instance while events waited unread")
         if self.alive and self.engine._lagging is not None:
             self.seen.add("a lag")
             self._cycle_soon(0.0, 0.01)

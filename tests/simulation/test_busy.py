@@ -2,8 +2,11 @@
 
 import pytest
 
+from holdfast.core import events as ev
+from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.engine.loop import Engine
 from tests.simulation.busy import BusyScheduler
+from tests.simulation.faults import Fault
 from tests.simulation.run import run
 from tests.simulation.world import World
 
@@ -37,3 +40,29 @@ def test_a_lagging_step_that_sends_before_it_stores_is_found(monkeypatch):
 
     monkeypatch.setattr(Engine, "_begin_to_store", sends_first)
     assert any("I9" in broken(seed) for seed in range(1, 30))
+
+
+class Flooded(BusyScheduler):
+    """Events that concern nobody keep coming, faster than it reads them."""
+
+    def _cycle(self):
+        noise = ev.OfferRescinded("none")
+        if 280 < self._clock.now < 330:
+            self._inbox += [noise] * (2 - self._inbox.count(noise))
+        super()._cycle()
+
+    def _cycle_soon(self, low, high):
+        super()._cycle_soon(low + 0.2, high + 0.2)
+
+
+def test_a_policy_replaces_nothing_while_events_wait(monkeypatch):
+    def seen():
+        monkeypatch.setattr(BusyScheduler, "seen", set())
+        outcome = run(3, [Fault(110.0, "cut_long", 1)], patience=400.0, service="replacing")
+        return {text.split(":")[0] for text in (*BusyScheduler.seen, *outcome.violations)}
+
+    monkeypatch.setattr(World, "scheduler_type", Flooded)
+    assert seen() == {"a lag", "a backlog"}
+    act = RecoveryPolicy.act
+    monkeypatch.setattr(RecoveryPolicy, "act", lambda self, since, *rest: act(self, 1.0, *rest))
+    assert "NEWS" in seen()

@@ -214,6 +214,7 @@ class Core:
                 self._take(event, now)
         if self._session.behind_since is None:
             self.ledger.unrecorded.read_all(now)
+        parts.gate.is_behind = parts.readiness.is_behind(now)
         if not parts.uninstall.begun:
             parts.schedule.observe(now, whole=not self._behind)
             parts.backup_checks.step(now)
@@ -428,7 +429,9 @@ class Core:
         parts.out.send(*parts.schedule.step(session.connected, now))
         if not self._catch_up(now):
             return False
-        if parts.recovery.act(session.subscribed_at, parts.reconciler.awaits, now):
+        # In a backlog nothing is replaced: that it is back may be among the unread events.
+        heard_since = session.subscribed_at if session.behind_since is None else None
+        if parts.recovery.act(heard_since, parts.reconciler.awaits, now):
             parts.demand.sweep(now)
             if not self._catch_up(now):
                 return False
@@ -441,7 +444,8 @@ class Core:
         for name, outcome in parts.coordinator.moves(now).items():
             parts.waits.note(name, outcome, now)
         parts.schedule.observe(now)  # the deadline of a server that stops is stored with its stop
-        parts.inverse_offers.answer(now)
+        if not parts.gate.is_behind:
+            parts.inverse_offers.answer(now)
         return not parts.coordinator.queue.undecided
 
     def _catch_up(self, now: float) -> bool:

@@ -475,7 +475,7 @@ class Leader:
             has_unread=connection.has_unread,
             seal=lambda: self.store.seal(core.confirms_records),
         )
-        self.monitor.clock = engine.now
+        self.monitor.clock, self.monitor.behind_since = engine.now, engine.behind_since
         self.prepared.awaited.came(engine, connection)
         first_events = self._serve_drills(engine, faults)
 

@@ -34,6 +34,7 @@ class Monitor:
     account: ServiceAccount | None = None
     standbys: int = 0
     clock: Callable[[], float] = time.time
+    behind_since: Callable[[], float | None] = lambda: None
     _store_lost: float | None = None
     _invalid: float | None = None
     _login_fails: float | None = None
@@ -70,6 +71,7 @@ class Monitor:
             credentials_invalid=self._invalid,
             login=self._login(now),
             standbys=self._standbys(now),
+            behind_since=self.behind_since(),
         )
 
     def _standbys(self, now: float) -> TooFewStandbys | None:

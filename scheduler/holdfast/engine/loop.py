@@ -182,6 +182,7 @@ class Engine:
         self._now = clock()
         self._behind_since: float | None = None
         self._behind_at = 0.0
+        self._unshown_since: float | None = None
         self.offers_timer = Timer()
         self.events = EventLog()
         self._events_of: dict[str, EventLog] = {}
@@ -221,6 +222,12 @@ class Engine:
     def events_of(self, service: str) -> EventLog:
         """Return recent events of one service. Thread-safe."""
         return self._events_of.get(service) or self._events_of.setdefault(service, EventLog())
+
+    def behind_since(self) -> float | None:
+        """Return since when `view` may lack what the master has told: in a backlog, or while a step
+        is not stored yet. Thread-safe."""
+        times = (self._behind_since, self._unshown_since)
+        return min((at for at in times if at is not None), default=None)
 
     def stop(self) -> None:
         """Let `run` return after the current cycle; tasks keep running."""
@@ -297,6 +304,7 @@ class Engine:
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
+        self._unshown_since = self._unshown_since or self._now
         taken[:0] = self._backlog()
         effects = self._core.step(taken, self._now)
         self.finish()
@@ -362,6 +370,7 @@ class Engine:
         if self._follower:
             self._follower.stored()
         self.view = step.view
+        self._unshown_since = self._now if self._now > step.at else None
         for effect in step.effects:
             self._publish(effect, step.at)
 

@@ -1,6 +1,7 @@
 """Asks the master for its agents, and refuses the names of hosts that nobody knows."""
 
 import asyncio
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -9,6 +10,7 @@ from fastapi import HTTPException
 from holdfast.api.answers import Unknown, out_of_reach
 from holdfast.api.context import Context
 from holdfast.core.records.pods import Reservation
+from holdfast.core.tasks.readiness import BACKLOG_SECONDS
 from holdfast.core.view import View
 from holdfast.mesos.inventory import NoInventory
 from holdfast.mesos.machines import AgentState, Machine
@@ -16,6 +18,8 @@ from holdfast.mesos.messages import Offer
 
 MASTER_SECONDS = 5.0
 """After so long the answer is made from the records alone."""
+
+CATCH_UP_SECONDS = 3.0
 
 
 async def ask_for_machines(context: Context) -> tuple[Sequence[Machine] | None, str | None]:
@@ -49,8 +53,14 @@ def with_disconnected(
 
 
 async def checked_views(context: Context) -> Mapping[str, View]:
-    """Return the views of the request `with_disconnected` agents, if the master tells of any."""
+    """Return the views of the request `with_disconnected` agents, if the master tells of any.
+
+    Waits a little for a scheduler that is behind.
+    """
     machines, _ = await ask_for_machines(context)
+    deadline = time.monotonic() + CATCH_UP_SECONDS
+    while context.vitals().is_behind(BACKLOG_SECONDS) and time.monotonic() < deadline:
+        await asyncio.sleep(0.05)
     return with_disconnected(context.views, machines)
 
 

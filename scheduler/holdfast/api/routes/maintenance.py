@@ -11,7 +11,7 @@ from holdfast.api.answers import Example, as_json, commanded, documented, new_ro
 from holdfast.api.context import Context, Current, answered
 from holdfast.api.routes import drain_order
 from holdfast.api.routes.drain_order import told_of
-from holdfast.api.routes.hosts import checked_views, misspelt, need_host
+from holdfast.api.routes.hosts import CATCH_UP_SECONDS, checked_views, misspelt, need_host
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
 from holdfast.core.conditions.blocked_stops import waiting_for_maintenance
@@ -326,12 +326,15 @@ def _evacuations(views: Mapping[str, View]) -> list[EvacuationBody]:
 
 
 def why_blind(context: Context) -> str:
-    """Return the code of a condition under which the records may be out of date; otherwise ""."""
+    """Return why the records may be out of date, mostly the code of a condition; otherwise ""."""
     views = list(context.views.values())
-    own = of_scheduler(views, all(view.connected for view in views), context.vitals())
+    vitals = context.vitals()
+    own = of_scheduler(views, all(view.connected for view in views), vitals)
     codes = [each.code for each in own if each.code in _BLIND]
     codes += (Code.TASKS_UNCONFIRMED for view in views if view.link.never_told)
-    return str(codes[0]) if codes else ""
+    if codes:
+        return str(codes[0])
+    return "the scheduler is behind" if vitals.is_behind(CATCH_UP_SECONDS) else ""
 
 
 def check_body(views: Mapping[str, View], hosts: list[str]) -> MaintenanceCheckBody:

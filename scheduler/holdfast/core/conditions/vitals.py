@@ -58,6 +58,13 @@ class Vitals:
     credentials_invalid: float | None = None
     login: FailingLogin | None = None
     standbys: TooFewStandbys | None = None
+    behind_since: float | None = None
+    """Since when the views may lack what the master has told."""
+
+    def is_behind(self, seconds: float) -> bool:
+        """Return whether that has been so for this long."""
+        since, now = self.behind_since, self.now
+        return since is not None and now is not None and now - since >= seconds
 
 
 UNKNOWN = Vitals()

@@ -2,10 +2,16 @@
 
 from dataclasses import replace
 
+import pytest
+
+from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.commands.backlog import WAIT_SECONDS
+from holdfast.core.errors import Outcome
 from holdfast.core.tasks.readiness import LISTENING_SECONDS, PAUSE_SECONDS
 from holdfast.engine.inbox import MOST_FROM_MASTER
 from holdfast.engine.loop import Engine
+from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.state.memory import MemoryStore
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World
@@ -90,3 +96,62 @@ def test_a_gap_in_a_long_backlog_is_not_its_end():
     for now, unread in steps.items():  # noqa: B007 - read above
         engine.cycle([])
     assert core.told == [ev.Backlog(1, until) for until in (1, 9, 9.1, 9.2, 9.6)]
+
+
+def test_a_policy_does_not_replace_an_instance_whose_return_is_still_unread():
+    spec = service(3)
+    policy = ReplacementPolicy(timeout=100, delay=0, per_hour=2)
+    pod = replace(spec.pods[0], replacement=policy, min_serving_copies=1)
+    for is_behind in (True, False):
+        world = Behind(replace(spec, pods=(pod,)), 4).settle(80)
+        world.lose(1)
+        world.settle(95)
+        world.since = world.now if is_behind else None
+        world.settle(10)
+        world.find(1)
+        world.since = None
+        world.settle(5)
+        assert bool(world.core.ledger.retired) is not is_behind
+
+
+def replies(effects):
+    return [(e.outcome, e.body["message"]) for e in effects if isinstance(e, ef.Reply)]
+
+
+@pytest.mark.parametrize("command", [ev.RestartPod, ev.ReplacePod])
+def test_a_command_is_judged_by_the_news_that_came_before_it(command):
+    world = Behind(version("old", 0), 4).settle(20)
+    world.since = world.now - 1
+    assert not replies(world.step(command("db-1", id="c"), after=0.1))
+    world.lose(1)
+    world.since = None
+    ((outcome, text),) = replies(world.step(after=1))
+    assert outcome is Outcome.CONFLICT
+    assert "db-0 is already down" in text
+    assert not world.killed
+    assert not world.core.ledger.retired
+
+
+def test_in_a_long_backlog_a_command_is_refused_unless_it_is_forced():
+    world = Behind(version("old", 0), 3).settle(20)
+    world.since = world.now - 1
+    assert not replies(world.step(ev.RestartPod("db-1", id="c"), after=0.1))
+    ((outcome, text),) = replies(world.step(after=WAIT_SECONDS))
+    assert (outcome, world.killed) == (Outcome.CONFLICT, [])
+    assert "Nothing was changed" in text
+    assert world.order(ev.Verb.POD_RESTART, "db-1", force=True) == 200
+    assert world.killed
+
+
+def test_the_engine_tells_since_when_its_view_is_old():
+    now, told = 1.0, []
+
+    class Slow(MemoryStore):
+        def commit(self, writes):
+            told.append(engine.behind_since())
+
+    core = Noting()
+    core.step = lambda events, at: [ef.Write("record", {})]
+    engine = Engine(core, Slow(), Link(), str, print, lambda: now, steady=lambda: now)
+    engine.cycle([])
+    assert (told, engine.behind_since()) == ([1.0], None)
