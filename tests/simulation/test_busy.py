@@ -58,7 +58,7 @@ class Flooded(BusyScheduler):
 def test_a_policy_replaces_nothing_while_events_wait(monkeypatch):
     def seen():
         monkeypatch.setattr(BusyScheduler, "seen", set())
-        outcome = run(3, [Fault(110.0, "cut_long", 1)], patience=400.0, service="replacing")
+        outcome = run(3, [Fault(110.0, "cut_long", 911)], patience=400.0, service="replacing")
         return {text.split(":")[0] for text in (*BusyScheduler.seen, *outcome.violations)}
 
     monkeypatch.setattr(World, "scheduler_type", Flooded)
