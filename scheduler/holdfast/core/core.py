@@ -65,6 +65,8 @@ class Core:
         self._behind = sum(spec.count for spec in ledger.service.pods) > SLICE
         """Whether changes are left to be taken in. Until they are, nothing is decided."""
         self._was_whole = False
+        self._has_heard = False
+        """Whether the subscription that it is told of first is one whose tasks have answered."""
         self._viewed: View | None = None
         self._inherited: View | None = None
         """The last picture of the former core, until this one has looked at all instances."""
@@ -79,6 +81,7 @@ class Core:
         self._parts.gate.drilled = former._parts.gate.drilled
         self._parts.gate.overdue.take_over(former._parts.gate.overdue)
         self._inherited = former._viewed
+        self._has_heard = former._session.connected and not former._session.unheard
 
     def know_roles(self, roles: Mapping[str, Role]) -> None:
         """Take in who leads the endpoints with a `role`, for the next step."""
@@ -214,7 +217,9 @@ class Core:
                 self._take(event, now)
         if self._session.behind_since is None:
             self.ledger.unrecorded.read_all(now)
-        parts.gate.is_behind = parts.readiness.is_behind(now)
+        self._session.unheard = self._session.unheard and not parts.reconciler.is_settled(now)
+        untold = self._session.unheard or self.ledger.unrecorded.asks
+        parts.gate.lacks_news = untold or parts.readiness.is_behind(now)
         if not parts.uninstall.begun:
             parts.schedule.observe(now, whole=not self._behind)
             parts.backup_checks.step(now)
@@ -334,6 +339,7 @@ class Core:
     def _subscribed(self, event: ev.Subscribed, now: float) -> None:
         parts, session = self._parts, self._session
         session.connected = session.reconciling = True
+        session.unheard, self._has_heard = not self._has_heard, False
         session.subscribed_at = session.link_changed = now
         parts.readiness.subscribed(now)
         self.ledger.evidence = self.ledger.evidence.subscribed(now)
@@ -444,7 +450,7 @@ class Core:
         for name, outcome in parts.coordinator.moves(now).items():
             parts.waits.note(name, outcome, now)
         parts.schedule.observe(now)  # the deadline of a server that stops is stored with its stop
-        if not parts.gate.is_behind:
+        if not parts.readiness.is_behind(now):
             parts.inverse_offers.answer(now)
         return not parts.coordinator.queue.undecided
 

@@ -56,10 +56,12 @@ class Session:
 
     `begun` is its first step, and `short_since` the last change of what the scheduler lacks.
     `behind_since` is when the backlog of the master's events began, if this step has one.
+    `unheard` is as `reconciling`, but not after an update, which misses no news.
     """
 
     connected: bool = False
     reconciling: bool = False
+    unheard: bool = False
     home_region: str | None = None
     subscribed_at: float | None = None
     begun: float = 0.0

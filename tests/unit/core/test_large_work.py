@@ -9,7 +9,7 @@ from holdfast.core.errors import Outcome
 from holdfast.core.pacing import SLICE
 from holdfast.core.recovery.decision import Choice
 from holdfast.core.view import View
-from holdfast.mesos.messages import TaskState
+from holdfast.mesos.messages import TaskState, TaskStatus
 
 PODS = 3 * SLICE
 
@@ -31,7 +31,12 @@ def test_a_new_scheduler_knows_who_is_down_before_it_has_looked_at_all() -> None
     effects = stepper.step([ev.Subscribed("framework", MASTER), restart])
     assert not any(isinstance(each, ef.Reply) for each in effects)
     assert dict(view_of(stepper).upkeep.down) == {f"node-{PODS - 1}": False}
-    (reply,) = (each for each in stepper.tell([]) if isinstance(each, ef.Reply))
+    assert not any(isinstance(each, ef.Reply) for each in stepper.tell([])), "Mesos has not told"
+    *running, lost = stepper.pods()
+    answers = [status(pod, TaskState.RUNNING) for pod in running]
+    roll_call = TaskStatus(f"{NAME}__roll-call", TaskState.UNKNOWN)
+    answers += [status(lost, TaskState.UNREACHABLE), ev.StatusReceived(roll_call)]
+    (reply,) = (each for each in stepper.tell(answers) if isinstance(each, ef.Reply))
     assert reply.outcome is Outcome.CONFLICT
     assert f"node-{PODS - 1} is already down" in reply.body["message"]
 

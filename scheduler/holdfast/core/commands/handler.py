@@ -11,9 +11,9 @@ from holdfast.core.backups.repositories import change_password
 from holdfast.core.backups.restore import restore_all, restore_pod
 from holdfast.core.backups.restore_order import UNCHECKED_TIME, Restore, RestoreOrders, Waits
 from holdfast.core.certificate_renewal import rotate
-from holdfast.core.commands.backlog import BacklogWait
 from holdfast.core.commands.backups import verify_backup
 from holdfast.core.commands.exec import admit_command
+from holdfast.core.commands.news import NewsWait
 from holdfast.core.commands.pause import carry_out, ordered_change, stopped_by
 from holdfast.core.commands.plans import command_plan
 from holdfast.core.commands.replicated import ReplicatedCommands
@@ -139,7 +139,7 @@ class CommandHandler:
             ledger, unreachable, storage, new_id, weakly(self._pass_gate), weakly(self._has_left)
         )
         self._errors = errors
-        self._backlog = BacklogWait()
+        self._news = NewsWait()
 
     def _table(self) -> Iterable[tuple[type[ev.Command], Handler]]:
         """Return the handler of each command. `HostedService` carries out `SetLeader` itself."""
@@ -224,7 +224,7 @@ class CommandHandler:
         if self._uninstall.begun and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
             name = self._ledger.service.name
             raise Conflict(f"{name} is being uninstalled and accepts no other commands")
-        if self._backlog.waits(command, self._gate.is_behind, now):
+        if self._news.waits(command, self._gate.lacks_news, now):
             raise _Deferred
         result = dict(self._table())[type(command)](command, now)
         return (Outcome.DONE, result) if isinstance(result, str) else result

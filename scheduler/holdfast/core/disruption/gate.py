@@ -167,8 +167,9 @@ class Gate:
         self.failing: dict[str, str] = {}
         """The instances that fail with what the update under way has changed, and how."""
         self.reconciled = False
-        self.is_behind = False
-        """Whether news of a failure may have waited unread for more than a moment."""
+        self.lacks_news = False
+        """Whether Mesos has yet to tell a new subscription of the tasks, or its events have waited
+        unread for more than a moment."""
         self.shortage = Shortage()
         self.deactivated: Mapping[str, float] = {}
         self.drilled: frozenset[str] = frozenset()

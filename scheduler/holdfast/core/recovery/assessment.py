@@ -90,7 +90,9 @@ class Assessment:
         changed = self._take_changes(len(self._changes))
         lost, replicated = self._replicated()
         exact = whole or self._has_few
-        basis = self._orders(), stage(ledger.windows.values(), now), replicated, lost
+        # An agent that falls silent changes no record, but its instances do not count as copies.
+        going = self._gate.down.serviced
+        basis = self._orders(), stage(ledger.windows.values(), now), replicated, lost, going
         is_new = (ledger.history, basis, self._unreachable.back if exact else None) != self._basis
         if is_new or (self._unsurveyed and (exact or self._is_survey_due(now))):
             self._lost, self._replicated_since = lost, replicated

@@ -324,6 +324,7 @@ def not_from_the_future(pod: Pod, now: float, longest_pause: float) -> Pod:
         if (
             task.since > latest
             or task.launched > latest
+            or (task.proving or 0.0) > latest
             or task.not_before > latest + longest_pause
         ):
             return replace(pod, tasks=tuple(_corrected(t, now, longest_pause) for t in pod.tasks))
@@ -336,6 +337,7 @@ def _corrected(task: Task, now: float, longest_pause: float) -> Task:
         task,
         since=now if task.since > latest else task.since,
         launched=now if task.launched > latest else task.launched,
+        proving=now if (task.proving or 0.0) > latest else task.proving,
         not_before=(
             now + longest_pause if task.not_before > latest + longest_pause else task.not_before
         ),

@@ -9,6 +9,7 @@ from holdfast.api.routes.definitions import _compared
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.events import Verb
+from holdfast.core.tasks.reconciler import SILENT_SECONDS
 from holdfast.mesos.messages import AgentFeatures, TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
 from tests.unit.core.framework.test_scheduler import MultiWorld
@@ -69,7 +70,10 @@ def type_what_it_says(world):
     words = re.search("`holdfast (.*?)`", world.answer)[1].split()
     verb, target, rest = Verb(" ".join(words[:2])), words[2], words[3:]
     if rest[:1] == ["--yes-stopped"]:
-        return world.order(verb, target, stopped=(rest[1],), service="old")
+        world.step(
+            after=SILENT_SECONDS
+        )  # this master tells a new scheduler nothing of a lost agent
+    return world.order(verb, target, stopped=(rest[1],), service="old")
     return world.order(verb, target, service="old", phase=rest[0] if rest else None)
 
 

@@ -294,7 +294,7 @@ def test_a_former_instance_that_mesos_tells_nothing_of_is_explained() -> None:
     world.agents.pop("agent-1")
     world.step(ev.Disconnected("the master is gone"))
     world.step(ev.Subscribed("framework", MASTER))
-    world.order(ev.Verb.POD_REPLACE, "db-0", force=True)
+    world.order(ev.Verb.POD_REPLACE, "db-0", force=True, empty=("db-0",))
     world.settle(3)
     assert "is still being stopped" in world.core.view(world.now).explanations["db-0"].reason
     silence(world)

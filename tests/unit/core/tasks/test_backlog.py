@@ -6,15 +6,18 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.commands.backlog import WAIT_SECONDS
+from holdfast.core.commands.news import WAIT_SECONDS
 from holdfast.core.errors import Outcome
+from holdfast.core.records.pods import Pod, Task
 from holdfast.core.tasks.readiness import LISTENING_SECONDS, PAUSE_SECONDS
+from holdfast.core.tasks.tracker import not_from_the_future
 from holdfast.engine.inbox import MOST_FROM_MASTER
 from holdfast.engine.loop import Engine
+from holdfast.mesos.messages import TaskState
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.state.memory import MemoryStore
 from tests.unit.core.made_up_offers import service
-from tests.unit.core.world import World
+from tests.unit.core.world import MASTER, World
 from tests.unit.test_engine_orders import Link, Noting
 
 
@@ -155,3 +158,36 @@ def test_the_engine_tells_since_when_its_view_is_old():
     engine = Engine(core, Slow(), Link(), str, print, lambda: now, steady=lambda: now)
     engine.cycle([])
     assert (told, engine.behind_since()) == ([1.0], None)
+
+
+def test_a_command_waits_until_a_new_leader_has_heard_of_the_tasks():
+    world = World(version("old", 0), 4).settle(20)
+    world.agents["agent-1"].reachable = False
+    world.start(world.core.ledger.service)
+    assert not replies(world.step(ev.RestartPod("db-1", id="c"), after=0.1))
+    world.lose(1)
+    assert world.replied["c"].outcome is Outcome.CONFLICT
+    assert not world.killed
+
+
+def test_a_policy_does_not_count_copies_on_agents_of_which_a_new_master_is_silent():
+    spec = service(3)
+    policy = ReplacementPolicy(timeout=100, delay=0, per_hour=2)
+    pod = replace(spec.pods[0], replacement=policy, min_serving_copies=2)
+    world = World(replace(spec, pods=(pod,)), 4).settle(80)
+    world.lose(1)
+    for number in (2, 3):
+        world.agents[f"agent-{number}"].reachable = False
+    world.step(ev.Subscribed("framework", MASTER))
+    world.lose(1)
+    world.settle(200)
+    assert not world.core.ledger.retired
+    for number in (2, 3):
+        world.find(number)
+    assert len(world.settle(5).core.ledger.retired) == 1
+
+
+def test_a_task_that_became_ready_by_a_clock_that_was_ahead_is_not_awaited_for_long():
+    task = Task("node", "id", "config", TaskState.RUNNING, ready=True, proving=4600.0)
+    (mended,) = not_from_the_future(Pod("db", 0, tasks=(task,)), 1000.0, 300.0).tasks
+    assert mended.proving == 1000.0
