@@ -69,11 +69,9 @@ def cut_off(world):
 def type_what_it_says(world):
     words = re.search("`holdfast (.*?)`", world.answer)[1].split()
     verb, target, rest = Verb(" ".join(words[:2])), words[2], words[3:]
+    world.step(after=SILENT_SECONDS)  # this master tells a new scheduler nothing of a lost agent
     if rest[:1] == ["--yes-stopped"]:
-        world.step(
-            after=SILENT_SECONDS
-        )  # this master tells a new scheduler nothing of a lost agent
-    return world.order(verb, target, stopped=(rest[1],), service="old")
+        return world.order(verb, target, stopped=(rest[1],), service="old")
     return world.order(verb, target, service="old", phase=rest[0] if rest else None)
 
 
