@@ -22,8 +22,8 @@ def why_in_doubt(handover: Handover | None) -> str | None:
     # A snapshot of ZooKeeper has a seal that fits, and the sessions. A leader that has lost a
     # transaction cannot write another one. A restart of ZooKeeper ends all connections; the command
     # `restore` of version 3.9 does not.
-    if handover.written < handover.seen:
-        return "ZooKeeper has gone back: this scheduler has seen later ones"
     if handover.asked is None or handover.written < handover.asked:
         return "the former leader has not written since this scheduler last connected to ZooKeeper"
+    if handover.written < handover.seen:
+        return "ZooKeeper has gone back: this scheduler has seen later ones"
     return None
