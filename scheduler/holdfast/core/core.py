@@ -397,7 +397,7 @@ class Core:
             if self._session.connected:
                 parts.tasks.follow_up(now)
             return
-        self.unfinished |= parts.recovery.unfinished or parts.coordinator.has_more
+        self.unfinished |= parts.recovery.unfinished
         soon = parts.countdown.look(parts.offers.values(), now)
         may_start = self.ledger.unrecorded.settled(now) or not parts.coordinator.starts_instances
         if may_start and not parts.countdown.keeps_offers:

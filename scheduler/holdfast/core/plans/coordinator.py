@@ -107,7 +107,7 @@ class PlanCoordinator:
         self._finished = Finished()
         self._orders: tuple[Mapping[str, PlanOverrides], tuple[str, ...]] | None = None
         self.queue = WorkQueue(ledger)
-        self._waiters = Waiters(ledger, self.queue, gate, storage.waiting)
+        self._waiters = Waiters(self.queue, gate, storage.waiting)
         self._due = DueStops(ledger, self._progress, gate.down)
         self.behind = False
         """Whether the last `update` has left changes, so that the picture is not whole."""
@@ -234,7 +234,7 @@ class PlanCoordinator:
             queue.look_again(n for agent in changed for n in ledger.index.on_agent(agent))
         was_reconciled, gate.reconciled = gate.reconciled, self._readiness.knows_all(now)
         if gate.reconciled and not was_reconciled:
-            self._waiters.wake_for_others()
+            queue.enqueue(self._waiters.for_others)
         queue.look_again(self._alarms.due(now))
         queue.look_again(self._headroom.due(now))
         queue.look_again(gate.checks.due(now))
@@ -290,7 +290,7 @@ class PlanCoordinator:
         if gate.leaders.known.roles:  # otherwise nobody asks
             self._due.catch_up(wanted)
         if other_failures:
-            self._waiters.wake_for_others()
+            self.queue.enqueue(self._waiters.for_others)
         return gave_up
 
     def started(self, name: str) -> None:
@@ -306,15 +306,14 @@ class PlanCoordinator:
 
         Returns what came of the instances that were looked at.
         """
-        may_stop = not self._readiness.is_behind(now)
-        if may_stop and not self.queue.undecided:
-            self._waiters.enqueue_woken()
         gone = self.queue.take_gone()
         leaving = self._ledger.leaving()
         if leaving is None:
             self.wanted.pop(LAST, None)
         looked_at: list[str] = []
-        for rank, name in self.queue.to_decide(self.down.by_type, may_stop):
+        for rank, name in self.queue.to_decide(
+            self.down.by_type, not self._readiness.is_behind(now)
+        ):
             self._look_at(rank, name, now)
             looked_at.append(name)
         for name in gone:
@@ -338,11 +337,6 @@ class PlanCoordinator:
             self.wanted[rank] = outcome.wanted
         else:
             self.wanted.pop(rank, None)
-
-    @property
-    def has_more(self) -> bool:
-        """Whether instances that wait to be stopped are left for the next step."""
-        return self._waiters.has_woken
 
     @property
     def starts_instances(self) -> bool:

@@ -6,8 +6,7 @@ from holdfast.core.disruption.doubts import Doubts
 from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule
 from holdfast.core.instances.requirement import NOTHING, WorkResult
 from holdfast.core.pacing import SLICE
-from holdfast.core.plans.work_queue import Entry, Rank, WorkQueue, ranked
-from holdfast.core.records.ledger import Ledger
+from holdfast.core.plans.work_queue import Rank, WorkQueue
 from holdfast.core.records.pods import Pod
 
 ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
@@ -17,9 +16,8 @@ ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
 class Waiters:
     """The instances of which their own record does not tell when they can go on."""
 
-    def __init__(self, ledger: Ledger, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
+    def __init__(self, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
         """Those that wait for their storage are added to `for_storage`."""
-        self._ledger = ledger
         self._queue, self._gate, self._for_storage = queue, gate, for_storage
         self.for_writers: set[str] = set()
         """Those that wait until another task has left their external volumes."""
@@ -32,8 +30,6 @@ class Waiters:
         self._for_leaders: set[str] = set()
         """Those that wait for a role or a switchover, or as leaders for their followers."""
         self._weights: Mapping[str, int] = {}
-        self._woken: list[Entry] = []
-        """Those that may be able to stop, and are yet to be enqueued; the first at the end."""
 
     def denied(self, rank: Rank, pod: Pod, denial: Denial, now: float) -> None:
         """Note when to ask the gate again about the stop of the instance."""
@@ -60,29 +56,6 @@ class Waiters:
         self._for_ready.discard(name)
         self._for_leaders.discard(name)
 
-    def wake_for_others(self) -> None:
-        """Mesos has told all, or other instances fail with the update."""
-        self._wake(self.for_others)
-
-    def _wake(self, names: set[str]) -> None:
-        """Few are enqueued at once. Many take turns: no offer is used while any is enqueued, so
-        those that are stopped first would be down until the last one is decided on."""
-        if len(names) <= SLICE:
-            self._queue.enqueue(names)
-        else:
-            self._woken = sorted({*self._woken, *ranked(self._ledger, names)}, reverse=True)
-            names.clear()
-
-    @property
-    def has_woken(self) -> bool:
-        """Whether any is left for `enqueue_woken`."""
-        return bool(self._woken)
-
-    def enqueue_woken(self) -> None:
-        """Enqueue the first of them: so few that a step can stop them all, and use offers too."""
-        some = min(len(self._woken), max(1, SLICE // 4))
-        self._queue.enqueue(self._woken.pop()[1] for _ in range(some))
-
     def poll(self, outcomes: Mapping[str, WorkResult], now: float) -> None:
         """Enqueue those that depend on who leads, or on who is ready."""
         queue, weights = self._queue, self._gate.leaders.known.weights
@@ -95,7 +68,7 @@ class Waiters:
             is_full = all(self._gate.is_full(type_, now) for type_ in self._types_for_ready)
             if len(self._for_ready) <= SLICE or not is_full:
                 self._types_for_ready.clear()
-                self._wake(self._for_ready)
+                queue.enqueue(self._for_ready)
             elif before is None or before[0] is not known[0]:
                 # The rule spares those that are doubted themselves. The others go on waiting.
                 queue.enqueue(self._for_ready & (known[0].unready | known[0].overdue))

@@ -10,7 +10,6 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.offers import evaluator, held, turns
 from holdfast.core.offers.evaluator import OfferEvaluator
-from holdfast.core.plans import waiters, work_queue
 from holdfast.core.records.unrecorded import Unrecorded
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.hosted import Hosted
@@ -202,25 +201,3 @@ def test_an_old_offer_does_not_prove_that_nothing_was_reserved(waits):
         world.step(ev.Backlog(began, began + 10), ev.OffersReceived((rest,)), after=10)
     use(world, [agent.offer("whole/agent-1", 8.0)])
     assert "starting db-0 on host-1 again on its volumes" in world.decisions
-
-
-def test_offers_can_be_used_while_a_large_update_still_decides_on_its_stops(monkeypatch):
-    monkeypatch.setattr(work_queue, "SLICE", 4)
-    monkeypatch.setattr(waiters, "SLICE", 4)
-    spec = service(40, placement=(UNIQUE_HOST,), strategy=Strategy.PARALLEL, tasks=(SMALL,))
-    pod = replace(spec.pods[0], max_unavailable=40, min_ready_secs=0)
-    world = World(replace(spec, pods=(pod,)), AGENTS)
-    world.until(lambda: world.core.ledger.deployed)
-    changed = replace(spec, pods=(replace(pod, tasks=(replace(SMALL, cmd="newer"),)),))
-    with patch.object(World, "_answer"):  # until Mesos has told of all, all wait
-        world.step(ev.DefineService("update", Hosted(spec.name, "", {}, {}), changed))
-        use(world, [])
-    assert world.killed == []
-    queue = world.core._parts.coordinator.queue
-    for _ in range(20):
-        if not world.killed:
-            world.step(after=1)
-    assert 0 < len(world.killed) < 40
-    assert not queue.undecided, "or no offer would be used"
-    use(world, [])
-    assert len(set(world.killed)) == 40
