@@ -65,8 +65,6 @@ class Core:
         self._behind = sum(spec.count for spec in ledger.service.pods) > SLICE
         """Whether changes are left to be taken in. Until they are, nothing is decided."""
         self._was_whole = False
-        self._has_heard = False
-        """Whether the subscription that it is told of first is one whose tasks have answered."""
         self._viewed: View | None = None
         self._inherited: View | None = None
         """The last picture of the former core, until this one has looked at all instances."""
@@ -81,7 +79,7 @@ class Core:
         self._parts.gate.drilled = former._parts.gate.drilled
         self._parts.gate.overdue.take_over(former._parts.gate.overdue)
         self._inherited = former._viewed
-        self._has_heard = former._session.connected and not former._session.unheard
+        self._parts.news.take_over(former._parts.news)
 
     def know_roles(self, roles: Mapping[str, Role]) -> None:
         """Take in who leads the endpoints with a `role`, for the next step."""
@@ -205,7 +203,7 @@ class Core:
     def _learn(self, events: Iterable[ev.Event], now: float) -> None:
         parts = self._parts
         parts.readiness.step(now)
-        self._session.behind_since = None
+        parts.news.begin_step()
         if parts.uninstall.begun or not (self._behind or parts.coordinator.queue.undecided):
             parts.offers.advance(parts.coordinator.wanted.values())
         # Orders come last: they are judged by all that is known by then.
@@ -215,11 +213,7 @@ class Core:
         for event in taken:
             if not isinstance(event, ev.Command):
                 self._take(event, now)
-        if self._session.behind_since is None:
-            self.ledger.unrecorded.read_all(now)
-        self._session.unheard = self._session.unheard and not parts.reconciler.is_settled(now)
-        untold = self._session.unheard or self.ledger.unrecorded.asks
-        parts.gate.lacks_news = untold or parts.readiness.is_behind(now)
+        parts.news.events_taken(now)
         if not parts.uninstall.begun:
             parts.schedule.observe(now, whole=not self._behind)
             parts.backup_checks.step(now)
@@ -241,7 +235,7 @@ class Core:
                 session.connected = False
                 parts.tasks.disconnected()
                 session.subscribed_at = None
-                parts.readiness.disconnected()
+                parts.news.disconnected()
                 self.ledger.evidence = self.ledger.evidence.disconnected()
                 parts.offers.clear()
                 parts.inverse_offers.disconnected()
@@ -251,7 +245,7 @@ class Core:
                     parts.out.log(f"disconnected from Mesos: {reason}; tasks keep running")
             case ev.OffersReceived(offers, held_since):
                 parts.out.count("offers.received", len(offers))
-                times = (now, session.behind_since, held_since)
+                times = (now, parts.news.backlog_since, held_since)
                 parts.offers.add(offers, min(each for each in times if each is not None))
                 if has_unrecorded(self.ledger, offers):
                     self.ledger.unrecorded.found_reservation()
@@ -318,9 +312,8 @@ class Core:
             case ev.PolicyRead(policy):
                 self._policy_read(policy, now)
             case ev.Backlog(since, until):
-                parts.reconciler.was_behind(since, until)
+                parts.news.was_behind(since, until, now)
                 parts.readiness.was_behind(since, until)
-                session.behind_since = since if until == now else None
             case ev.Tick():
                 pass
             case ev.DefineService() | ev.SchedulerStarted() | ev.FrameworkRemoved():
@@ -339,7 +332,7 @@ class Core:
     def _subscribed(self, event: ev.Subscribed, now: float) -> None:
         parts, session = self._parts, self._session
         session.connected = session.reconciling = True
-        session.unheard, self._has_heard = not self._has_heard, False
+        parts.news.subscribed()
         session.subscribed_at = session.link_changed = now
         parts.readiness.subscribed(now)
         self.ledger.evidence = self.ledger.evidence.subscribed(now)
@@ -436,7 +429,7 @@ class Core:
         if not self._catch_up(now):
             return False
         # In a backlog nothing is replaced: that it is back may be among the unread events.
-        heard_since = session.subscribed_at if session.behind_since is None else None
+        heard_since = session.subscribed_at if parts.news.backlog_since is None else None
         if parts.recovery.act(heard_since, parts.reconciler.awaits, now):
             parts.demand.sweep(now)
             if not self._catch_up(now):
@@ -450,7 +443,7 @@ class Core:
         for name, outcome in parts.coordinator.moves(now).items():
             parts.waits.note(name, outcome, now)
         parts.schedule.observe(now)  # the deadline of a server that stops is stored with its stop
-        if not parts.readiness.is_behind(now):
+        if not parts.news.is_missing(now):
             parts.inverse_offers.answer(now)
         return not parts.coordinator.queue.undecided
 

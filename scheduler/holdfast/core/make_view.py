@@ -120,6 +120,7 @@ def _link(parts: Parts, session: Session, now: float) -> Link:
         changed=session.link_changed or session.begun or now,
         reconciling=session.reconciling,
         never_told=ledger.unrecorded.asks,
+        awaits_master=parts.news.awaits_master,
         silent={n for agent in parts.unreachable.silent for n in ledger.index.on_agent(agent)},
         unrecorded=tuple(ledger.unrecorded.tasks),
     )

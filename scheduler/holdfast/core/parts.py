@@ -42,6 +42,7 @@ from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.progress import Reports
+from holdfast.core.tasks.news import News
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.tracker import TaskTracker
@@ -55,19 +56,15 @@ class Session:
     """What a core knows of its connection to Mesos. Times are seconds since the epoch.
 
     `begun` is its first step, and `short_since` the last change of what the scheduler lacks.
-    `behind_since` is when the backlog of the master's events began, if this step has one.
-    `unheard` is as `reconciling`, but not after an update, which misses no news.
     """
 
     connected: bool = False
     reconciling: bool = False
-    unheard: bool = False
     home_region: str | None = None
     subscribed_at: float | None = None
     begun: float = 0.0
     link_changed: float = 0.0
     short_since: float = 0.0
-    behind_since: float | None = None
 
 
 class Parts:
@@ -92,7 +89,8 @@ class Parts:
         self.demand = Demand(self.out, conduct.suppress)
         self.has_repositories = bool(conduct.repositories)
         self.waits = Waits(ledger, self.demand)
-        self.readiness = Readiness(ledger, self.reconciler)
+        self.readiness = Readiness(ledger)
+        self.news = News(self.reconciler, ledger.unrecorded)
         checks = DisruptionChecks(ledger, self.out, settings.domains, new_id)
         self.backup_checks = BackupChecks(ledger, self.out, new_id)
         self.inspections = Inspections(self.out)
@@ -101,6 +99,7 @@ class Parts:
         self.gate = Gate(
             *(ledger, checks, self.headroom.refusal, paused, self.backup_checks.refusal),
             Switchovers(ledger, self.out, KnownRoles(ledger), new_id),
+            self.news,
         )
         self.stopper = TaskStopper(ledger, self.out, new_id, self.gate)
         self.tasks = TaskTracker(

@@ -89,6 +89,8 @@ class Link:
     never_told: bool = False
     silent: Collection[str] = ()
     unrecorded: Collection[str] = ()
+    awaits_master: bool = False
+    """As in `News`. Unlike `reconciling`, an update does not cause it."""
 
 
 @dataclass(frozen=True, slots=True)

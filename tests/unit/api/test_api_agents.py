@@ -145,7 +145,7 @@ def test_explain_names_agents_that_make_no_offers_to_an_instance_without_a_place
     ("changes", "vitals", "code"),
     [
         ({"connected": False}, {}, "mesos-disconnected"),
-        ({"link": Link(never_told=True)}, {}, "tasks-unconfirmed"),
+        ({"link": Link(awaits_master=True)}, {}, "tasks-unconfirmed"),
         ({}, {"store_lost": NOW}, "zookeeper-lost"),
         ({}, {"now": NOW + 3600}, "scheduler-stalled"),
         ({}, {"now": NOW, "behind_since": NOW - 4}, "the scheduler is behind"),

@@ -10,7 +10,7 @@ from fastapi import HTTPException
 from holdfast.api.answers import Unknown, out_of_reach
 from holdfast.api.context import Context
 from holdfast.core.records.pods import Reservation
-from holdfast.core.tasks.readiness import BACKLOG_SECONDS
+from holdfast.core.tasks.news import BACKLOG_SECONDS
 from holdfast.core.view import View
 from holdfast.mesos.inventory import NoInventory
 from holdfast.mesos.machines import AgentState, Machine
@@ -55,13 +55,18 @@ def with_disconnected(
 async def checked_views(context: Context) -> Mapping[str, View]:
     """Return the views of the request `with_disconnected` agents, if the master tells of any.
 
-    Waits a little for a scheduler that is behind.
+    Waits a little for a scheduler that is behind, or has just subscribed.
     """
     machines, _ = await ask_for_machines(context)
     deadline = time.monotonic() + CATCH_UP_SECONDS
-    while context.vitals().is_behind(BACKLOG_SECONDS) and time.monotonic() < deadline:
+    while _catches_up(context) and time.monotonic() < deadline:
         await asyncio.sleep(0.05)
     return with_disconnected(context.views, machines)
+
+
+def _catches_up(context: Context) -> bool:
+    asks = any(view.connected and view.link.awaits_master for view in context.views.values())
+    return asks or context.vitals().is_behind(BACKLOG_SECONDS)
 
 
 async def misspelt(context: Context, hosts: Sequence[str]) -> dict[str, str]:

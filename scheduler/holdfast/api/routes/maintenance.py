@@ -331,7 +331,7 @@ def why_blind(context: Context) -> str:
     vitals = context.vitals()
     own = of_scheduler(views, all(view.connected for view in views), vitals)
     codes = [each.code for each in own if each.code in _BLIND]
-    codes += (Code.TASKS_UNCONFIRMED for view in views if view.link.never_told)
+    codes += (Code.TASKS_UNCONFIRMED for view in views if view.link.awaits_master)
     if codes:
         return str(codes[0])
     return "the scheduler is behind" if vitals.is_behind(CATCH_UP_SECONDS) else ""

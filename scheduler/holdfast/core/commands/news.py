@@ -1,8 +1,4 @@
-"""Keeps commands that stop an instance, or leave its data, from acting on old news.
-
-Their guards count who is down and who has a copy. In a backlog, or before the master has answered
-a new subscription, it may be otherwise.
-"""
+"""Keeps commands that stop an instance, or leave its data, from acting on old `News`."""
 
 from holdfast.core import events as ev
 from holdfast.core.errors import Conflict
@@ -27,7 +23,8 @@ class NewsWait:
         del self._since[command.id]
         raise Conflict(
             "the scheduler has not heard all that Mesos has to tell, so it does not know which"
-            " instances serve. Nothing was changed. Repeat the command in a minute"
+            " instances serve. Nothing was changed. Repeat the command in a minute; `holdfast"
+            " health` says whether it is cut off from the master"
         )
 
 

@@ -27,6 +27,7 @@ from holdfast.core.replicated.guardrails import forbidden_volumes
 from holdfast.core.replicated.hanging import why_unstoppable
 from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
+from holdfast.core.tasks.news import News
 from holdfast.core.weakly import weakly
 from holdfast.service.model import PodSpec
 
@@ -151,12 +152,13 @@ class Gate:
         paused: Callable[[str], str | None],
         repository: Callable[[Pod, str, float], str | None],
         switchovers: Switchovers,
+        news: News,
     ) -> None:
         """`room` says why an instance cannot grow, `paused` what holds up its recovery, and
         `repository` why the task of a backup may not get its data there."""
         self._repository = repository
         self._ledger, self._room, self._paused = ledger, room, paused
-        self.checks = checks
+        self.checks, self.news = checks, news
         self.down = DownInstances(ledger)
         self.overdue = OverdueReports(ledger)
         self._unready = UnreadyInstances(ledger)
@@ -167,9 +169,7 @@ class Gate:
         self.failing: dict[str, str] = {}
         """The instances that fail with what the update under way has changed, and how."""
         self.reconciled = False
-        self.lacks_news = False
-        """Whether Mesos has yet to tell a new subscription of the tasks, or its events have waited
-        unread for more than a moment."""
+        """Whether the `news` was complete when the plans last took changes in."""
         self.shortage = Shortage()
         self.deactivated: Mapping[str, float] = {}
         self.drilled: frozenset[str] = frozenset()

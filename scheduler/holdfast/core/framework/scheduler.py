@@ -185,7 +185,7 @@ class FrameworkScheduler:
             return Core(ledger, self._settings, self._new_id, refused, self._conduct)
 
         def known() -> list[ev.Event]:
-            last = (self._shortage, self._deactivated, self._subscription)
+            last = (self._backlog, self._shortage, self._deactivated, self._subscription)
             return [event for event in last if event is not None]
 
         start = self._start if ledger.uninstalling is None else None

@@ -232,7 +232,7 @@ class PlanCoordinator:
         if going != down.serviced:
             changed, down.serviced = sorted(going ^ down.serviced), going
             queue.look_again(n for agent in changed for n in ledger.index.on_agent(agent))
-        was_reconciled, gate.reconciled = gate.reconciled, self._readiness.knows_all(now)
+        was_reconciled, gate.reconciled = gate.reconciled, gate.news.is_complete(now)
         if gate.reconciled and not was_reconciled:
             queue.enqueue(self._waiters.for_others)
         queue.look_again(self._alarms.due(now))
@@ -312,7 +312,7 @@ class PlanCoordinator:
             self.wanted.pop(LAST, None)
         looked_at: list[str] = []
         for rank, name in self.queue.to_decide(
-            self.down.by_type, not self._readiness.is_behind(now)
+            self.down.by_type, not self._gate.news.is_behind(now)
         ):
             self._look_at(rank, name, now)
             looked_at.append(name)

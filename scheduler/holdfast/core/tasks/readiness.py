@@ -13,7 +13,6 @@ from holdfast.core.records.fetched import fetched_by_agent
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.tasks.cause import how_failed
-from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.status import STEADY_SECONDS
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.service.model import HealthCheckSpec
@@ -25,9 +24,6 @@ what was missed one by one, each when the one before is acknowledged."""
 
 PAUSE_SECONDS = 5.0
 """A scheduler that did nothing for so long did not listen; it looks at things once in a second."""
-
-BACKLOG_SECONDS = 0.5
-"""Once a backlog of the master's events has lasted so long, nothing is stopped until its end."""
 
 
 def health_check_of(ledger: Ledger, pod: Pod, task: Task) -> HealthCheckSpec | None:
@@ -41,19 +37,13 @@ def health_check_of(ledger: Ledger, pod: Pod, task: Task) -> HealthCheckSpec | N
 class Readiness:
     """Knows since when the scheduler listens, and how long tasks must stay ready."""
 
-    def __init__(self, ledger: Ledger, reconciler: Reconciler) -> None:
+    def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
-        self._reconciler = reconciler
-        self._connected = False
         self._since = 0.0
         self._last = 0.0
-        self._behind_at = -inf
 
     def subscribed(self, now: float) -> None:
-        self._connected, self._since = True, now
-
-    def disconnected(self) -> None:
-        self._connected = False
+        self._since = now
 
     def step(self, now: float) -> None:
         """Note that the scheduler listens at this moment."""
@@ -65,12 +55,6 @@ class Readiness:
         """A scheduler that is far behind with the master's events does not listen either."""
         if until - since > PAUSE_SECONDS:
             self._since = max(self._since, until)
-        if until - since > BACKLOG_SECONDS:
-            self._behind_at = until
-
-    def is_behind(self, now: float) -> bool:
-        """Return whether news of a failure may have waited unread for more than a moment."""
-        return now <= self._behind_at
 
     def due(self, pod: Pod, task: Task) -> float:
         """Return when the task counts as available if it stays ready; each failure makes that
@@ -112,8 +96,3 @@ class Readiness:
         """Return what an agent does before it tells anything of a launch."""
         uris = " and ".join(map(without_logins, fetched_by_agent(pod)))
         return f"its agent fetches {uris}" if uris else "its agent prepares its container"
-
-    def knows_all(self, now: float) -> bool:
-        """Return whether Mesos has told of every task it was asked about, as far as it can, and
-        no old news waits."""
-        return self._connected and not self.is_behind(now) and self._reconciler.is_settled(now)

@@ -13,7 +13,7 @@ from holdfast.core.tasks.readiness import LISTENING_SECONDS, PAUSE_SECONDS
 from holdfast.core.tasks.tracker import not_from_the_future
 from holdfast.engine.inbox import MOST_FROM_MASTER
 from holdfast.engine.loop import Engine
-from holdfast.mesos.messages import TaskState
+from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.state.memory import MemoryStore
 from tests.unit.core.made_up_offers import service
@@ -191,3 +191,29 @@ def test_a_task_that_became_ready_by_a_clock_that_was_ahead_is_not_awaited_for_l
     task = Task("node", "id", "config", TaskState.RUNNING, ready=True, proving=4600.0)
     (mended,) = not_from_the_future(Pod("db", 0, tasks=(task,)), 1000.0, 300.0).tasks
     assert mended.proving == 1000.0
+
+
+@pytest.mark.parametrize("command", [ev.RestartPod, ev.ReplacePod])
+def test_a_command_is_refused_while_the_master_is_away(command):
+    world = World(version("old", 0), 4).settle(20)
+    world.core.step([ev.Disconnected("cut off"), command("db-1", id="c")], world.now)
+    ((outcome, text),) = replies(world.core.step([], world.now + WAIT_SECONDS))
+    assert (outcome, "Nothing was changed" in text) == (Outcome.CONFLICT, True)
+    assert not world.core.ledger.pods["db-1"].stopping
+    assert not world.core.ledger.retired
+
+
+def test_no_agent_is_given_to_maintenance_before_a_new_master_has_told_of_the_others():
+    world = World(version("old", 0), 3).settle(20)
+    question = InverseOffer("question", "agent-2", Unavailability(world.now + 60, None))
+    events = [ev.Subscribed("framework", MASTER), ev.InverseOffersReceived((question,))]
+    effects = world.core.step(events, world.now)
+    assert world.core.view(world.now).link.awaits_master
+    for pod in list(world.core.ledger.pods.values()):
+        agent = pod.reservation.agent_id
+        state = TaskState.UNREACHABLE if agent == "agent-1" else TaskState.RUNNING
+        status = TaskStatus(pod.tasks[0].id, state, agent_id=agent)
+        effects += world.core.step([ev.StatusReceived(status)], world.now)
+    answers = [e for e in effects if isinstance(e, ef.AcceptInverse | ef.DeclineInverse)]
+    assert list(map(type, answers)) == [ef.DeclineInverse]
+    assert not world.core.view(world.now).link.awaits_master
