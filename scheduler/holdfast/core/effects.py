@@ -1,18 +1,18 @@
 """Effects: what the core asks the engine to do. It carries out writes, then calls, then acks."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
 
 from holdfast.core.errors import Outcome
 from holdfast.core.storage.requests import Request
+from holdfast.frozen import frozen
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.extra_model import SwitchoverSpec
 from holdfast.service.model import Fault
 from holdfast_executor.contract.drill import Order
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Write:
     """Store `data` at `path` (relative to the service's root); None deletes the record."""
 
@@ -20,7 +20,7 @@ class Write:
     data: Mapping[str, Any] | None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Accept:
     """ACCEPT with v1 Offer.Operation messages, in order; `refuse_seconds` goes for the rest."""
 
@@ -29,13 +29,13 @@ class Accept:
     refuse_seconds: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Decline:
     offer_ids: tuple[str, ...]
     refuse_seconds: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AcceptInverse:
     """ACCEPT_INVERSE_OFFERS: these machines may be serviced; asked again after `refuse_seconds`."""
 
@@ -43,38 +43,38 @@ class AcceptInverse:
     refuse_seconds: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DeclineInverse:
     offer_ids: tuple[str, ...]
     refuse_seconds: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Suppress:
     """Want no offers for the `roles`; for all of the framework when none is named."""
 
     roles: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Revive:
     """Want offers again for the `roles`; for all of the framework when none is named."""
 
     roles: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class UpdateFramework:
     """Tell the master the roles of the framework, and those without offers, as they are now."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Kill:
     task_id: str
     agent_id: str | None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class TellExecutor:
     """MESSAGE with the order of a drill. It may be lost; the core repeats it."""
 
@@ -83,31 +83,31 @@ class TellExecutor:
     order: Order
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Reconcile:
     """RECONCILE the given (task id, agent id) pairs; empty means implicit: the master tells all."""
 
     tasks: tuple[tuple[str, str | None], ...]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Teardown:
     """End the framework for good: the master kills whatever still runs of it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Wipe:
     """Delete every record, and all else the store keeps of the service."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Acknowledge:
     task_id: str
     agent_id: str
     uuid: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AcknowledgeOperation:
     operation_id: str
     uuid: str
@@ -115,7 +115,7 @@ class AcknowledgeOperation:
     resource_provider_id: str | None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class InspectAgent:
     """Ask the agent what it can do; `AgentInspected` is the answer, and comes in any case."""
 
@@ -123,7 +123,7 @@ class InspectAgent:
     url: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AskDisruption:
     """Ask the URL of a disruption check, or run its command, with `question` as JSON;
     `DisruptionAnswered` is the answer to `id`, and comes in any case.
@@ -138,7 +138,7 @@ class AskDisruption:
     variables: Mapping[str, str]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RunSwitchover:
     """Run the command of `spec` in the container of that task, with these `variables` besides the
     task's, for at most so many `seconds`. `SwitchoverEnded` is the answer to `id`, in any case."""
@@ -153,7 +153,7 @@ class RunSwitchover:
     seconds: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class BeginFault:
     """Run `cmd` on the scheduler's machine, and `undo` after so many `seconds`, also if this
     scheduler is gone by then. For any other `fault` than COMMAND the playground has the commands.
@@ -170,7 +170,7 @@ class BeginFault:
     seconds: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class UndoFault:
     """Have `undo` run now, unless it has succeeded. Another scheduler may have begun the fault, on
     any machine, or nobody. A `cmd` that still runs is awaited, unless this `interrupts` it.
@@ -184,14 +184,14 @@ class UndoFault:
     interrupts: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class EndScheduler:
     """End this process at once, as a crash does, for the drill with that `id`."""
 
     id: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AskStorage:
     """Have the request carried out in the class `storage`, for that service. `StorageAnswered` is
     the answer to `id`, and comes in any case."""
@@ -202,12 +202,12 @@ class AskStorage:
     request: Request
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AskQuotas:
     """Ask the master about the quotas of roles; `QuotasTold` is the answer, in any case."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReadFetchError:
     """Read in the output of a launch why its agent could not fetch the files of the task.
 
@@ -221,14 +221,14 @@ class ReadFetchError:
     executors: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RotateAuthority:
     """Take the scheduler's own authority one step further, if that is its `signer` still."""
 
     signer: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class KeepKey:
     """Make the key of a new volume, or derive it from the `secret`, and store it with the records.
 
@@ -243,7 +243,7 @@ class KeepKey:
     origin: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DropKey:
     """Destroy the key of a volume. With `shred`, a record stays that says so."""
 
@@ -251,7 +251,7 @@ class DropKey:
     shred: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Reply:
     """The answer to the command `id`: how it ended, and a JSON body."""
 
@@ -260,7 +260,7 @@ class Reply:
     body: Mapping[str, Any]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Log:
     """One line for the log and for `explain`: what was decided, and why.
 
@@ -274,7 +274,7 @@ class Log:
     at: float = 0.0
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Journalled:
     """A command that was taken into the journal, with its answer; `service` as in `Log`."""
 

@@ -1,7 +1,6 @@
 """Makes the snapshot of a service's core that the API reads."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
 from holdfast.core.offers.guardrails import barred_moves
 from holdfast.core.offers.quotas import QuotaLimits
@@ -17,6 +16,7 @@ from holdfast.core.plans.explain import (
 )
 from holdfast.core.records.plan import Plan
 from holdfast.core.view import Link, Upkeep, View
+from holdfast.frozen import replace
 
 
 def make_view(parts: Parts, session: Session, now: float) -> View:

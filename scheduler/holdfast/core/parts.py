@@ -41,8 +41,8 @@ from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.failed_calls import FailedCalls
-from holdfast.core.tasks.progress import Reports
 from holdfast.core.tasks.news import News
+from holdfast.core.tasks.progress import Reports
 from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import Reconciler
 from holdfast.core.tasks.tracker import TaskTracker

@@ -1,7 +1,7 @@
 """Snapshot of the core for the API, made after each step."""
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from immutables import Map
 
@@ -30,6 +30,7 @@ from holdfast.core.shortage import Shortage, Signer
 from holdfast.core.tasks.progress import Report
 from holdfast.core.volumes.proposed import ProposedGrowth
 from holdfast.core.volumes.quarantined import Quarantined
+from holdfast.frozen import frozen
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import PodSpec, ServiceSpec
@@ -49,7 +50,7 @@ _FAULTS = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Upkeep:
     """What is known of maintenance: closed hosts by name, what Mesos was answered by agent id, the
     pod instances that count as `down`, each with whether it serves all the same, and those that
@@ -75,7 +76,7 @@ class Upkeep:
         return name in self.unready or name in self.overdue
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Link:
     """What Mesos has confirmed. The subscription began or ended when it `changed`.
 
@@ -93,7 +94,7 @@ class Link:
     """As in `News`. Unlike `reconciling`, an update does not cause it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class View:
     """The state of a service at one moment. Everything in it is immutable or never changed.
 

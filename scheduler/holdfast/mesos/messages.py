@@ -6,10 +6,11 @@ raw messages.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
 from typing import Any
 
+from holdfast.frozen import frozen
 from holdfast.mesos.status_signs import NO_SIGNS, Signs
 
 Json = dict[str, Any]
@@ -34,7 +35,7 @@ class TaskState(StrEnum):
     UNKNOWN = "TASK_UNKNOWN"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DiskSource:
     """A disk other than the agent's root disk (mesos.v1.Resource.DiskInfo.Source).
 
@@ -49,7 +50,7 @@ class DiskSource:
     raw: Json
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Resource:
     """One resource of an offer.
 
@@ -78,7 +79,7 @@ class Resource:
     is_shared: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Held:
     """A resource of an agent with a dynamic reservation for a role."""
 
@@ -87,7 +88,7 @@ class Held:
     resource: Resource
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Quota:
     """The limits of a role and its current use, by the name of the resource."""
 
@@ -95,7 +96,7 @@ class Quota:
     consumed: Mapping[str, float]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class FrameworkSeen:
     """A framework as the master knows it.
 
@@ -111,7 +112,7 @@ class FrameworkSeen:
     away: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Presence:
     """What the master knows of all frameworks.
 
@@ -127,7 +128,7 @@ class Presence:
     took_over: float | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Unavailability:
     """Planned maintenance of an agent's machine, in seconds since the epoch; `end` is None if
     unknown.
@@ -137,7 +138,7 @@ class Unavailability:
     end: float | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class InverseOffer:
     """The master asks whether an agent can be taken down at that time."""
 
@@ -146,7 +147,7 @@ class InverseOffer:
     unavailability: Unavailability
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Offer:
     """One agent's resources, offered to one role. `agent_url` is the base URL of the agent's API.
 
@@ -166,7 +167,7 @@ class Offer:
     unavailability: Unavailability | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AgentFeatures:
     """The features of an agent, from its options and version (GET_FLAGS, GET_VERSION).
 
@@ -181,7 +182,7 @@ class AgentFeatures:
     version: tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class TaskStatus:
     """A status update. `uuid` is set if the update must be acknowledged.
 
@@ -209,7 +210,7 @@ class TaskStatus:
     signs: Signs = NO_SIGNS
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OperationStatus:
     """The status of an offer operation that has an id."""
 
@@ -221,7 +222,7 @@ class OperationStatus:
     message: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class MasterInfo:
     """The leading master; `url` is the base URL of its API."""
 

@@ -4,12 +4,13 @@ Each shortage begins at one limit and ends at a lower one, so that it does not c
 """
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
 from holdfast.core.evidence.history import History, Point, growth
+from holdfast.frozen import frozen, replace
 from holdfast_executor.contract.report import EVERY_SECONDS
 from holdfast_executor.contract.volume_use import NO_SPACE, VolumeState, VolumeUse
 
@@ -59,7 +60,7 @@ class Fault(NamedTuple):
     error: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Measured:
     """All that is known of a volume besides its last use. Times are seconds since the epoch.
 

@@ -1,12 +1,13 @@
 """Snapshot of all services of a framework for the API."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from holdfast.core.framework.guardrails import classes_in
 from holdfast.core.records.plan import Plan
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.view import View
+from holdfast.frozen import frozen, replace
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
@@ -15,7 +16,7 @@ from holdfast.service.policy.model import NO_POLICY
 MOST_REMOVED = 100
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class FrameworkView:
     """All services at one moment, by name. `hosted` has those that operators added.
 

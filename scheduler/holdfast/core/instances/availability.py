@@ -58,7 +58,7 @@ def fails_since(ledger: Ledger, pod: Pod) -> float | None:
     One failure may be an accident. Another one, or minutes without getting ready, are not. What was
     stopped on purpose starts with what has changed, unless it was to pause it.
     """
-    if not pod.tasks or pod.name in ledger.paused:
+    if all(task.running for task in pod.tasks) or pod.name in ledger.paused:
         return None
     spec = ledger.spec_of(pod)
     vital = vital_tasks(spec)

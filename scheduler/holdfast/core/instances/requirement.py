@@ -1,12 +1,13 @@
 """Requirement: the tasks to start when an offer fits."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
+from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Requirement:
     """Tasks of a pod instance to start: `spec` is it under the configuration `config_id`.
 
@@ -26,7 +27,7 @@ class Requirement:
     otherwise: "Requirement | None" = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Reason:
     """Why an instance waits, put into words only when somebody reads it.
 
@@ -54,7 +55,7 @@ class Reason:
         return self.text + (f" (for {max(0.0, now - self.since):.0f} s)" if self.since else "")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class WorkResult:
     """Why the instance waits, if it does, and the tasks of it to start once an offer fits."""
 

@@ -1,13 +1,14 @@
 """Computes the operations that turn an agent's offer into the required reservation."""
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.owner import Owner
 from holdfast.core.placement.pool import AgentPool, Free, PoolKey
 from holdfast.core.records.pods import Reservation, Seen, Volume
+from holdfast.frozen import frozen, replace
 from holdfast.mesos import operations
 from holdfast.mesos.messages import Resource
 from holdfast.mesos.scalars import scalar_text
@@ -16,7 +17,7 @@ from holdfast.service.model import PodSpec, VolumeKind, VolumeSpec
 Json = dict[str, Any]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReservedResources:
     """The reserved resources of a pod instance as messages, ready to be launched on."""
 
@@ -41,7 +42,7 @@ class ReservedResources:
         return parts
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Placement:
     """A pod instance that fits: its reservation, and the messages to get there.
 

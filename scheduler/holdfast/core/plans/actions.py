@@ -1,7 +1,7 @@
 """Decides the next action for one pod instance. Pure: a record and some work in, one action out."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import lru_cache
 
 from holdfast.core.launch.executor_release import lacks_in_words
@@ -10,6 +10,7 @@ from holdfast.core.records.causes import Cause, CauseCode, has_code
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.records.step_status import Aim, is_delayed, is_done, is_spared, is_under_way
 from holdfast.core.tasks.cause import how_failed
+from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.changes import executor_changed
 from holdfast.service.model import Goal, PodSpec
@@ -20,7 +21,7 @@ RELAUNCH = Cause(CauseCode.RELAUNCH, "it is being restarted")
 FOR_BACKUP = Cause(CauseCode.FOR_BACKUP, "its volumes are backed up while it is stopped")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Start:
     """Launch these tasks as soon as an offer fits. `waits_for` ends "it waits until ...".
 
@@ -32,7 +33,7 @@ class Start:
     waits_for: str = "an offer fits"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Stop:
     """Kill these live tasks before anything else."""
 
@@ -40,7 +41,7 @@ class Stop:
     reason: Cause
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Wait:
     """Nothing can be done yet. `until` is a time in seconds since the epoch, when it is known."""
 
@@ -51,7 +52,7 @@ class Wait:
 Move = Start | Stop | Wait | None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Work:
     """Some tasks of a pod instance that a plan wants brought to their goal.
 

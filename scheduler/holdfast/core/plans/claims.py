@@ -1,7 +1,6 @@
 """Decides which plan may work on which tasks of a pod instance."""
 
 from collections.abc import Container, Mapping, Sequence, Set
-from dataclasses import dataclass
 
 from holdfast.core.disruption.gate import Action
 from holdfast.core.instances.availability import has_arrived
@@ -26,6 +25,7 @@ from holdfast.core.records.plan import AT_WORK, Phase, Plan, Status, Step
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import Aim, planned_tasks, turn_status
 from holdfast.core.records.turns import is_check
+from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, Strategy
 
 UNDER_WAY = frozenset({Status.STARTING, Status.STARTED})
@@ -34,7 +34,7 @@ Need = tuple[str, str]
 """A `task` or a resource `set` of the pod instance, by name."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Job:
     """The work a step of a plan has with a pod instance."""
 

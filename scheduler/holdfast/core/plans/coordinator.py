@@ -11,7 +11,6 @@ and who is down. `moves` decides, and only on a whole picture. `WorkQueue` choos
 import shlex
 import sys
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 
 from sortedcontainers import SortedDict
@@ -60,6 +59,7 @@ from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.cause import how_failed
 from holdfast.core.tasks.readiness import Readiness
+from holdfast.frozen import replace
 from holdfast.service.instance_names import type_of
 from holdfast.service.model import PodSpec, Strategy
 
@@ -366,12 +366,12 @@ class PlanCoordinator:
 
     def _work_on(self, rank: Rank, name: str, pod: Pod | None, now: float) -> WorkResult:
         """Make the next move of the plans that have a share in the instance."""
-        former = (
-            fitted(self._ledger, self._ledger.spec_of(pod), name) if pod and pod.tasks else None
-        )
         first: Reason | None = None
         shares = self._shares(rank, name, now)
         jobs = jobs_of(self._ledger, name, shares)
+        former = None
+        if jobs and pod and pod.tasks:
+            former = fitted(self._ledger, self._ledger.spec_of(pod), name)
         for number, job in enumerate(jobs):
             move = next_move(job.work, pod, former, now)
             if move is None:
@@ -520,6 +520,8 @@ class PlanCoordinator:
         pod = self._ledger.pods.get(name)
         if rank == LAST:
             return [self._leaves(pod)] if pod is not None else []
+        if name not in self._ledger.turns and not self._progress.has_work(pod_type, index):
+            return []
         broken = pod is not None and self._comes_first(pod, now)
         alone = is_recoverys(self._ledger, name)
         shares = self._progress.shares(pod_type, index, broken)

@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from functools import partial
 
 from holdfast.core.instances.pod_plans import (
@@ -33,6 +33,7 @@ from holdfast.core.records.step_status import (
 )
 from holdfast.core.records.turns import is_check
 from holdfast.core.tasks.cause import often
+from holdfast.frozen import frozen, replace
 from holdfast.service.instance_names import type_and_index
 from holdfast.service.model import Goal, PhaseSpec, PlanSpec, PodSpec, ServiceSpec, Strategy
 
@@ -41,12 +42,13 @@ UPDATE = "update"
 RECOVERY = "recovery"
 DECOMMISSION = "decommission"
 BUILT_IN = frozenset({DEPLOY, RECOVERY, DECOMMISSION})
+_NO_ORDERS = PlanOverrides(RECOVERY)
 MOST_ERRORS = 20
 RESTORE = "restore"
 """The beginning of the name of the phase of recovery in which an instance gets a backup's data."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PlanInputs:
     """All that plans are derived from.
 
@@ -309,7 +311,7 @@ def recovery_phase(situation: PlanInputs, name: str) -> Phase | None:
     pod = situation.pods.get(name)
     if pod is None:
         return None
-    orders = situation.orders.get(RECOVERY, PlanOverrides(RECOVERY))
+    orders = situation.orders.get(RECOVERY, _NO_ORDERS)
     reason = situation.reasons.get(name, "")
     by_steps = replace_steps(situation.service, pod)
     if by_steps:
@@ -376,8 +378,7 @@ def restarted_tasks(spec: PodSpec, pod: Pod) -> tuple[str, ...]:
 
 def _forced_tasks(situation: PlanInputs, pod: Pod) -> set[str]:
     """Return what is launched in the instance by steps of the deploy plan that were forced."""
-    orders = deploy_orders(situation)
-    if not orders.forced:
+    if DEPLOY not in situation.orders or not (orders := deploy_orders(situation)).forced:
         return set()
     spec = situation.service.pod(pod.type)
     return {

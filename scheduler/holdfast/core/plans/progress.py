@@ -92,6 +92,10 @@ class PhaseProgress:
     def open_instances(self) -> set[int]:
         return {position.instance for position in self._open}
 
+    def is_open(self, index: int) -> bool:
+        """Return whether the instance has a step that is not complete."""
+        return any(step.status is not Status.COMPLETE for step in self.steps_of(index))
+
     def steps_of(self, index: int) -> tuple[Step, ...]:
         return self._steps.get(index, ())
 
@@ -161,7 +165,8 @@ class PlanProgress:
             for index in by_type[phase.spec.pod]:
                 steps = instance_steps(situation, phase.spec, spec, self.orders, aim, index)
                 phase.put(index, tuple(steps))
-                self._note_done(phase, index)
+                if run:
+                    self._note_done(phase, index)
         affected: set[str] = set()
         for phase, old, new in zip(self._phases, before, self._gates(), strict=True):
             if old == new:
@@ -199,6 +204,10 @@ class PlanProgress:
         """Return the plan with the steps of all instances."""
         phases = tuple(phase.whole() for phase in self._phases)
         return Plan(self.name, self._spec.strategy, phases, (), self.orders.interrupted)
+
+    def is_open(self, pod_type: str, index: int) -> bool:
+        """Return whether the instance has a step that is not complete."""
+        return any(phase.spec.pod == pod_type and phase.is_open(index) for phase in self._phases)
 
     def candidates_of(self, pod_type: str, index: int) -> list[Step]:
         """Return the steps of the instance that have their turn."""
@@ -293,6 +302,13 @@ class Progress:
             self._recovers(f"{pod_type}-{index}"),
             *(plan.share(pod_type, index, broken) for plan in plans),
         ]
+
+    def has_work(self, pod_type: str, index: int) -> bool:
+        """Return whether `shares` can call for an action, or name a paused plan."""
+        return f"{pod_type}-{index}" in self._recovery or any(
+            (name == DEPLOY or not plan.orders.interrupted) and plan.is_open(pod_type, index)
+            for name, plan in self._plans.items()
+        )
 
     def is_next_to_deploy(self, pod_type: str, index: int) -> bool:
         """Return whether the instance has its turn in the deploy plan, which has not begun it."""

@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 from holdfast.core.records.causes import CauseCode
 from holdfast.core.records.moves import Move
-from holdfast.core.records.pods import Pod, Retired
+from holdfast.core.records.pods import Pod, Reservation, Retired
 from holdfast.service.instance_names import type_of
 
 
@@ -117,40 +117,55 @@ class Index:
         self._numbers: dict[str, int] = {}
         self._next_number = itertools.count()
 
-    def add_pod(self, pod: Pod) -> None:
-        name = pod.name
-        self._numbers.setdefault(name, next(self._next_number))
-        self.owners.update((task.id, name) for task in pod.tasks)
-        if any(task.reached for task in pod.tasks):
-            self.reached[name] = None
-        if any(task.uncertain for task in pod.tasks):
-            self.uncertain[name] = None
-        if pod.stopping:
-            self._stopping[name] = self._numbers[name]
-        if pod.reservation is not None:
-            self.holders.update((id_, name) for id_ in pod.reservation.resource_ids)
-            self.volumes.update((volume.id, name) for volume in pod.reservation.volumes)
-            self.counts[pod.reservation.agent_id] += 1
-            self._on_agent.setdefault(pod.reservation.agent_id, {})[name] = None
-            self._peers[pod.type].add(name, pod.reservation)
+    def add_pod(self, pod: Pod, before: Pod | None = None) -> None:
+        """`before` is the record that it replaces. Most changes leave the reservation as it is."""
+        name, held = pod.name, pod.reservation
+        former = before.reservation if before is not None else None
+        if before is None:
+            self._numbers[name] = next(self._next_number)
+        else:
+            self._remove_tasks(name, before)
+        for task in pod.tasks:
+            self.owners[task.id] = name
+            if task.reached:
+                self.reached[name] = None
+            if task.uncertain:
+                self.uncertain[name] = None
+            if task.stopping and task.live:
+                self._stopping[name] = self._numbers[name]
+        if former is not None and former is not held:
+            self._remove_place(name, former)
+        if held is not None and former is not held:
+            self._add_place(name, held)
 
-    def remove_pod(self, pod: Pod, for_good: bool = False) -> None:
-        name = pod.name
-        _forget(self.owners, (task.id for task in pod.tasks), name)
+    def remove_pod(self, pod: Pod) -> None:
+        self._remove_tasks(pod.name, pod)
+        if pod.reservation is not None:
+            self._remove_place(pod.name, pod.reservation)
+        del self._numbers[pod.name]
+
+    def _remove_tasks(self, name: str, pod: Pod) -> None:
+        _forget(self.owners, [task.id for task in pod.tasks], name)
         self._stopping.pop(name, None)
         self.reached.pop(name, None)
         self.uncertain.pop(name, None)
-        if pod.reservation is not None:
-            _forget(self.holders, pod.reservation.resource_ids, name)
-            _forget(self.volumes, (volume.id for volume in pod.reservation.volumes), name)
-            self._peers[pod.type].remove(name)
-            agent_id = pod.reservation.agent_id
-            _discard(self._on_agent, agent_id, name)
-            self.counts[agent_id] -= 1
-            if not self.counts[agent_id]:
-                del self.counts[agent_id]
-        if for_good:
-            del self._numbers[name]
+
+    def _add_place(self, name: str, held: Reservation) -> None:
+        self.holders[held.resource_id] = name
+        for volume in held.volumes:
+            self.holders[volume.resource_id] = self.volumes[volume.id] = name
+        self.counts[held.agent_id] += 1
+        self._on_agent.setdefault(held.agent_id, {})[name] = None
+        self._peers[type_of(name)].add(name, held)
+
+    def _remove_place(self, name: str, held: Reservation) -> None:
+        _forget(self.holders, held.resource_ids, name)
+        _forget(self.volumes, (volume.id for volume in held.volumes), name)
+        self._peers[type_of(name)].remove(name)
+        _discard(self._on_agent, held.agent_id, name)
+        self.counts[held.agent_id] -= 1
+        if not self.counts[held.agent_id]:
+            del self.counts[held.agent_id]
 
     def add_retired(self, retired: Retired) -> None:
         number = self._numbers.setdefault(retired.id, next(self._next_number))

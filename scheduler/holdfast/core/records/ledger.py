@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from immutables import Map
@@ -63,6 +62,7 @@ from holdfast.core.records.uninstall import (
     holding_path,
 )
 from holdfast.core.records.unrecorded import Unrecorded, newest
+from holdfast.frozen import replace
 from holdfast.service.changes import pod_changed, running_part
 from holdfast.service.encode import pod_config_id, to_json
 from holdfast.service.instance_names import names_of, task_prefix, type_and_index, type_of
@@ -228,7 +228,7 @@ class Ledger:
         pod = self.pods.pop(name)
         if pod.replicated:
             self.replicated.retire(pod, (), leaves, self.finished(pod))
-        self.index.remove_pod(pod, for_good=True)
+        self.index.remove_pod(pod)
         self.kinds.changed(name)
         self._addresses[pod.type].put(pod, None)
         self._kept = self._kept.delete(name)
@@ -571,7 +571,7 @@ class Ledger:
     def rank(self, name: str) -> tuple[int, int] | None:
         """Return where a wanted pod instance stands in the order of the service; None when
         unwanted."""
-        pod_type, index = self.instance(name)
+        pod_type, index = type_and_index(name)
         number, count = self._types.get(pod_type, (0, 0))
         return (number, index) if index < count else None
 
@@ -770,14 +770,12 @@ class Ledger:
         """Take the record in; its name."""
         name = pod.name
         before = self.pods.get(name)
-        if before is not None:
-            self.index.remove_pod(before)
-        elif pod.index >= self._types.get(pod.type, (0, 0))[1]:
+        if before is None and pod.index >= self._types.get(pod.type, (0, 0))[1]:
             self._surplus.add(name)
             self._next_to_leave = None
         self.pods[name] = pod
         self._kept = self._kept.set(name, pod)
-        self.index.add_pod(pod)
+        self.index.add_pod(pod, before)
         self.kinds.changed(name)
         if pod.source is not None:
             self.restores.under_way[name] = pod.source

@@ -5,14 +5,15 @@ as in dcos-commons (PlansQueries).
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from holdfast.codec import Codec, SortedSet
 from holdfast.core.errors import Outcome
 from holdfast.core.records.plan import Phase, Plan, Status, Step
+from holdfast.frozen import frozen, replace
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Canary:
     """The canaries of a phase: its first steps not yet done, and how many were let go."""
 
@@ -24,7 +25,7 @@ class Canary:
         return self.steps[self.released :]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PlanOverrides:
     """The operators' word on one plan.
 

@@ -4,9 +4,9 @@ The statuses and their aggregation follow dcos-commons, so that its tools read t
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from enum import StrEnum
 
+from holdfast.frozen import frozen
 from holdfast.service.model import Strategy
 
 ONE_BY_ONE = (Strategy.SERIAL, Strategy.SERIAL_CANARY)
@@ -29,7 +29,7 @@ class Status(StrEnum):
 AT_WORK = frozenset({Status.PREPARED, Status.STARTING, Status.STARTED})
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Step:
     """Some tasks of one pod instance brought to their goal together.
 
@@ -45,7 +45,7 @@ class Step:
     held: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Phase:
     """Steps taken up in an order. An interrupted phase takes up no more of them.
 
@@ -93,7 +93,7 @@ class Phase:
         return tuple(open_[:held_from])
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Plan:
     """Phases taken up in an order. `errors` are why the service asked for cannot be the target, or
     why the run of a backup has failed.

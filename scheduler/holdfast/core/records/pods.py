@@ -5,7 +5,7 @@ before the call that acts on it is sent.
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from enum import StrEnum
 from typing import Annotated, Any
 
@@ -16,6 +16,7 @@ from holdfast.core.records.causes import NO_MESSAGE, Cause, CauseCode
 from holdfast.core.records.encryption import Encryption
 from holdfast.core.records.failures import LastFailure
 from holdfast.core.records.groups import Group, group_of
+from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import (
     ANY_ROLE,
@@ -49,7 +50,7 @@ NEVER_STARTED = frozenset({TaskState.DROPPED, TaskState.ERROR})
 """The task was refused before any of its code ran."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Volume:
     """A persistent volume of a pod instance. `id` is its persistence id, unique for ever.
 
@@ -94,7 +95,7 @@ class Volume:
         return VolumeSpec(self.path, int(self.size_mb), self.kind, profiles, encryption=encryption)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Port:
     """A port given to a task of the pod instance; tasks of one resource set share its ports.
 
@@ -107,7 +108,7 @@ class Port:
     on_host: bool = True
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Seen:
     """What of a reservation was on offer before its last change, so that it surely exists.
 
@@ -131,7 +132,7 @@ class Seen:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Reservation:
     """What a pod instance holds on one agent.
 
@@ -212,7 +213,7 @@ class Reservation:
         return {p.name: p.number for p in self.ports if p.task == task}
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Certified:
     """What a task was launched with: when its certificates end, in seconds since the epoch, and the
     id of whoever signed them."""
@@ -234,7 +235,7 @@ class Mount(StrEnum):
     """The container is gone, and the end of the task is still to be reported."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Task:
     """The last launch of one task of a pod instance, and what became of it.
 
@@ -292,7 +293,7 @@ class Task:
     @property
     def live(self) -> bool:
         """As far as is known it runs, or is about to."""
-        return not self.dead and not self.uncertain
+        return self.state not in DEAD and self.state not in UNCERTAIN
 
     @property
     def running(self) -> bool:
@@ -305,7 +306,7 @@ class Task:
         return self.running and self.proving is None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class BackupSource:
     """The data that an instance begins with: a `snapshot`, made by a `backup` of svc.yml.
 
@@ -331,7 +332,7 @@ NO_SOURCES: Mapping[str, BackupSource] = Map()
 """Of a service whose instances all begin with EMPTY volumes."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Home:
     """Where an instance served before a restore. It returns there if it is `preferred`, and waits a
     while for that agent if it is `awaited`."""
@@ -343,7 +344,7 @@ class Home:
     preferred: bool = True
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Predecessor:
     """Where the instance was that another one takes over from.
 
@@ -357,7 +358,7 @@ class Predecessor:
     home: Annotated[Home | None, OMIT_EMPTY] = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Origin:
     """Where an instance served before it moved."""
 
@@ -365,7 +366,7 @@ class Origin:
     hostname: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Pod:
     """One pod instance.
 
@@ -426,7 +427,7 @@ class Pod:
     @property
     def launched_with(self) -> str:
         """The configuration of what runs of it, or ran last; it must have tasks."""
-        if len(self.tasks) == 1:
+        if len({task.config_id for task in self.tasks}) == 1:
             return self.tasks[0].config_id
         live = [task for task in self.tasks if not task.dead]
         return max(live or self.tasks, key=lambda task: task.since).config_id
@@ -434,10 +435,13 @@ class Pod:
     @property
     def stopping(self) -> Cause | None:
         """Why one of its live tasks is being killed."""
-        return next((task.stopping for task in self.tasks if task.live and task.stopping), None)
+        return next((task.stopping for task in self.tasks if task.stopping and task.live), None)
 
     def task(self, name: str) -> Task | None:
-        return next((task for task in self.tasks if task.name == name), None)
+        for task in self.tasks:
+            if task.name == name:
+                return task
+        return None
 
     @property
     def may_hold_data(self) -> bool:
@@ -464,7 +468,7 @@ class Pod:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Retired:
     """What a pod instance has left behind: its volumes are kept until destroyed by name.
 
@@ -495,7 +499,7 @@ class Retired:
         return group_of(self.former.type, self.reason, self.at)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DestroyIntent:
     """An operator's word that the volume `volume_id` may be destroyed.
 

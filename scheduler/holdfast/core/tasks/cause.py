@@ -98,6 +98,8 @@ def cause(
         text = "the Mesos master does not reach it"
     elif Sign.NO_SANDBOX in signs:
         text = _SANDBOX.sub("", text)
+    elif not text:
+        return ""
     elif status.source == "SOURCE_EXECUTOR":  # one of an earlier release masks nothing
         mask = Mask()
         for task in spec.tasks:

@@ -3,7 +3,8 @@
 import json
 import math
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+
+import orjson
 
 from holdfast.core.effects import AcknowledgeOperation
 from holdfast.core.records.causes import DRAINED, Cause
@@ -18,6 +19,7 @@ from holdfast.core.tasks.cause import (
     message_of,
     with_trouble,
 )
+from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
 from holdfast.service.model import Goal, PodSpec, TaskSpec
@@ -31,7 +33,7 @@ LARGEST = 700.0
 """The natural logarithm of a number that a float can still hold."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class CrashBackoff:
     """The pauses after failures, in seconds: the `first`, each `factor` times longer, at `most`.
 
@@ -101,8 +103,12 @@ def task_after(task: Task, status: TaskStatus, message: Cause, now: float) -> Ta
         ready=ready,
         message=message,
         since=task.since if unchanged else now,
-        last_status=json.dumps(status.raw, separators=(",", ":")) if status.raw else "",
+        last_status=_as_text(status),
     )
+
+
+def _as_text(status: TaskStatus) -> str:
+    return orjson.dumps(status.raw).decode() if status.raw else ""
 
 
 def _as_known(status: TaskStatus) -> TaskStatus:
@@ -153,7 +159,7 @@ def pod_after(
             task = replace(task, proving=now)
         if available_at(pod, task) <= now:
             task = replace(task, proving=None)
-    if task == before:
+    if task is before or task == before:
         return pod
     if spec is not None:
         if at_goal(spec, task) and not task.paused:  # it only slept
@@ -194,8 +200,7 @@ def _with_words(task: Task, status: TaskStatus, message: Cause) -> Task:
     failed = task.failed
     if failed is not None and failed.at == task.since:
         failed = with_trouble(replace(failed, kind=kind_of(status), text=message.text), status)
-    raw = json.dumps(status.raw, separators=(",", ":")) if status.raw else ""
-    return replace(task, message=message, failed=failed, last_status=raw)
+    return replace(task, message=message, failed=failed, last_status=_as_text(status))
 
 
 def _mount_after(pod: Pod, task: Task, status: TaskStatus) -> Mount | None:

@@ -3,7 +3,6 @@
 import heapq
 import math
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 from functools import partial
 
 from holdfast.core.effects import Acknowledge, Kill, ReadFetchError, Reconcile
@@ -31,6 +30,7 @@ from holdfast.core.tasks.status import CrashBackoff, pod_after
 from holdfast.core.tasks.transfers import move_after, note_current
 from holdfast.core.tasks.unsettled import unsettled_tasks
 from holdfast.core.tasks.volume_faults import note_missing
+from holdfast.frozen import replace
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
 from holdfast.service.instance_names import executor_id
@@ -214,7 +214,7 @@ class TaskTracker:
         # Its place may be taken by now: it must not live beside its successor.
         if task.dead and runs(status) and self.kill(task.id, status.agent_id, now):
             log(f"killing {task.id}: it runs, but was considered dead")
-        if new == old:
+        if new is old or new == old:
             return
         reached = task.reached
         if reached and new.deployed != reached and ledger.is_deployed(new, reached):

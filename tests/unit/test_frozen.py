@@ -1,0 +1,42 @@
+"""The quick dataclasses behave as Python's own frozen ones."""
+
+import dataclasses
+
+import pytest
+
+from holdfast.frozen import frozen, replace
+
+
+@frozen
+class Wide:
+    first: int
+    second: tuple = ()
+    derived: int = dataclasses.field(default=0, init=False, compare=False)
+
+
+@frozen
+class Single:
+    first: tuple
+
+
+@frozen
+class ByKeyword:
+    second: int = dataclasses.field(kw_only=True)
+    first: int
+
+
+@pytest.mark.parametrize("value", [Wide(1, (2,)), Single((1, 2)), ByKeyword(1, second=2)])
+def test_a_copy_has_the_change_and_the_original_has_not(value):
+    assert replace(value, first=7) == dataclasses.replace(value, first=7) != value
+    assert {replace(value)} == {value}
+
+
+def test_what_was_derived_from_the_original_is_not_copied():
+    value = Wide(1)
+    object.__setattr__(value, "derived", 5)
+    assert replace(value, first=2).derived == 0
+
+
+def test_an_unknown_field_is_an_error():
+    with pytest.raises(TypeError, match="third"):
+        replace(Wide(1), third=3)
