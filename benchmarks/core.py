@@ -5,7 +5,6 @@ python -m benchmarks core
 
 import gc
 import itertools
-import resource
 import statistics
 import subprocess
 import sys
@@ -14,6 +13,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 import orjson
+import psutil
 
 from benchmarks import workload
 from benchmarks.in_memory import (
@@ -24,6 +24,7 @@ from benchmarks.in_memory import (
     stored,
 )
 from benchmarks.report import Report, Row
+from benchmarks.rig import peak_mb
 from benchmarks.situations import (
     SITUATIONS,
     Situation,
@@ -122,7 +123,7 @@ def start() -> None:
     scheduler.step([ev.Subscribed("framework", MASTER)], NOW)
     (view,) = scheduler.view(NOW).services.values()
     took = time.process_time() - started
-    megabytes = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+    megabytes = peak_mb(psutil.Process())  # getrusage(2) would count the parent's, too
     print(orjson.dumps([took, megabytes, len(view.pods)]).decode())
 
 

@@ -5,7 +5,10 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+MOST_PILED_UP = 10_000
+
 _switch = threading.Lock()
+_piled_up = 0
 
 
 def switch(on: bool) -> None:
@@ -21,10 +24,18 @@ def collect_young() -> None:
     """Look through the new objects now, unless collections are off.
 
     Python does so by the number of objects made less those freed. While old ones go as fast as new
-    ones come, as offers do, the new ones pile up for one long pause.
+    ones come, as offers do, the new ones pile up for one long pause. So would the survivors, in the
+    next generation.
     """
-    if gc.isenabled():
+    global _piled_up
+    if not gc.isenabled():
+        return
+    _piled_up += len(gc.get_objects(0))
+    if _piled_up < MOST_PILED_UP:
         gc.collect(0)
+    else:
+        gc.collect(1)
+        _piled_up = 0
 
 
 @contextmanager

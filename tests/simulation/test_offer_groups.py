@@ -15,6 +15,7 @@ SEEDS = (3, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 10
 @pytest.fixture(autouse=True)
 def _two_agents_are_many(monkeypatch):
     monkeypatch.setattr(held, "GROUP", 2)
+    monkeypatch.setattr(held, "MOST_RANKED", 2)
     monkeypatch.setattr(turns, "FEW", 0)
     monkeypatch.setattr(evaluator, "MOST_WORK", 1)
     monkeypatch.setattr(Scheduler, "framework_type", Sliced)

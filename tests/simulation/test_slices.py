@@ -28,7 +28,7 @@ def _one_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(WorkQueue, "begin_step", begin_step)
     monkeypatch.setattr(core, "SLICE", 1)
     monkeypatch.setattr(reconciler, "MOST_QUESTIONS", 1)
-    monkeypatch.setattr(waiters, "SLICE", 1)
+    monkeypatch.setattr(waiters, "FEW", 1)
     monkeypatch.setattr(tracker, "SLICE", 1)
     monkeypatch.setattr(assessment, "FEW", 0)
     monkeypatch.setattr(inboxes, "FEW", 1)

@@ -26,7 +26,6 @@ from holdfast.core.instances.requirement import Requirement
 from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.make_view import make_view, with_findings_of
 from holdfast.core.offers.evaluator import launched_tasks
-from holdfast.core.offers.held import has_unrecorded
 from holdfast.core.pacing import SLICE
 from holdfast.core.parts import Parts, Session
 from holdfast.core.plans.derive import stopped_words
@@ -78,6 +77,7 @@ class Core:
         self._parts.gate.leaders.switchovers.take_over(former._parts.gate.leaders.switchovers)
         self._parts.gate.drilled = former._parts.gate.drilled
         self._parts.gate.overdue.take_over(former._parts.gate.overdue)
+        self._parts.tasks.take_over(former._parts.tasks)
         self._inherited = former._viewed
         self._parts.news.take_over(former._parts.news)
 
@@ -208,8 +208,7 @@ class Core:
             parts.offers.advance(parts.coordinator.wanted.values())
         # Orders come last: they are judged by all that is known by then.
         taken, self._deferred = [*self._deferred, *events], []
-        parts.coordinator.queue.begin_step(len(taken))
-        parts.evaluator.events = len(taken)
+        parts.coordinator.queue.begin_step(sum(map(_work_of, taken)))
         for event in taken:
             if not isinstance(event, ev.Command):
                 self._take(event, now)
@@ -247,8 +246,6 @@ class Core:
                 parts.out.count("offers.received", len(offers))
                 times = (now, parts.news.backlog_since, held_since)
                 parts.offers.add(offers, min(each for each in times if each is not None))
-                if has_unrecorded(self.ledger, offers):
-                    self.ledger.unrecorded.found_reservation()
                 parts.unreachable.offered(offers, now)
                 parts.inverse_offers.seen(offers, now)
             case ev.OfferRescinded(offer_id):
@@ -390,7 +387,7 @@ class Core:
             if self._session.connected:
                 parts.tasks.follow_up(now)
             return
-        self.unfinished |= parts.recovery.unfinished
+        self.unfinished |= parts.recovery.unfinished or parts.coordinator.queue.has_more
         soon = parts.countdown.look(parts.offers.values(), now)
         may_start = self.ledger.unrecorded.settled(now) or not parts.coordinator.starts_instances
         if may_start and not parts.countdown.keeps_offers:
@@ -430,6 +427,7 @@ class Core:
             return False
         # In a backlog nothing is replaced: that it is back may be among the unread events.
         heard_since = session.subscribed_at if parts.news.backlog_since is None else None
+        parts.recovery.assessment.gives_way = parts.coordinator.queue.undecided
         if parts.recovery.act(heard_since, parts.reconciler.awaits, now):
             parts.demand.sweep(now)
             if not self._catch_up(now):
@@ -481,6 +479,7 @@ class Core:
         parts.demand.offered(now)
         self._offers_used = len(offers)
         may_move = bool(self.ledger.moves) and self.ledger.unrecorded.settled(now)
+        parts.evaluator.other_work = parts.coordinator.queue.work
         moves = parts.move_offers.use if may_move else None
         region, beside = self._session.home_region, parts.offers.beside
         result = parts.evaluator.use(offers, wanted, region, now, closing, moves, beside=beside)
@@ -520,3 +519,13 @@ class Core:
         urgent |= dict.fromkeys(parts.move_offers.needs(now), any(pod.replicated for pod in moving))
         parts.demand.update(urgent, bool(ledger.retired or ledger.intents), now)
         parts.quotas.ask(waits or bool(parts.headroom.waiting), now)
+
+
+def _work_of(event: ev.Event) -> int:
+    """Return to about how many statuses the event comes."""
+    match event:
+        case ev.VolumesMeasured(_, states):
+            return 1 + len(states) // 2
+        case ev.ChecksReported(tasks):
+            return 1 + len(tasks) // 2
+    return 1

@@ -259,7 +259,7 @@ class Gate:
             case Rule.QUEUE:
                 limit = (then.spec if then else ledger.service.pod(pod.type)).max_unavailable
                 full = exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,))
-                return _held_back(pod.type, limit) if full else None
+                return held_back(pod.type, limit) if full else None
             case Rule.RECONCILED:
                 text = "Mesos has not reported the state of the other instances yet"
                 return None if self.reconciled else text
@@ -335,7 +335,7 @@ class Gate:
 
 
 @lru_cache(maxsize=256)
-def _held_back(pod_type: str, limit: int) -> Reason:
+def held_back(pod_type: str, limit: int) -> Reason:
     """In an update, thousands of instances share this reason."""
     return Reason("", most=limit, pod_type=pod_type)
 

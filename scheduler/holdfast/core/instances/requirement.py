@@ -48,7 +48,7 @@ class Reason:
         """As people read it of the instance `name`; `down` says by pod type how some are down."""
         if self.most is not None:
             others = (how for each, how in down.get(self.pod_type, {}).items() if each != name)
-            first = next(others, "one is")
+            first = next(others, "not all others are known to serve")
             return f"at most {self.most} may be down at a time (max-unavailable), and {first}"
         if self.until:
             return f"{self.text} (in {max(0.0, self.until - now):.0f} s)"

@@ -129,8 +129,8 @@ class OfferEvaluator:
         self._homes = Homes(ledger)
         self._near = NearFirst(ledger, inspections)
         self._spreading = Spreading(ledger)
-        self.events = 0
-        """How many events this step has taken in. They count as work, up to three quarters."""
+        self.other_work = 0
+        """How many events and instances this step has looked at. Each counts as half a task."""
         self.unexpected = UnexpectedResources(ledger)
         self.launcher = Launcher(ledger, settings, new_id)
 
@@ -192,7 +192,7 @@ class OfferEvaluator:
         or must wait for agents with more room."""
         ledger, owner = self._ledger, self._owner()
         region = ledger.service.region or home_region
-        most = max(MOST_WORK / 4, MOST_WORK - 2 * self.events)
+        most = max(MOST_WORK / 4, MOST_WORK - self.other_work / 2)
         for tried, some in enumerate(self._turns.due(round_, wanted)):
             tries = tried + agents.asked
             if len(result.started) >= MOST_LAUNCHES or tries >= MOST_TRIES:

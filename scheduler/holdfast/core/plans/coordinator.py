@@ -107,7 +107,7 @@ class PlanCoordinator:
         self._finished = Finished()
         self._orders: tuple[Mapping[str, PlanOverrides], tuple[str, ...]] | None = None
         self.queue = WorkQueue(ledger)
-        self._waiters = Waiters(self.queue, gate, storage.waiting)
+        self._waiters = Waiters(ledger, self.queue, gate, storage.waiting)
         self._due = DueStops(ledger, self._progress, gate.down)
         self.behind = False
         """Whether the last `update` has left changes, so that the picture is not whole."""
@@ -311,9 +311,8 @@ class PlanCoordinator:
         if leaving is None:
             self.wanted.pop(LAST, None)
         looked_at: list[str] = []
-        for rank, name in self.queue.to_decide(
-            self.down.by_type, not self._gate.news.is_behind(now)
-        ):
+        may_stop = partial(self._waiters.may_stop, now=now)
+        for rank, name in self.queue.to_decide(self.down.by_type, may_stop):
             self._look_at(rank, name, now)
             looked_at.append(name)
         for name in gone:
@@ -455,8 +454,7 @@ class PlanCoordinator:
         if pod.name in self._gate.leaders.known.weights:
             request.ahead = self._due.of(pod.type, request.action)
         if (denial := self._gate.denial(request, now)) is not None:
-            self._waiters.denied(rank, pod, denial, now)
-            return denial.reason
+            return self._waiters.denied(rank, pod, denial, now)
         self._stopper.stop(pod, Stop(tuple(request.tasks), request.reason))
         self.down.note(pod.name, now)
         self._due.changed((pod.name,))

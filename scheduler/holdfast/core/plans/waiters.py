@@ -3,11 +3,15 @@
 from collections.abc import Mapping
 
 from holdfast.core.disruption.doubts import Doubts
-from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule
-from holdfast.core.instances.requirement import NOTHING, WorkResult
-from holdfast.core.pacing import SLICE
+from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule, held_back
+from holdfast.core.instances.requirement import NOTHING, Reason, WorkResult
 from holdfast.core.plans.work_queue import Rank, WorkQueue
+from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
+
+FEW = 20
+"""So many wait for Mesos, or for doubted instances, with that as their reason. The others wait in
+line: to decide on thousands again at each change would take seconds."""
 
 ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
 """Who may not serve, who is down, and which agents are being serviced."""
@@ -16,8 +20,9 @@ ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
 class Waiters:
     """The instances of which their own record does not tell when they can go on."""
 
-    def __init__(self, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
+    def __init__(self, ledger: Ledger, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
         """Those that wait for their storage are added to `for_storage`."""
+        self._ledger = ledger
         self._queue, self._gate, self._for_storage = queue, gate, for_storage
         self.for_writers: set[str] = set()
         """Those that wait until another task has left their external volumes."""
@@ -27,16 +32,22 @@ class Waiters:
         """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
         self._ready_by: ReadinessBasis | None = None
         self._types_for_ready: set[str] = set()
+        self._serving_in_line: set[str] = set()
         self._for_leaders: set[str] = set()
         """Those that wait for a role or a switchover, or as leaders for their followers."""
         self._weights: Mapping[str, int] = {}
 
-    def denied(self, rank: Rank, pod: Pod, denial: Denial, now: float) -> None:
-        """Note when to ask the gate again about the stop of the instance."""
+    def denied(self, rank: Rank, pod: Pod, denial: Denial, now: float) -> Reason:
+        """Note when to ask the gate again about the stop of the instance; return why it waits."""
         if self._depends_on_lead(pod, denial.rule):
             self._for_leaders.add(pod.name)  # the lead may change meanwhile
-        if denial.reason.most is not None:
-            self._queue.held.add(rank, pod.name, denial.reason.most, self._gate.down.by_type)
+        reason, serves = denial.reason, self._surely_serves(pod, now)
+        if denial.rule in (Rule.READY, Rule.RECONCILED) and self._is_crowded(pod.type, serves, now):
+            reason = held_back(pod.type, self._ledger.service.pod(pod.type).max_unavailable)
+        if reason.most is not None:
+            self._queue.held.add(rank, pod.name, reason.most, self._gate.down.by_type, serves)
+            if serves:
+                self._serving_in_line.add(pod.name)
         elif denial.rule is Rule.WRITERS:
             self.for_writers.add(pod.name)
         elif denial.rule in (Rule.STORAGE, Rule.STOPPABLE):
@@ -48,6 +59,21 @@ class Waiters:
                 self._ready_by = self._readiness_basis(now)
         elif denial.rule in (Rule.RECONCILED, Rule.UPDATE):
             self.for_others.add(pod.name)
+        return reason
+
+    def may_stop(self, pod_type: str, serves: bool, now: float) -> bool:
+        """Return whether the next in line is to be decided on, once few enough are down."""
+        return not self._gate.news.is_behind(now) and not self._is_crowded(pod_type, serves, now)
+
+    def _is_crowded(self, pod_type: str, serves: bool, now: float) -> bool:
+        """Return whether the gate denies the stop, and enough instances wait to tell why."""
+        if len(self.for_others) >= FEW and not self._gate.reconciled:
+            return True
+        return serves and len(self._for_ready) >= FEW and self._gate.is_full(pod_type, now)
+
+    def _surely_serves(self, pod: Pod, now: float) -> bool:
+        doubted, down = self._gate.doubts(now).by_type, self._gate.down.by_type
+        return pod.name not in doubted.get(pod.type, ()) and pod.name not in down.get(pod.type, ())
 
     def forget(self, name: str) -> None:
         """The instance is decided on anew, or nobody asks for it any more."""
@@ -55,6 +81,7 @@ class Waiters:
         self.for_writers.discard(name)
         self._for_ready.discard(name)
         self._for_leaders.discard(name)
+        self._serving_in_line.discard(name)
 
     def poll(self, outcomes: Mapping[str, WorkResult], now: float) -> None:
         """Enqueue those that depend on who leads, or on who is ready."""
@@ -63,10 +90,12 @@ class Waiters:
         if weights != self._weights:
             concerned, self._weights = (*weights, *self._weights), weights
             queue.enqueue(name for name in concerned if outcomes.get(name, NOTHING).reason)
+        for doubted in self._gate.doubts(now).by_type.values() if self._for_ready else ():
+            queue.enqueue(self._serving_in_line & doubted)  # the rule spares them
         if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
             before, self._ready_by = self._ready_by, known
             is_full = all(self._gate.is_full(type_, now) for type_ in self._types_for_ready)
-            if len(self._for_ready) <= SLICE or not is_full:
+            if len(self._for_ready) < FEW or not is_full:
                 self._types_for_ready.clear()
                 queue.enqueue(self._for_ready)
             elif before is None or before[0] is not known[0]:

@@ -4,7 +4,7 @@ An instance passes two stages. First its changes are taken into the picture; the
 """
 
 import heapq
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from math import inf
 
 from sortedcontainers import SortedDict
@@ -26,19 +26,23 @@ ENQUEUED_FOR_A_DECISION = 100
 """To enqueue so many instances costs about as much as to decide on one."""
 
 
+MayStop = Callable[[str, bool], bool]
+"""Whether it is worth asking the gate for an instance of that type, which surely serves or not."""
+
+
 class HeldBack:
-    """The instances that must not be stopped while too many of their type are down."""
+    """The instances that wait in line for their stop, mostly because too many are down."""
 
     def __init__(self) -> None:
-        self._groups: dict[tuple[str, int], SortedDict[Rank, str]] = {}
+        self._groups: dict[tuple[str, int, bool], SortedDict[Rank, str]] = {}
 
-    def add(self, rank: Rank, name: str, most: int, down: Down) -> None:
+    def add(self, rank: Rank, name: str, most: int, down: Down, serves: bool) -> None:
         """It waits until fewer than `most` others of its type are down.
 
-        Discard it when it begins or ceases to count as down itself.
+        Discard it when it begins or ceases to count as down itself, or no longer surely `serves`.
         """
         pod_type = type_of(name)
-        key = pod_type, most + (name in down.get(pod_type, ()))
+        key = pod_type, most + (name in down.get(pod_type, ())), serves
         if key not in self._groups:
             self._groups[key] = SortedDict()
         self._groups[key][rank] = name
@@ -49,12 +53,12 @@ class HeldBack:
             if not self._groups[key]:
                 del self._groups[key]
 
-    def first_free(self, down: Down) -> Entry | None:
+    def first_free(self, down: Down, may_stop: MayStop) -> Entry | None:
         """Return the first instance that need not wait any more."""
         free = [
             group.peekitem(0)
-            for (pod_type, limit), group in self._groups.items()
-            if len(down.get(pod_type, ())) < limit
+            for (pod_type, limit, serves), group in self._groups.items()
+            if len(down.get(pod_type, ())) < limit and may_stop(pod_type, serves)
         ]
         return min(free, default=None)
 
@@ -74,14 +78,21 @@ class WorkQueue:
         """What is yet to be decided on: a heap, its names, and those that nobody asks for."""
         self.held = HeldBack()
         self._may_take = self._may_decide = SLICE
+        self._owed = 0
+        """For so many more changes the step gets a decision."""
         self.work = 0
         """How many events and instances this step has looked at."""
         self.undecided = False
-        """Whether the last `to_decide` has left instances."""
+        """Whether the last `to_decide` has left instances that were enqueued."""
+        self.has_more = False
+        """Whether it has left any. Those that only wait in line for a stop hold up no start."""
 
     def begin_step(self, events: int) -> None:
-        """Allow a slice of work, and more than the events bring: otherwise it might never end."""
-        self._may_take = self._may_decide = max(SLICE, events + SLICE // 4)
+        """Allow what the events leave of a slice. To take in what they change is always allowed,
+        and so is a decision on that and some more: otherwise the work might never end."""
+        self._may_take = max(SLICE, events + SLICE // 4)
+        self._may_decide = max(SLICE - events, SLICE // 4)
+        self._owed = events
         self.work = events
 
     # -- the first stage ------------------------------------------------------------------------
@@ -122,6 +133,8 @@ class WorkQueue:
 
     def _charged(self, names: list[str]) -> list[str]:
         self._may_take -= len(names)
+        owed = min(self._owed, len(names))
+        self._owed, self._may_decide = self._owed - owed, self._may_decide + owed
         self.work += len(names)
         return names
 
@@ -144,30 +157,31 @@ class WorkQueue:
         """Remove the enqueued instances that svc.yml does not ask for, and return them."""
         return take(self._gone, len(self._gone))
 
-    def to_decide(self, down: Down, may_stop: bool) -> Iterator[Entry]:
+    def to_decide(self, down: Down, may_stop: MayStop) -> Iterator[Entry]:
         """Yield as many instances as the step can afford, in the order of the service.
 
-        If instances `may_stop`, those are among them that need not be held back any more.
+        Those are among them that need not be held back any more.
         """
         while (entry := self._next(down, may_stop)) is not None:
-            self._queued.discard(entry[1])
             if self._may_decide <= 0:
-                self.enqueue((entry[1],))
                 break
+            if self._to_decide and entry is self._to_decide[0]:
+                self._queued.discard(heapq.heappop(self._to_decide)[1])
             self._may_decide -= 1
             self.work += 1
             yield entry
-        self.undecided = entry is not None
+        self.undecided, self.has_more = bool(self._to_decide), entry is not None
 
     def charge_stop(self) -> None:
         """A stop costs as much again as its decision: it writes a record, and sends kills."""
         self._may_decide -= 1
+        self.work += 2
 
-    def _next(self, down: Down, may_stop: bool) -> Entry | None:
-        first = self.held.first_free(down) if may_stop else None
+    def _next(self, down: Down, may_stop: MayStop) -> Entry | None:
+        first = self.held.first_free(down, may_stop)
         if first is not None and (not self._to_decide or first < self._to_decide[0]):
             return first
-        return heapq.heappop(self._to_decide) if self._to_decide else None
+        return self._to_decide[0] if self._to_decide else None
 
 
 def ranked(ledger: Ledger, names: Iterable[str]) -> list[Entry]:

@@ -52,6 +52,8 @@ class Assessment:
         self.disaster: str | None = None
         self.ordered: set[str] = set()
         """The instances that an operator has ordered replaced unless they come back."""
+        self.gives_way = False
+        """Whether reviews go slowly, because starts of instances are yet to be decided on."""
         self._changes = ledger.follow()
         wanted = any(spec.replicated_volumes for spec in ledger.service.pods)
         self._replicates = wanted or bool(ledger.replicated.volumes)
@@ -106,8 +108,9 @@ class Assessment:
             self._decide([*names, *(n for n in self.verdicts if n not in names)], now)
             self.verdicts = Verdicts.of(map(self.verdicts.__getitem__, names))
         else:
-            self._review.update(dict.fromkeys(changed[4 * SLICE :]))
-            self._decide((*changed[: 4 * SLICE], *take(self._review, 4 * SLICE)), now)
+            self._review.update(dict.fromkeys(changed[2 * SLICE :]))
+            others = take(self._review, SLICE // 8 if self.gives_way else SLICE)
+            self._decide((*changed[: 2 * SLICE], *others), now)
 
     def past_deadline(self, now: float) -> list[str]:
         """Return the instances whose decision has a deadline that has come, in their order."""

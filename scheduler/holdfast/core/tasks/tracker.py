@@ -64,10 +64,24 @@ class TaskTracker:
         self._pending = PendingKills(ledger, self._killer)
         self._silent = SilentTasks(ledger, readiness)
         self._connected = False
+        self._has_own_times = False
+        """Whether the times in the records fit the clock of this process."""
+
+    def take_over(self, former: "TaskTracker") -> None:
+        """Go on after an update."""
+        self._has_own_times = former._has_own_times
 
     def subscribed(self, now: float) -> None:
         """Begin to ask for all tasks."""
         self._connected = True
+        if not self._has_own_times:
+            self._correct_times(now)
+        self._reconciler.subscribed()
+        self._begin_round(now)
+        self._ledger.unrecorded.subscribed(now)
+
+    def _correct_times(self, now: float) -> None:
+        self._has_own_times = True
         for name, pod in list(self._ledger.pods.items()):
             mended = not_from_the_future(pod, now, self._backoff.most)
             if mended is not pod:
@@ -75,9 +89,6 @@ class TaskTracker:
                 self._out.log(
                     f"{name}: corrected a record with a time in the future, since a clock was ahead"
                 )
-        self._reconciler.subscribed()
-        self._begin_round(now)
-        self._ledger.unrecorded.subscribed(now)
 
     def disconnected(self) -> None:
         self._connected = False

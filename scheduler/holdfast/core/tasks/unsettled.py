@@ -3,19 +3,21 @@
 from collections.abc import Iterator
 
 from holdfast.core.records.ledger import Ledger
-from holdfast.core.records.pods import Pod, Task
+from holdfast.core.records.pods import DEAD, Pod, Task
 from holdfast.core.records.writers import unfenced_volumes
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal
 
 
-def unsettled_tasks(ledger: Ledger) -> Iterator[str]:
-    """Yield every task whose state, or whose agent's state, is not known."""
+def unsettled_tasks(ledger: Ledger) -> list[str]:
+    """Return every task whose state, or whose agent's state, is not known."""
+    ids: list[str] = []
     for pod in ledger.pods.values():
-        yield from _unsettled(ledger, pod)
+        ids += _unsettled(ledger, pod)
     for left in ledger.retired.values():
-        yield from (t.id for t in left.tasks if not t.dead or _holds(ledger, left.former, t))
-    yield from _copying(ledger)
+        ids += (t.id for t in left.tasks if not t.dead or _holds(ledger, left.former, t))
+    ids += _copying(ledger)
+    return ids
 
 
 def unsettled_on(ledger: Ledger, agent_id: str) -> Iterator[str]:
@@ -53,7 +55,7 @@ def _unsettled(ledger: Ledger, pod: Pod) -> list[str]:
     Should an operator mark that gone, Mesos tells it of tasks that run, and else if asked. What
     has finished waits for the agent as well while the deploy plan has more to launch there.
     """
-    known = [task.id for task in pod.tasks if not task.dead]
+    known = [task.id for task in pod.tasks if task.state not in DEAD]
     known = known or [task.id for task in pod.tasks if _holds(ledger, pod, task)][:1]
     if known or not pod.tasks or pod.reservation is None:
         return known

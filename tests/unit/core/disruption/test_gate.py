@@ -132,6 +132,6 @@ def test_the_queue_of_plans_wakes_the_first_that_the_budget_allows(limit) -> Non
     for down in (chosen for size in range(5) for chosen in combinations(names, size)):
         held = HeldBack()
         for rank, name in waiting.items():
-            held.add(rank, name, limit, {"db": down})
+            held.add(rank, name, limit, {"db": down}, serves=True)
         allowed = (entry for entry in waiting.items() if not exceeds(limit, down, [entry[1]]))
-        assert held.first_free({"db": down}) == next(allowed, None), down
+        assert held.first_free({"db": down}, lambda *_: True) == next(allowed, None), down

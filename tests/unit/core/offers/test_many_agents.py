@@ -169,7 +169,7 @@ def behind_a_backlog():
 @pytest.mark.parametrize("launched", [in_one_event, in_a_later_event, behind_a_backlog])
 def test_no_instance_starts_empty_while_an_offer_that_waits_has_its_volume(launched, monkeypatch):
     assert launched() == []
-    monkeypatch.setattr(held, "_unexplained", lambda ledger, offers: {})
+    monkeypatch.setattr(held.HeldOffers, "_find_unrecorded", lambda self, offers: None)
     monkeypatch.setattr(Unrecorded, "settled", lambda self, now: now >= self._offered_at)
     assert launched(), "that is what both are for"
 
