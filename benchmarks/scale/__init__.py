@@ -51,6 +51,10 @@ def _of_all(case: str, phases: Sequence[Phase]) -> Iterator[Row]:
     memory = max(phase.megabytes for phase in phases)
     yield Row(f"{case}: most memory", memory, "MB", MOST_MB, headline=True)
     yield Row(f"{case}: longest step", steps[-1], "ms", LONGEST_STEP_MS, headline=True)
+    own = max(1000 * phase.longest.own for phase in phases)
+    yield Row(f"{case}: longest step without its waits", own, "ms", headline=True)
+    slowest = 1000 * phases[-1].zookeeper
+    yield Row(f"{case}: slowest request within ZooKeeper", slowest, "ms", headline=True)
     cpu = max(1000 * phase.longest.cpu for phase in phases)
     yield Row(f"{case}: most CPU time of a step", cpu, "ms", headline=True)
     yield Row(f"{case}: 99 of 100 steps", steps[len(steps) * 99 // 100], "ms", headline=True)

@@ -55,7 +55,8 @@ def svc_yml(name: str, count: int, version: int = 1) -> str:
 class Phase:
     """What one phase took: `seconds` by the clock, and `cpu` seconds of the scheduler.
 
-    `commands` are the seconds until a command was answered.
+    `commands` are the seconds until a command was answered, and `zookeeper` those of its slowest
+    request so far.
     """
 
     name: str
@@ -63,6 +64,7 @@ class Phase:
     seconds: float = 0.0
     cpu: float = 0.0
     megabytes: float = 0.0
+    zookeeper: float = 0.0
     steps: list[Step] = field(default_factory=list)
     commands: list[float] = field(default_factory=list)
 
@@ -77,6 +79,7 @@ class Phase:
         return Step(
             max((each.seconds for each in self.steps), default=0.0),
             max((each.cpu for each in self.steps), default=0.0),
+            max((each.own for each in self.steps), default=0.0),
         )
 
     def __str__(self) -> str:
@@ -102,7 +105,7 @@ def measured(phase: Phase, scheduler: Scheduler, api: str = "/v1") -> Iterator[P
         stop.set()
         operator.join()
     phase.cpu, phase.megabytes = cpu_of(scheduler.process) - cpu, peak_mb(scheduler.process)
-    phase.steps = scheduler.steps()
+    phase.steps, phase.zookeeper = scheduler.steps(), rig.slowest_request(scheduler.zookeeper)
     if not phase.commands:
         raise Failed(f"{phase.name}: the scheduler answered no command\n{rig.tail(scheduler.log)}")
     click.echo(phase, err=True)

@@ -30,14 +30,16 @@ from holdfast.http_session import open_session
 MASTER_PORT = 5050
 DEADLINE_SECONDS = 900.0
 POLL_SECONDS = 0.1
-_STEP = re.compile(r"(?: cpu_ms=([0-9.]+) events=\d+)? ms=([0-9.]+)")
+_STEP = re.compile(r"(?: cpu_ms=([0-9.]+) events=\d+)? ms=([0-9.]+)(?: wait_ms=([0-9.]+))?")
 
 
 class Step(NamedTuple):
-    """Seconds by the clock, and those in which the engine has computed."""
+    """Seconds by the clock, those in which the engine has computed, and those in which it has not
+    waited for ZooKeeper or the master."""
 
     seconds: float
     cpu: float
+    own: float
 
 
 @dataclass(slots=True)
@@ -47,6 +49,7 @@ class Scheduler:
     process: psutil.Popen
     log: Path
     url: str
+    zookeeper: str
     _read: int = 0
 
     def check(self) -> None:
@@ -55,12 +58,15 @@ class Scheduler:
 
     def steps(self) -> list[Step]:
         """Return the steps that it has logged since the last call: all that were slow, or have
-        stored or sent anything. Earlier releases do not log their CPU time."""
+        stored or sent anything. Earlier releases do not log their CPU time and waits."""
         with self.log.open(errors="replace") as lines:
             lines.seek(self._read)
             text = lines.read()
             self._read = lines.tell()
-        return [Step(float(ms) / 1000, float(cpu or ms) / 1000) for cpu, ms in _STEP.findall(text)]
+        return [
+            Step(float(ms) / 1000, float(cpu or ms) / 1000, (float(ms) - float(waited or 0)) / 1000)
+            for cpu, ms, waited in _STEP.findall(text)
+        ]
 
 
 class Stage:
@@ -81,7 +87,7 @@ class Stage:
         command = [*rig.SCHEDULER_COMMAND, *map(str, arguments), "--master", self.master]
         command += ["--zookeeper", self.zookeeper, "--host", self.host, "--port", str(port)]
         with process_of(command, log) as process:
-            yield Scheduler(process, log, f"http://{self.host}:{port}")
+            yield Scheduler(process, log, f"http://{self.host}:{port}", self.zookeeper)
 
     def play(self, name: str, **arguments: Any) -> tuple[float, Any]:
         """Call a method of `Master`; return when it began, and its result."""

@@ -26,7 +26,7 @@ from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
 from holdfast.engine.messages import message_of
-from holdfast.engine.step_log import log_step, told_of
+from holdfast.engine.step_log import StepTimes, log_step, told_of
 from holdfast.engine.timer import Timer
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import CallOutcome, CallResult
@@ -106,8 +106,7 @@ Aside = Callable[[Callable[[], list[CallResult]]], "Future[list[CallResult]]"]
 
 @dataclass(slots=True)
 class _Step:
-    """What the core has decided. For so many `seconds` the engine has taken no other events, and
-    for `cpu` of them it has computed."""
+    """What the core has decided."""
 
     at: float
     events: Sequence[ev.Event]
@@ -115,8 +114,7 @@ class _Step:
     writes: Writes
     commits: bool
     view: FrameworkView
-    seconds: float = 0.0
-    cpu: float = 0.0
+    times: StepTimes
 
 
 @dataclass(frozen=True, slots=True)
@@ -294,12 +292,13 @@ class Engine:
 
         Within `run` it may return before that is done: see `finish`.
         """
-        started, cpu = time.perf_counter(), time.thread_time()
+        times = StepTimes()
         taken = list(self._look_for_secrets())
         told = (*self._take_reports(), *events)
         taken += (without_secrets(event, self._delivery.masked) for event in told)
         if self._lagging and (self._failed or not may_pass(taken)):
-            self.finish()
+            with times.waiting():
+                self.finish()
         taken, self._failed = [*self._failed, *taken], []
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders
@@ -307,7 +306,8 @@ class Engine:
         self._unshown_since = self._unshown_since or self._now
         taken[:0] = self._backlog()
         effects = self._core.step(taken, self._now)
-        self.finish()
+        with times.waiting():
+            self.finish()
         effects = without_early_questions(effects, self._failed)
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
         may_lag = bool(effects) and not writes and self._may_lag()
@@ -315,12 +315,13 @@ class Engine:
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)
         commits = self._seal() or bool(writes)
-        step = _Step(self._now, taken, effects, writes, commits, self._viewed())
+        step = _Step(self._now, taken, effects, writes, commits, self._viewed(), times)
         if may_lag:
             self._lagging = self._begin_to_store(step)
         else:
-            self._store_and_send(step)
-        step.seconds, step.cpu = time.perf_counter() - started, time.thread_time() - cpu
+            with times.waiting():
+                self._store_and_send(step)
+        times.stop()
         self._deferred = {id_ for id_ in self._stepping if id_ in self._answers}
         self._stepping = set()
         if not may_lag:
@@ -376,13 +377,12 @@ class Engine:
 
     def _log(self, step: _Step) -> None:
         if any(isinstance(event, ev.OffersReceived) for event in step.events):
-            self.offers_timer.note(step.seconds, step.at)
+            self.offers_timer.note(step.times.seconds, step.at)
         log_step(
             step.effects,
             events=len(step.events),
             writes=len(step.writes),
-            seconds=step.seconds,
-            cpu=step.cpu,
+            times=step.times,
             named=len(self.view.services) != 1,
         )
 

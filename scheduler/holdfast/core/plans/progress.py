@@ -327,10 +327,9 @@ class Progress:
 
     def _recovers(self, name: str) -> Share:
         orders = self._recovery_orders or PlanOverrides(RECOVERY)
-        if (phase := self._recovery.get(name)) is None:
-            return Plan(RECOVERY, Strategy.PARALLEL, (), (), orders.interrupted), ()
-        plan = Plan(RECOVERY, Strategy.PARALLEL, (phase,), (), orders.interrupted)
-        return plan, plan.candidates()
+        phase = self._recovery.get(name)
+        plan = Plan(RECOVERY, Strategy.PARALLEL, (phase,) if phase else (), (), orders.interrupted)
+        return plan, phase.candidates() if phase and not orders.interrupted else ()
 
     @property
     def begun(self) -> bool:
