@@ -1,10 +1,13 @@
 """A scheduler as in a large cluster: it is behind with the master's events, and decides a step
 while the one before is still to be stored and sent."""
 
+from functools import cached_property
+
 from holdfast.core import events as ev
 from holdfast.core.records.causes import CauseCode
 from holdfast.engine.loop import Engine
-from tests.simulation.scheduler import Scheduler
+from tests.simulation.news_judge import NewsJudge
+from tests.simulation.scheduler import Scheduler, TracedFramework
 
 OF_THE_MASTER = (
     *(ev.StatusReceived, ev.OffersReceived, ev.OfferRescinded, ev.AgentFailed),
@@ -19,10 +22,25 @@ class Late:
         self.result = work
 
 
+class JudgedFramework(TracedFramework):
+    @cached_property
+    def _judge(self):
+        return NewsJudge()
+
+    def step(self, events, now):
+        if self._start is None or not self.launches:
+            return super().step(events, now)
+        self._judge.before(events, *self._services.ledgers.values(), now)
+        effects = super().step(events, now)
+        BusyScheduler.seen.update(self._judge.violations(effects, now))
+        return effects
+
+
 class BusyScheduler(Scheduler):
     """Takes one event of the master in a step, and is slow about it."""
 
     seen: set[str]
+    framework_type = JudgedFramework
 
     def _engine_of(self, core) -> Engine:
         engine = super()._engine_of(core)

@@ -4,6 +4,7 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.recovery.policy import RecoveryPolicy
+from holdfast.core.tasks.news import News
 from holdfast.engine.loop import Engine
 from tests.simulation.busy import BusyScheduler
 from tests.simulation.faults import Fault
@@ -66,3 +67,20 @@ def test_a_policy_replaces_nothing_while_events_wait(monkeypatch):
     act = RecoveryPolicy.act
     monkeypatch.setattr(RecoveryPolicy, "act", lambda self, since, *rest: act(self, 1.0, *rest))
     assert "NEWS" in seen()
+
+
+@pytest.mark.parametrize(
+    ("fault", "what"),
+    [(Fault(104.0, "pod_restart", 1), "a command"), (Fault(131.0, "schedule", 905), "an agent")],
+)
+def test_nothing_may_stop_before_the_master_has_told_of_the_others(monkeypatch, fault, what):
+    faults = [Fault(100.0, "master_failover", 900), fault]
+
+    def seen():
+        monkeypatch.setattr(BusyScheduler, "seen", set())
+        outcome = run(3, faults, service="serial")
+        return " ".join((*BusyScheduler.seen, *outcome.violations))
+
+    assert ":" not in seen()
+    monkeypatch.setattr(News, "awaits_master", False)
+    assert f"NEWS: {what}" in seen()
