@@ -310,6 +310,11 @@ def _compare_services(framework: FrameworkScheduler, now: float) -> None:
     _same("clashes", framework._clashes.by_service, fresh.by_service)
     for name, each in kept.items():
         _same("moment of the view", view.services[name].at, each.view(now).at)
+        recipients, offers = framework._inboxes._recipients, each.core._parts.offers
+        for agent_id in (*each.ledger.index.agents(), *each.core._parts.unreachable._offered_at):
+            assert name in recipients.of_agent(agent_id), f"{name} would not hear of {agent_id}"
+        for offer_id in offers._made_after:
+            _same("holder of an offer", recipients.of_offer(offer_id), name)
         claims = claims_of(each.ledger.service, roles[name])
         _same("claims", kept._noted[name].claims, claims)
         assert framework.unfinished or now - each.stepped < QUIET_SECONDS, f"{name} is forgotten"

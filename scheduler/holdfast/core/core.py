@@ -58,7 +58,7 @@ class Core:
         self._deferred: list[ev.Command] = []
         """The commands to be tried again: somebody is asked first."""
         self._update_fails = False
-        self._offers_used = 0
+        self._matching_work = 0
         self.unfinished = False
         """Whether work is left for the next step, so that it is wanted at once."""
         self._behind = sum(spec.count for spec in ledger.service.pods) > SLICE
@@ -91,7 +91,7 @@ class Core:
         `now` is seconds since the epoch and never goes back.
         """
         parts, session = self._parts, self._session
-        self.unfinished, self._offers_used = False, 0
+        self.unfinished, self._matching_work = False, 0
         session.begun = session.begun or now
         self._learn(events, now)
         settled = session.reconciling and parts.reconciler.is_settled(now)
@@ -133,7 +133,7 @@ class Core:
     @property
     def work(self) -> int:
         """How many events, instances and offers the last step has looked at, and its launches."""
-        return self._parts.coordinator.queue.work + self._offers_used
+        return self._parts.coordinator.queue.work + self._matching_work
 
     @property
     def is_quiet(self) -> bool:
@@ -153,11 +153,10 @@ class Core:
             or ledger.leaving()
         )
 
-    def may_know(self, agent_id: str) -> bool:
-        """Return whether the loss of an agent can matter, although nothing is reserved there."""
-        ledger = self.ledger
-        has_more = ledger.moves or ledger.replicated.volumes or ledger.uninstalling
-        return bool(has_more) or self._parts.unreachable.has_offered(agent_id, 0.0)
+    @property
+    def has_offers(self) -> bool:
+        """Whether any is not answered yet."""
+        return bool(self._parts.offers)
 
     def journalled(self) -> Iterator[Journalled | Log]:
         """Yield the commands of former times and each task's last failure, the oldest first."""
@@ -477,13 +476,13 @@ class Core:
             self.unfinished |= parts.offers.more
             return
         parts.demand.offered(now)
-        self._offers_used = len(offers)
+        self._matching_work = len(offers)
         may_move = bool(self.ledger.moves) and self.ledger.unrecorded.settled(now)
         parts.evaluator.other_work = parts.coordinator.queue.work
         moves = parts.move_offers.use if may_move else None
         region, beside = self._session.home_region, parts.offers.beside
         result = parts.evaluator.use(offers, wanted, region, now, closing, moves, beside=beside)
-        self._offers_used += result.work
+        self._matching_work += result.work
         parts.offers.drop(result.answered)
         self.unfinished |= bool(parts.offers)
         parts.out.count("offers.processed", len(result.answered))

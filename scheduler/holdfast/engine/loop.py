@@ -392,7 +392,7 @@ class Engine:
 
     def _look_for_secrets(self) -> Iterable[ev.Event]:
         """Tell the core if a secret, or the list of missing ones, has changed."""
-        specs = list(self.view.configs.values())
+        specs = [spec for view in self.view.services.values() for spec in view.configs.values()]
         known, needed = self._needs
         if len(specs) != len(known) or not all(map(operator.is_, specs, known)):
             self._needs = specs, (needed := needs(specs))

@@ -49,10 +49,11 @@ class HostedSecrets:
     """Tells `rendered` the variables of the services that the framework has accepted."""
 
     def __init__(self) -> None:
-        self._told: dict[str, Hosted] = {}
+        self._told: Mapping[str, Hosted] = {}
 
     def note(self, hosted: Mapping[str, Hosted]) -> None:
-        for name, definition in hosted.items():
+        """`hosted` is never changed: it is another object after a change."""
+        for name, definition in () if hosted is self._told else hosted.items():
             if self._told.get(name) is not definition:
                 rendered.add(definition.environment)
-        self._told = dict(hosted)
+        self._told = hosted

@@ -4,10 +4,11 @@ A step of the framework does a limited amount of work. The services that are lef
 next one. Each gets its events in their order.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from math import inf
 
 from holdfast.core import events as ev
+from holdfast.core.framework.recipients import Recipients
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.services import Services
 from holdfast.core.pacing import SLICE, Alarms
@@ -23,7 +24,7 @@ QUIET_SECONDS = 4.0
 ROUNDING_SECONDS = 1e-6
 
 MOST_WORK = 3 * SLICE
-WORK_OF_A_STEP = 5
+WORK_OF_A_STEP = 8
 """In the units of `Core.work`: what a step of the framework does, and what each core adds."""
 
 
@@ -32,6 +33,7 @@ class Inboxes:
 
     def __init__(self, services: Services) -> None:
         self._services = services
+        self._recipients = Recipients(services)
         self._events: dict[str, list[ev.Event]] = {}
         self._woken: set[str] = set()
         self._ordered: set[str] = set()
@@ -53,51 +55,52 @@ class Inboxes:
         self._woken.add(name)
         if isinstance(event, ev.OffersReceived):
             self._offered.add(name)
+            self._recipients.offered(name, event.offers)
         if at_once:
             self._ordered.add(name)
 
     def put_all(self, event: ev.Event) -> None:
         """Give the event to all. Of many services, it wakes only those that it can concern."""
-        for name in self._services if len(self._services) <= FEW else self._concerned(event):
-            self.put(name, event)
-
-    def _concerned(self, event: ev.Event) -> Iterator[str]:
-        """Yield who needs the event now. The others get it with their next step, if at all."""
-        services, ledgers = self._services, self._services.ledgers
+        services, recipients = self._services, self._recipients
         match event:
+            case _ if len(services) <= FEW:
+                self._wake(services, event)
             case ev.Tick():
                 pass
-            case ev.ChecksReported(tasks):
-                yield from set(filter(None, map(services.owner_of, tasks)))
+            case ev.ChecksReported():
+                for name, part in recipients.of_checks(event):
+                    self.put(name, part)
+            case ev.VolumesMeasured():
+                for name, part in recipients.of_volumes(event):
+                    self.put(name, part)
             case ev.ProgressReported() | ev.FetchErrorRead():
-                yield from filter(None, (services.owner_of(event.task_id),))
-            case ev.VolumesMeasured(volumes, states):
-                ids = {*volumes, *states}
-                for name, ledger in ledgers.items():
-                    replicated = ledger.replicated.volumes
-                    if not ledger.index.volumes.keys().isdisjoint(ids) or (
-                        replicated and not ids.isdisjoint(replicated)
-                    ):
-                        yield name
+                self._wake([services.owner_of(event.task_id)], event)
+            case ev.OfferRescinded(offer_id):
+                self._wake([recipients.of_offer(offer_id)], event)
             case ev.AgentFailed(_, str(executor_id)) if named := services.named_by(executor_id):
-                yield from named
+                self._wake(named, event)
             case ev.AgentFailed(agent_id):
-                for name, ledger in ledgers.items():
-                    if ledger.index.has_any_on(agent_id):
-                        yield name
-                    elif name in self._offered or services[name].core.may_know(agent_id):
-                        if name in self._quiet:
-                            self._events.setdefault(name, []).append(event)
-                        else:
-                            yield name
-            case ev.OfferRescinded() | ev.AgentInspected() | ev.QuotasTold():
-                for name in services:
-                    if name in self._quiet:
-                        self._events.setdefault(name, []).append(event)
-                    else:
-                        yield name
+                names = recipients.of_agent(agent_id)
+                self._leave(names, event)
+                self._woken.update(
+                    n for n in names if services.ledgers[n].index.has_any_on(agent_id)
+                )
+            case ev.AgentInspected():
+                self._leave(services, event)
+                self._woken.update(services.keys() - self._quiet)
+            case ev.QuotasTold():
+                self._leave(services, event)
             case _:
-                yield from services
+                self._wake(services, event)
+
+    def _wake(self, names: Iterable[str | None], event: ev.Event) -> None:
+        for name in filter(None, names):
+            self.put(name, event)
+
+    def _leave(self, names: Iterable[str], event: ev.Event) -> None:
+        """Have the event wait for the next step of each."""
+        for name in names:
+            self._events.setdefault(name, []).append(event)
 
     def turns(self, now: float) -> Iterator[tuple[HostedService, list[ev.Event]]]:
         """Yield the services that make a step now, each with its events."""
@@ -125,6 +128,7 @@ class Inboxes:
         """Take in when the service wants its next step."""
         name, is_quiet = service.name, len(self._services) > FEW and service.core.is_quiet
         (self._quiet.add if is_quiet else self._quiet.discard)(name)
+        self._recipients.note(service, name in self._offered or service.core.has_offers)
         pause = QUIET_SECONDS if is_quiet else STEP_SECONDS
         self._alarms.set(name, service.stepped + pause - ROUNDING_SECONDS)
         if service.core.unfinished:
@@ -133,5 +137,6 @@ class Inboxes:
     def forget(self, name: str) -> None:
         """The service is gone."""
         self.take(name)
+        self._recipients.forget_offers(name)
         self._quiet.discard(name)
         self._alarms.set(name, inf)

@@ -10,7 +10,6 @@ from holdfast.core.view import View
 from holdfast.frozen import frozen, replace
 from holdfast.service.admission.policy import DEFAULT_POLICY, Policy
 from holdfast.service.hosted import Hosted
-from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.model import NO_POLICY
 
 MOST_REMOVED = 100
@@ -39,15 +38,6 @@ class FrameworkView:
     def classes(self) -> dict[str, str]:
         """The class of each service, by its name without outer slashes."""
         return classes_in(self.services, self.policy.site or NO_POLICY)
-
-    @property
-    def configs(self) -> Mapping[tuple[str, str], ServiceSpec]:
-        """Every configuration in use, by service and id."""
-        return {
-            (name, id_): spec
-            for name, view in self.services.items()
-            for id_, spec in view.configs.items()
-        }
 
 
 def with_removed(

@@ -5,6 +5,7 @@ instances at the start.
 """
 
 from collections.abc import Mapping
+from sys import intern
 from typing import Any
 from urllib.parse import quote
 
@@ -103,15 +104,15 @@ def _task_to_json(task: Task) -> dict[str, Any]:
 
 def _task_from_json(data: Json) -> Task:
     return Task(
-        name=data["name"],
+        name=intern(data["name"]),
         id=data["id"],
-        config_id=data["config"],
+        config_id=intern(data["config"]),
         state=TaskState(data["state"]),
         ready=data["ready"],
         message=_optional_cause(data["message"]) or NO_MESSAGE,
         since=data["since"],
         launched=data["launched"],
-        reached=data["reached"],
+        reached=data["reached"] and intern(data["reached"]),
         run=data["run"],
         stopping=_optional_cause(data["stopping"]),
         failures=data["failures"],

@@ -221,6 +221,10 @@ class Index:
         """Return the retired reservations there, by id."""
         return tuple(self._left_on.get(agent_id, ()))
 
+    def agents(self) -> set[str]:
+        """Return the ids of the agents of which `has_any_on` holds."""
+        return self._on_agent.keys() | self._left_on.keys()
+
     def has_any_on(self, agent_id: str) -> bool:
         """Return whether a pod instance holds a reservation there, or has left one."""
         return agent_id in self._on_agent or agent_id in self._left_on
