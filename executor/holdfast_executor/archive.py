@@ -2,7 +2,7 @@
 
 It contains the sources and their byte code: an agent with the same minor version of Python starts
 faster; others use the sources. Each start copies the file and computes its digest, so it is
-compressed.
+compressed, except for the byte code that each start needs.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import os
 import sys
 import zipfile
 import zlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from types import CodeType
@@ -29,6 +29,13 @@ _FASTEST = 1
 """The level of compression: a scheduler builds the archive at each start."""
 _CHARACTERS = [sys.intern(chr(number)) for number in range(256)]
 """Keeps them interned, for `_byte_code`."""
+_ON_DEMAND = """
+    __main__ attached_container attached_process bootstrap check_output container_check
+    container_runner downloads drills entered_container nested operator_api progress session
+    sessions tls transfer unpack websocket
+    contract.archive_import contract.downloads contract.drill contract.mustache contract.progress
+    contract.session_order contract.start_command volumes.snapshot_keys
+"""
 
 
 def build(destination: Path) -> Path:
@@ -60,8 +67,8 @@ def pack(files: Mapping[str, bytes], destination: Path) -> Path:
         "__main__.py": _MAIN.encode(),
         _INIT: files[_INIT],
         f"{_INIT}c": compiled(_INIT, files[_INIT]),
-        f"holdfast_executor/{BYTE_CODE}": _for_loader(code),
-        f"holdfast_executor/{SOURCES}": _for_loader(modules),
+        f"holdfast_executor/{BYTE_CODE}": _for_loader(code, is_on_demand),
+        f"holdfast_executor/{SOURCES}": _for_loader(modules, lambda _module: True),
     }
     destination.mkdir(parents=True, exist_ok=True)
     path = destination / ARCHIVE_NAME
@@ -77,6 +84,12 @@ def pack(files: Mapping[str, bytes], destination: Path) -> Path:
     partial.chmod(0o755)
     partial.replace(path)
     return path
+
+
+def is_on_demand(module: str) -> bool:
+    """Return whether a plain task starts without that module of the executor."""
+    name = module.partition(".")[2]
+    return not {name, name.partition(".")[0]}.isdisjoint(_ON_DEMAND.split())
 
 
 def digest(path: Path) -> str:
@@ -121,12 +134,16 @@ def _byte_code(name: str, source: bytes) -> bytes:
     return marshal.dumps(copy)
 
 
-def _for_loader(contents: Mapping[str, bytes]) -> bytes:
-    modules = {
-        _module_name(file): (file, zlib.compress(content, _FASTEST))
-        for file, content in contents.items()
-    }
-    return marshal.dumps(modules, 2)
+def _for_loader(contents: Mapping[str, bytes], compresses: Callable[[str], bool]) -> bytes:
+    index, parts, from_end = {}, [], 0
+    for file in sorted(contents, key=lambda each: not is_on_demand(_module_name(each))):
+        module, content = _module_name(file), contents[file]
+        is_compressed = compresses(module)
+        stored = zlib.compress(content, _FASTEST) if is_compressed else content
+        from_end += len(stored)
+        index[module] = file, from_end, len(stored), is_compressed
+        parts.append(stored)
+    return b"".join([marshal.dumps(index, 2), *reversed(parts)])
 
 
 def _module_name(file: str) -> str:

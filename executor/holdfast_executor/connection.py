@@ -1,11 +1,14 @@
-"""TCP connections that do not block the loop, and single HTTP POST requests."""
+"""TCP connections that do not block the loop, and single HTTP POST requests.
+
+A plain start uses `_socket`, because `socket` is slow to import.
+"""
 
 from __future__ import annotations
 
+import _socket
 import errno
 import json
 import os
-import socket
 from collections.abc import Callable, Mapping, Sequence
 
 from holdfast_executor.contract.light_typing import TYPE_CHECKING
@@ -54,14 +57,15 @@ class Connection:
         self._out = bytearray()
         self._step = self._connected
         self._paused = False
-        family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
-        self._socket: socket.socket | None = socket.socket(family, socket.SOCK_STREAM)
+        family = _socket.AF_INET6 if ":" in address[0] else _socket.AF_INET
+        new_socket = tls.new_socket if tls else _socket.socket
+        self._socket: _socket.socket | None = new_socket(family, _socket.SOCK_STREAM)
         self._socket.setblocking(False)
-        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        self._socket.setsockopt(_socket.SOL_SOCKET, _socket.SO_KEEPALIVE, 1)
         for option, value in KEEPALIVE:
-            if hasattr(socket, option):
-                self._socket.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
-        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if hasattr(_socket, option):
+                self._socket.setsockopt(_socket.IPPROTO_TCP, getattr(_socket, option), value)
+        self._socket.setsockopt(_socket.IPPROTO_TCP, _socket.TCP_NODELAY, 1)
         code = self._socket.connect_ex(address)
         if code not in (0, errno.EINPROGRESS):
             reason = os.strerror(code)
@@ -113,7 +117,7 @@ class Connection:
 
     def _connected(self) -> int:
         assert self._socket is not None
-        code = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        code = self._socket.getsockopt(_socket.SOL_SOCKET, _socket.SO_ERROR)
         if code:
             raise OSError(code, os.strerror(code))
         if self._tls is None:

@@ -11,47 +11,61 @@ import marshal
 import os
 import sys
 import zlib
-from importlib.machinery import ModuleSpec
 from types import ModuleType
 
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from importlib.machinery import ModuleSpec
+else:
+    ModuleSpec = type(sys.__spec__)  # without the import of `importlib`
+
 SOURCES, BYTE_CODE = "sources", "byte-code"
-"""The files next to this one in the archive. Each has a dictionary in the format of `marshal`: for
-the name of a module its file name and its content, compressed by `zlib`.
+"""The files next to this one in the archive. Each has an index in the format of `marshal`, and then
+the contents of the modules. For the name of a module the index has its file name, the distance of
+its content from the end, its size, and whether `zlib` has compressed it. The modules of a plain
+start come first.
 """
 
 
 class Loader:
     """Finds and loads modules: an entry of `sys.meta_path`."""
 
-    def __init__(self, modules: dict[str, tuple[str, bytes]], are_compiled: bool) -> None:
-        self._modules = modules
+    def __init__(self, packed: bytes, are_compiled: bool) -> None:
+        self._index: dict[str, tuple[str, int, int, bool]] = marshal.loads(packed)
+        self._packed = memoryview(packed)
         self._are_compiled = are_compiled
 
     def find_spec(self, name: str, path: object, target: object = None) -> ModuleSpec | None:
-        if name not in self._modules:
+        if name not in self._index:
             return None
-        is_package = self._modules[name][0].endswith("/__init__.py")
+        is_package = self._index[name][0].endswith("/__init__.py")
         return ModuleSpec(name, self, is_package=is_package)  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         """Let Python create the module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        file, packed = self._modules[module.__name__]
-        content = zlib.decompress(packed)
+        file, from_end, size, is_compressed = self._index[module.__name__]
+        stored = self._packed[-from_end:][:size]
+        content = zlib.decompress(stored) if is_compressed else stored
         if self._are_compiled:
             code = marshal.loads(content)
         else:
             code = compile(content, file, "exec", dont_inherit=True)
         exec(code, module.__dict__)
 
+    def free_imported(self) -> None:
+        """Free the contents before the first module that is not imported yet."""
+        needed = (entry[1] for name, entry in self._index.items() if name not in sys.modules)
+        self._packed = memoryview(bytes(self._packed[-max(needed, default=0) :]))
+
 
 def _install() -> None:
     # `zipimport` takes the byte code of this file only if it is for this Python.
     code_fits = __file__.endswith(".pyc")
     path = os.path.join(os.path.dirname(__file__), BYTE_CODE if code_fits else SOURCES)
-    content = __spec__.loader.get_data(path)  # type: ignore[union-attr]
-    sys.meta_path.insert(0, Loader(marshal.loads(content), code_fits))
+    packed = __spec__.loader.get_data(path)  # type: ignore[union-attr]
+    sys.meta_path.insert(0, Loader(packed, code_fits))
 
 
 if __name__ == "holdfast_executor":

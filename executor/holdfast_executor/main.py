@@ -45,6 +45,9 @@ def _run_executor() -> int:
     from holdfast_executor import process, settings, supervisor
     from holdfast_executor.reactor import Reactor
 
+    loader: object = __spec__.loader
+    if hasattr(loader, "free_imported"):  # that of the archive
+        loader.free_imported()
     gc.freeze()
     gc.enable()
     own_environment = dict(os.environ)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import _socket
 import contextlib
 import os
-import socket
 import struct
 from collections.abc import Collection, Iterator, Mapping
 
@@ -66,7 +66,7 @@ def _session() -> Iterator[int]:
 def _sockets(ports: Collection[int], address: str) -> Iterator[tuple[bytes, int]]:
     """Return the inodes of sockets that listen on one of the ports, at this or every address."""
     try:
-        own = socket.inet_aton(address)[::-1].hex().upper().encode()
+        own = _socket.inet_aton(address)[::-1].hex().upper().encode()
     except OSError:  # for a host name or IPv6, every program that listens on the port counts
         own = b""
     for _, inode, where, port in _listeners():
@@ -95,8 +95,8 @@ def _readable(address: bytes) -> str:
     words = struct.unpack(f">{len(numbers) // 4}I", numbers)
     packed = struct.pack(f"={len(words)}I", *words)
     if len(packed) == 4:
-        return socket.inet_ntop(socket.AF_INET, packed)
-    return f"[{socket.inet_ntop(socket.AF_INET6, packed)}]"
+        return _socket.inet_ntop(_socket.AF_INET, packed)
+    return f"[{_socket.inet_ntop(_socket.AF_INET6, packed)}]"
 
 
 def _owners(inodes: Collection[bytes]) -> Iterator[tuple[bytes, str]]:

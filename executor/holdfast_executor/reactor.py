@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import heapq
 import os
-import selectors
+import select
 import signal
 import time
 from collections.abc import Callable
 
-READ = selectors.EVENT_READ
-WRITE = selectors.EVENT_WRITE
+READ = select.EPOLLIN
+WRITE = select.EPOLLOUT
 LONGEST_WAIT = 86_400.0
 """Seconds. epoll refuses to wait for more than 24 days."""
 
@@ -35,7 +36,8 @@ class Reactor:
     """
 
     def __init__(self) -> None:
-        self._selector = selectors.DefaultSelector()
+        self._epoll = select.epoll()
+        self._watches: dict[int, tuple[int, Callable[[], object]]] = {}
         self._timers: list[tuple[float, int, Timer]] = []
         self._count = 0
         self._children: dict[int, Callable[[int], None]] = {}
@@ -59,15 +61,17 @@ class Reactor:
 
     def watch(self, fd: int, events: int, callback: Callable[[], object]) -> None:
         """Call back whenever `fd` is ready; replaces an earlier watch."""
-        try:
-            self._selector.modify(fd, events, callback)
-        except KeyError:
-            self._selector.register(fd, events, callback)
+        if fd not in self._watches:
+            self._epoll.register(fd, events)
+        elif events != self._watches[fd][0]:
+            self._epoll.modify(fd, events)
+        self._watches[fd] = events, callback
 
     def unwatch(self, fd: int) -> None:
         """End a watch, if there is one. Call this before closing `fd`."""
-        if fd in self._selector.get_map():
-            self._selector.unregister(fd)
+        if self._watches.pop(fd, None) is not None:
+            with contextlib.suppress(OSError):  # it is closed already
+                self._epoll.unregister(fd)
 
     def call_later(self, seconds: float, callback: Callable[[], None]) -> Timer:
         """Call back once after `seconds`."""
@@ -86,9 +90,12 @@ class Reactor:
 
     def run(self) -> None:
         while self._running:
-            for key, _ in self._selector.select(self._time_left()):
-                if key.fd in self._selector.get_map():
-                    key.data()
+            found = self._epoll.poll(self._time_left(), len(self._watches))
+            # A callback can close a file and watch another with its number, which is not ready.
+            ready = [(fd, self._watches[fd][1]) for fd, _ in found if fd in self._watches]
+            for fd, callback in ready:
+                if fd in self._watches:
+                    callback()
             self._run_timers()
 
     def _time_left(self) -> float | None:

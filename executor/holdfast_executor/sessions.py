@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import socket
+import _socket
 import sys
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -116,9 +116,9 @@ class Sessions:
 
 
 def _is_address(text: str) -> bool:
-    for family in (socket.AF_INET, socket.AF_INET6):
+    for family in (_socket.AF_INET, _socket.AF_INET6):
         try:
-            socket.inet_pton(family, text)
+            _socket.inet_pton(family, text)
         except OSError:
             continue
         return True

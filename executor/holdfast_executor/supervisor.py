@@ -4,11 +4,11 @@ exit.
 
 from __future__ import annotations
 
+import _socket
 import os
-import socket
 import time
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 
 from holdfast_executor import checks, environment, port_users, secret_files, status
 from holdfast_executor.agent_link import AgentLink
@@ -26,12 +26,10 @@ from holdfast_executor.contract.launch import ContractError, TaskLaunch, Volume
 from holdfast_executor.contract.light_typing import TYPE_CHECKING, Any, TypeAlias
 from holdfast_executor.contract.replicated import mount_points, replicated_ids
 from holdfast_executor.contract.report import CheckState
-from holdfast_executor.operator_api import OperatorApi
 from holdfast_executor.output import RotatingFile, Sink, sandbox_stream
 from holdfast_executor.preparation import TaskPlan
 from holdfast_executor.process import dump_no_cores
 from holdfast_executor.process_runner import ProcessRunner
-from holdfast_executor.progress import ProgressReporter
 from holdfast_executor.reactor import Reactor
 from holdfast_executor.reporter import Reporter
 from holdfast_executor.runner import (
@@ -41,7 +39,6 @@ from holdfast_executor.runner import (
     OperatorCommand,
     Runner,
 )
-from holdfast_executor.sessions import Sessions
 from holdfast_executor.settings import Settings
 from holdfast_executor.steps import preparation_steps
 from holdfast_executor.task import Task
@@ -53,13 +50,16 @@ from holdfast_executor.volumes.keyring import Keyring
 from holdfast_executor.volumes.last_sync import End, LastSync
 from holdfast_executor.volumes.mounted import why_not_mounted
 from holdfast_executor.volumes.paths import Volumes, in_subfolders, mounts_of, volumes_of
-from holdfast_executor.volumes.snapshot_keys import SnapshotKeys
 
 if TYPE_CHECKING:
     from holdfast_executor.container_runner import ContainerRunner
     from holdfast_executor.drills.orders import Drills
+    from holdfast_executor.operator_api import OperatorApi
+    from holdfast_executor.progress import ProgressReporter
+    from holdfast_executor.sessions import Sessions
     from holdfast_executor.tls import Tls
     from holdfast_executor.transfer.runner import TransferRunner
+    from holdfast_executor.volumes.snapshot_keys import SnapshotKeys
 
 Message: TypeAlias = "dict[str, Any]"
 
@@ -105,7 +105,7 @@ class Supervisor:
         self._stdout = stdout
         self._stderr = stderr
         self._updates = UpdateLog()
-        self._api = OperatorApi(reactor, settings, tls)
+        self._tls = tls
         self._container_id: Message | None = None
         self._link = AgentLink(reactor, settings, tls, self._updates, self, log)
         self._tasks: dict[str, _Entry] = {}
@@ -113,14 +113,12 @@ class Supervisor:
         self._sealed = False
         self._groups: dict[int, str] = {}
         self._keyring = Keyring(reactor, self._groups, log)
-        snapshots = SnapshotKeys(reactor, self._groups, log)
-        encryption = Encryption(self._keyring, snapshots, self._on_encrypted)
+        self._snapshots: SnapshotKeys | None = None
+        encryption = Encryption(self._keyring, self._offer_key, self._on_encrypted)
         self._steps = preparation_steps(
             reactor, own_environment, encryption, scratch.Scratch(self._keyring, log), stderr, log
         )
         self._reporter = Reporter(reactor, self._groups, self._checks, self._link.send_message)
-        self._progress = ProgressReporter(reactor, settings.sandbox, self._link.send_message, log)
-        self._sessions = Sessions(reactor, settings.sandbox, own_environment, self._attach, log)
         self._drills: Drills | None = None
         self._volumes: Volumes | None = None
         self._persistent: dict[str, Volume] = {}
@@ -147,6 +145,28 @@ class Supervisor:
             sandbox = self._settings.sandbox
             secret_files.remove(sandbox, self._secret_files, self._volumes, self._log)
         self._keyring.remove_all(tasks_are_left=bool(self._tasks))
+
+    # Parts that a plain task starts without. They import no further module of Python.
+
+    @cached_property
+    def _api(self) -> OperatorApi:
+        from holdfast_executor.operator_api import OperatorApi
+
+        return OperatorApi(self._reactor, self._settings, self._tls)
+
+    @cached_property
+    def _progress(self) -> ProgressReporter:
+        from holdfast_executor.progress import ProgressReporter
+
+        sandbox = self._settings.sandbox
+        return ProgressReporter(self._reactor, sandbox, self._link.send_message, self._log)
+
+    @cached_property
+    def _sessions(self) -> Sessions:
+        from holdfast_executor.sessions import Sessions
+
+        sandbox = self._settings.sandbox
+        return Sessions(self._reactor, sandbox, self._environment, self._attach, self._log)
 
     # The agent
 
@@ -303,6 +323,10 @@ class Supervisor:
             return
         try:
             plan = self._plan(task_id, info)
+            if plan.launch.encryption and plan.replicated and self._snapshots is None:
+                from holdfast_executor.volumes.snapshot_keys import SnapshotKeys
+
+                self._snapshots = SnapshotKeys(self._reactor, self._groups, self._log)
             runner = self._runner(plan, info)
         except (ContractError, checks.CheckError) as error:
             self.ended(task_id, "TASK_ERROR", str(error), status.TASK_INVALID)
@@ -344,7 +368,7 @@ class Supervisor:
         address = environment.own_address(
             self._environment,
             self._settings.host,
-            lambda: socket.gethostbyname(socket.gethostname()),
+            lambda: _socket.gethostbyname(_socket.gethostname()),
         )
         within = sandbox if launch.container is None else SANDBOX_IN_CONTAINER
         inherited = environment.inherited(
@@ -473,6 +497,10 @@ class Supervisor:
         entry.reported = entry.reported._replace(check_exit_code=exit_code)
         why = None if exit_code == 0 else explanation
         self._send(task_id, "TASK_RUNNING", why, status.CHECK_UPDATED)
+
+    def _offer_key(self, sandbox: str, path: str, key: bytes) -> None:
+        assert self._snapshots is not None
+        self._snapshots.offer(sandbox, path, key)
 
     def _on_encrypted(self, task_id: str, identifiers: Sequence[str]) -> None:
         entry = self._tasks[task_id]

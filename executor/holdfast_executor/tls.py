@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
+import _socket
 import ssl
 from collections.abc import Mapping
-
-from holdfast_executor.contract.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    import socket
+from socket import socket
 
 PREFIX = "LIBPROCESS_SSL_"
 
@@ -20,6 +17,8 @@ class TlsError(ValueError):
 class Tls:
     """Wraps connected sockets. `want_read` and `want_write` are raised when a call has to wait."""
 
+    new_socket = socket
+    """Makes the sockets that `wrap` takes."""
     want_read: tuple[type[OSError], ...] = (ssl.SSLWantReadError,)
     want_write: tuple[type[OSError], ...] = (ssl.SSLWantWriteError,)
 
@@ -54,8 +53,9 @@ class Tls:
         tls._context = ssl.create_default_context()
         return tls
 
-    def wrap(self, connected: socket.socket, host: str) -> ssl.SSLSocket:
+    def wrap(self, connected: _socket.socket, host: str) -> ssl.SSLSocket:
         """Return the wrapped socket before its handshake."""
+        assert isinstance(connected, socket)
         return self._context.wrap_socket(
             connected, server_hostname=host, do_handshake_on_connect=False
         )

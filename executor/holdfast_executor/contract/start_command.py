@@ -32,14 +32,15 @@ try:
     source = f"/proc/self/fd/{copy}"
 except (AttributeError, OSError):
     pass
-del content
 sys.path.insert(0, source)
 from holdfast_executor.main import main
+del content
 sys.exit(main())
 """
 """PR_SET_DUMPABLE is 4 (prctl(2)). Python reads modules from the archive when they are imported, so
 they come from a copy in memory: other processes of the user can write to the sandbox. Kernels
-before 3.17 do not support that.
+before 3.17 do not support that. `content` lives until the loader has read the modules: otherwise
+glibc puts them on its heap, and cannot give their memory back.
 """
 
 

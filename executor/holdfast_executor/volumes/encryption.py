@@ -17,7 +17,6 @@ from holdfast_executor.contract.encryption import SUBFOLDER, VolumeKey, identifi
 from holdfast_executor.preparation import StartingTask, Step, TaskPlan
 from holdfast_executor.volumes import disk_support, fscrypt
 from holdfast_executor.volumes.keyring import Keyring
-from holdfast_executor.volumes.snapshot_keys import SnapshotKeys
 
 _RESTART = "`holdfast pod restart` tries again"
 
@@ -32,17 +31,18 @@ class _Refused(Exception):
 
 class Encryption(Step):
     """Comes after the locks, so that only their holder adds and removes a key, and before all that
-    reads a volume. `on_proven` gets the id of a task and the identifiers of its keys."""
+    reads a volume. `on_proven` gets the id of a task and the identifiers of its keys.
+    `offer_key` is as `SnapshotKeys.offer`."""
 
     def __init__(
         self,
         keyring: Keyring,
-        snapshots: SnapshotKeys,
+        offer_key: Callable[[str, str, bytes], None],
         on_proven: Callable[[str, Sequence[str]], None],
     ) -> None:
         super().__init__()
         self._keyring = keyring
-        self._snapshots = snapshots
+        self._offer_key = offer_key
         self._on_proven = on_proven
         self._encrypted: set[str] = set()
 
@@ -74,7 +74,7 @@ class Encryption(Step):
                 )
                 return
         for path in keys.keys() & plan.replicated:
-            self._snapshots.offer(plan.sandbox, path, keys[path].key or b"")
+            self._offer_key(plan.sandbox, path, keys[path].key or b"")
         if keys:
             self._encrypted.update(keys)
             self._on_proven(plan.task_id, [key.identifier for key in keys.values()])

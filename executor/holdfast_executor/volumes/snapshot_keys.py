@@ -8,14 +8,13 @@ from __future__ import annotations
 import array
 import contextlib
 import os
-import selectors
 import socket
 from collections.abc import Callable
 from functools import partial
 
 from holdfast_executor.contract.encryption import identifier_of
 from holdfast_executor.contract.replicated import OK, UNLOCK_SOCKET
-from holdfast_executor.reactor import Reactor
+from holdfast_executor.reactor import READ, Reactor
 from holdfast_executor.volumes import fscrypt
 from holdfast_executor.volumes.child_call import call_in_child
 
@@ -44,7 +43,7 @@ class SnapshotKeys:
             self._log(f"backups cannot read snapshots: {UNLOCK_SOCKET}: {error.strerror}")
             return
         accept = partial(self._accept, self._socket)
-        self._reactor.watch(self._socket.fileno(), selectors.EVENT_READ, accept)
+        self._reactor.watch(self._socket.fileno(), READ, accept)
 
     def _accept(self, own: socket.socket) -> None:
         """The answer needs a process of its own, because it can hang with the storage."""

@@ -61,7 +61,7 @@ def test_it_holds_the_package_and_nothing_of_the_scheduler(archive: Path) -> Non
     with zipfile.ZipFile(archive) as packed:
         for member in (loader.SOURCES, loader.BYTE_CODE):
             modules = marshal.loads(packed.read(f"holdfast_executor/{member}"))
-            assert {file for file, _ in modules.values()} == wanted
+            assert {file for file, *_ in modules.values()} == wanted
 
 
 def test_another_python_compiles_the_sources(archive: Path, tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from typing import get_type_hints
 import pytest
 
 import holdfast_executor
-from holdfast_executor.archive import sources
+from holdfast_executor.archive import is_on_demand, sources
 from holdfast_executor.contract import ARCHIVE_NAME, lazy_re
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.launch import ConfigTemplate, TaskLaunch
@@ -52,15 +52,10 @@ exec(sys.argv[0])
 exists, no further module of the standard library is found."""
 
 OF_PYTHON = """
-    __future__ array base64 binascii collections contextlib ctypes errno fcntl gc hashlib heapq
-    hmac importlib json math resource select selectors shlex signal socket struct termios
-    warnings zlib
+    __future__ base64 binascii collections contextlib ctypes errno fcntl gc hashlib heapq hmac json
+    math resource select shlex signal struct termios warnings zlib
 """
 """All that a plain start may import, besides what `os`, `re` and `json` import."""
-NOT_OF_A_PLAIN_START = (
-    *("container_runner", "contract.drill", "contract.mustache", "downloads", "drills"),
-    *("session", "tls", "transfer", "unpack"),
-)
 WITH_SECRET = {"secrets": (Secret("db", "PASSWORD", content="s\u00e9<ret-value".encode()),)}
 
 
@@ -92,14 +87,35 @@ def test_a_plain_start_imports_little(running):
     packages = {name.partition(".")[0] for name in imported if not name.startswith("_")}
     assert "holdfast_executor.supervisor" in imported
     assert packages <= {*OF_PYTHON.split(), "holdfast_executor"}
-    own = {name.removeprefix("holdfast_executor.") for name in imported}
-    assert [n for n in NOT_OF_A_PLAIN_START if any(f"{m}.".startswith(f"{n}.") for m in own)] == []
+    files = (file.removesuffix(".py").removesuffix("/__init__") for file in sources())
+    own = {file.replace("/", ".") for file in files}
+    assert own - imported == set(filter(is_on_demand, own))
+
+
+def test_the_other_modules_can_be_imported_after_the_start(archive):
+    """The first of them are used where a failure would end the executor."""
+    program = (
+        "import sys\n"
+        "sys.path.insert(0, sys.argv[1])\n"
+        "from holdfast_executor import main\n"
+        "loader = main.__spec__.loader\n"
+        "size = len(loader._packed)\n"
+        "main.main([])\n"
+        "assert len(loader._packed) < size / 2\n"
+        "known = set(sys.modules)\n"
+        "from holdfast_executor import attached_process, check_output, operator_api\n"
+        "from holdfast_executor import progress, sessions\n"
+        "assert all(name.startswith('holdfast_') for name in sys.modules.keys() - known)\n"
+        "for name in loader._index:\n"
+        "    __import__(name)\n"
+    )
+    subprocess.run([sys.executable, "-IS", "-c", program, archive], env={}, check=True)
 
 
 def test_a_plain_start_compiles_little(running):
     compiled = events(running, "compile")
     assert [name for name in compiled if name.endswith(".py")] == []
-    assert 0 < len(compiled) <= 60, "one for each named tuple"
+    assert 0 < len(compiled) <= 25, "one for each named tuple that is used"
     assert 0 < len(events(running, "re")) <= 5
 
 
@@ -220,3 +236,18 @@ def test_a_named_tuple_is_like_that_of_typing():
         class Wrong(NamedTuple):
             x: int = 1
             y: int
+
+
+def test_a_named_tuple_is_the_same_before_and_after_its_first_instance():
+    class Single(NamedTuple):
+        cls: int
+
+    for _ in range(2):
+        with pytest.raises(TypeError, match=r"Single.*missing 1 required"):
+            Single()
+    assert Single(cls=1)._replace(cls=2)._asdict() == {"cls": 2}
+    assert Point._make([3, 4]) == Point(3, 4)
+    with pytest.raises(ValueError, match="Point has no field z"):
+        Point(1)._replace(z=1)
+    with pytest.raises(AttributeError):
+        Point(1).z = 1
