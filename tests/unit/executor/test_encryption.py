@@ -30,6 +30,7 @@ from holdfast_executor.contract.encryption import (
     identifier_of,
 )
 from holdfast_executor.contract.launch import ContractError, Hook, TaskLaunch
+from holdfast_executor.contract.replicated import UNLOCK_SOCKET
 from holdfast_executor.contract.transfer import ENV_KEYS, Transfer, proof_in
 from holdfast_executor.volumes import fscrypt
 from holdfast_executor.volumes.probe import probe
@@ -37,6 +38,7 @@ from tests.loop_disks import mounted, needs_loop_disks, opened, policy_of
 from tests.unit.executor.fake_agent import FakeAgent, RunningExecutor, eventually, own_port
 from tests.unit.executor.movers import key_pair
 from tests.unit.executor.test_executor_containers import CONTAINER
+from tests.unit.executor.test_replicated_volumes import MOUNT
 from tests.unit.executor.test_volume_locks import DISK
 
 NOBODY = 65534
@@ -378,3 +380,16 @@ def test_a_move_encrypts_a_volume_or_changes_its_key(machines, was_encrypted):
     assert not target.disk.shows(marker.encode())
     assert not any(source.disk.has_key(each.identifier) for each in former)
     target.run(with_key(f"grep {marker} data/b", key._replace(new=False)))
+
+
+@needs_loop_disks
+def test_backups_of_a_replicated_volume_can_ask_for_its_key(agent, start_executor, tmp_path):
+    point = disk_path("data")
+    agent.volumes = [{**MOUNT, "container_path": point}]
+    with ExitStack() as stack:
+        executor = start_executor(
+            lambda at: stack.enter_context(mounted(tmp_path / "image", at / point, 32, True))
+        )
+        executor.launch(with_key(f"test -S {UNLOCK_SOCKET}", new_key()))
+        assert executor.wait() == 0
+    assert agent.states() == ["TASK_RUNNING", "TASK_FINISHED"]
