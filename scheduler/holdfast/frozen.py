@@ -1,14 +1,15 @@
-"""Immutable dataclasses that are cheap to make and to copy, for what a step makes by the hundred.
+"""Immutable dataclasses that are cheap to define, to make and to copy.
 
-Python's frozen ones set each field through a function call, which takes several times as long as an
-assignment. For these, mypy forbids a change, and nothing checks that at run time.
+Python compiles six methods for each of its frozen ones, which would be a third of the scheduler's
+start, and sets each field through a function call. For these it compiles only `__init__`. mypy
+forbids a change of a field; nothing checks that at run time.
 """
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, fields
 from functools import cache
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, TypeVar, dataclass_transform
+from typing import TYPE_CHECKING, Any, TypeVar, cast, dataclass_transform
 
 __all__ = ["frozen", "replace"]
 
@@ -18,16 +19,38 @@ T = TypeVar("T")
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
 def frozen(cls: type[T]) -> type[T]:
     """Use it in place of `@dataclass(frozen=True, slots=True)`."""
-    return dataclass(slots=True, unsafe_hash=True)(cls)
+    made: Any = dataclass(slots=True, eq=False, repr=False)(cls)
+    key = _reader([each.name for each in fields(made) if each.compare])
+    hashed = _reader([f.name for f in fields(made) if (f.compare if f.hash is None else f.hash)])
+
+    def equals(self: object, other: object) -> Any:
+        return key(self) == key(other) if other.__class__ is self.__class__ else NotImplemented
+
+    methods = {"__eq__": equals, "__hash__": lambda self: hash(hashed(self)), "__repr__": _shown}
+    for name, method in methods.items():
+        if vars(cls).get(name) is None:
+            setattr(made, name, method)
+    return cast("type[T]", made)
+
+
+def _reader(names: list[str]) -> Callable[[Any], tuple[Any, ...]]:
+    if len(names) > 1:
+        return attrgetter(*names)
+    return lambda value: tuple([getattr(value, name) for name in names])
+
+
+def _shown(value: Any) -> str:
+    parts = (f"{each.name}={getattr(value, each.name)!r}" for each in fields(value) if each.repr)
+    return f"{type(value).__qualname__}({', '.join(parts)})"
 
 
 @cache
 def _arguments(cls: Any) -> tuple[Callable[[Any], Any], dict[str, int]] | None:
     """Return what reads the arguments of an instance as a tuple, and their positions by name."""
     names = [each.name for each in fields(cls) if each.init]
-    if len(names) < 2 or tuple(names) != cls.__match_args__:  # some are not positional
+    if tuple(names) != cls.__match_args__:  # some are not positional
         return None
-    return attrgetter(*names), {name: position for position, name in enumerate(names)}
+    return _reader(names), {name: position for position, name in enumerate(names)}
 
 
 if TYPE_CHECKING:

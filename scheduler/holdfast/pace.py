@@ -3,11 +3,12 @@
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from math import inf
 
+from holdfast.frozen import frozen
 
-@dataclass(frozen=True, slots=True)
+
+@frozen
 class Pace:
     """Work takes at most this `share` of the time, but rests no longer than `longest` seconds."""
 

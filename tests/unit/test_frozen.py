@@ -40,3 +40,25 @@ def test_what_was_derived_from_the_original_is_not_copied():
 def test_an_unknown_field_is_an_error():
     with pytest.raises(TypeError, match="third"):
         replace(Wide(1), third=3)
+
+
+def test_equality_and_text_leave_out_the_fields_that_say_so():
+    @frozen
+    class Login:
+        user: str
+        password: str = dataclasses.field(repr=False)
+        tries: int = dataclasses.field(compare=False)
+        notes: list = dataclasses.field(default_factory=list, hash=False, repr=False)
+
+    assert repr(Login("ann", "secret", 1)).endswith(".Login(user='ann', tries=1)")
+    assert len({Login("ann", "a", 1), Login("ann", "a", 2), Login("ann", "b", 1)}) == 2
+
+
+def test_a_subclass_is_not_equal_to_its_base_and_keeps_its_own_methods():
+    @frozen
+    class Other(Single):
+        def __repr__(self):
+            return "hidden"
+
+    assert Other(()) != Single(())
+    assert (repr(Other(())), Other(())) == ("hidden", Other(()))

@@ -5,7 +5,7 @@ import contextlib
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor
 from contextvars import copy_context
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from functools import partial
 from typing import Annotated, Any, Protocol, TypeVar
 
@@ -28,6 +28,7 @@ from holdfast.core.view import View
 from holdfast.discovery.leader_watch import NO_LEADERS, Leaders
 from holdfast.engine.event_log import EventLog
 from holdfast.engine.timer import Timer
+from holdfast.frozen import frozen, replace
 from holdfast.images.checker import ImageChecker
 from holdfast.mesos.agents import NO_AGENTS, Agents
 from holdfast.mesos.inventory import Inventory, NoInventory
@@ -78,7 +79,7 @@ class FrameworkSource(Protocol):
     def order(self, make: Callable[[str], Order]) -> "Future[Reply]": ...
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Answer:
     """The answer to a command: an HTTP status and a JSON body."""
 
@@ -90,7 +91,7 @@ class Unanswered(Exception):
     """The engine did not answer. The message says what that means for the command."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Context:
     """The scheduler, as a request sees it.
 

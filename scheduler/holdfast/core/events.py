@@ -17,6 +17,7 @@ from holdfast.core.roles.election import Answer
 from holdfast.core.shortage import Shortage
 from holdfast.core.storage.faults import Fault
 from holdfast.core.storage.state import ImageState, StorageState
+from holdfast.frozen import frozen
 from holdfast.mesos.messages import (
     AgentFeatures,
     InverseOffer,
@@ -36,7 +37,7 @@ from holdfast_executor.contract.report import CheckState
 from holdfast_executor.contract.volume_use import VolumeState, VolumeUse
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Subscribed:
     """The master accepted our subscription: first contact, or again after any interruption."""
 
@@ -44,14 +45,14 @@ class Subscribed:
     master: MasterInfo
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Disconnected:
     """The subscription ended; outstanding offers are void."""
 
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OffersReceived:
     """`held_since` is when the oldest of them came, if they have waited: for the turn of their
     service, or with a former core.
@@ -61,34 +62,34 @@ class OffersReceived:
     held_since: float | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OfferRescinded:
     offer_id: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class InverseOffersReceived:
     """Machines are to be serviced: may what runs there be taken down?"""
 
     offers: tuple[InverseOffer, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class InverseOfferRescinded:
     offer_id: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class StatusReceived:
     status: TaskStatus
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class OperationStatusReceived:
     status: OperationStatus
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AgentFailed:
     """The master's hint that an agent (or an executor on it) is gone.
 
@@ -101,7 +102,7 @@ class AgentFailed:
     destroyed: bool | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class CallFailed:
     """A call was not carried out, or (`sent`) may have been: its answer never came."""
 
@@ -110,7 +111,7 @@ class CallFailed:
     sent: bool
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AgentInspected:
     """What an agent said of itself, or the `reason` why that is not known."""
 
@@ -119,7 +120,7 @@ class AgentInspected:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DisruptionAnswered:
     """Whether a disruption check of the service lets that happen it was asked about, or the
     `reason` why not."""
@@ -130,7 +131,7 @@ class DisruptionAnswered:
     reason: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class StorageAnswered:
     """The `state` of the storage for an inspection, and that of the image after a change. Without
     one the request has failed, in whole or in part, and `text` says why."""
@@ -142,7 +143,7 @@ class StorageAnswered:
     text: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RoleAnswered:
     """What an instance said when it was asked whether it leads that endpoint."""
 
@@ -151,7 +152,7 @@ class RoleAnswered:
     answer: Answer
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SwitchoverEnded:
     """The command of a switchover has ended. `failure` says how, and is "" after a success. `said`
     is the last line of its output."""
@@ -162,7 +163,7 @@ class SwitchoverEnded:
     said: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DrillReported:
     """An executor has told what it knows of a drill."""
 
@@ -170,7 +171,7 @@ class DrillReported:
     report: drill.Report
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class FaultCommandEnded:
     """The `cmd` of the drill `id` has ended so many seconds `ago`, or its `undo`. `failure` says
     how, with the last line of its output, and is "" after a success."""
@@ -181,7 +182,7 @@ class FaultCommandEnded:
     ago: float = 0.0
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DrillTold:
     """The receiver of a `route` has accepted a notification of a failure in the drill `id`."""
 
@@ -189,7 +190,7 @@ class DrillTold:
     route: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DrillSiteChanged:
     site: DrillSite
 
@@ -197,21 +198,21 @@ class DrillSiteChanged:
 DrillEvent = DrillReported | FaultCommandEnded | DrillTold | DrillSiteChanged
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class QuotasTold:
     """The quotas that the master told, by role; none when it did not."""
 
     quotas: Mapping[str, Quota]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AgentsDeactivated:
     """By id, all agents that make no offers on an operator's order, and `since` when."""
 
     since: Mapping[str, float]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class FetchErrorRead:
     """Why the files of a task could not be fetched; "" when its agent does not tell."""
 
@@ -220,7 +221,7 @@ class FetchErrorRead:
     text: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class VolumesMeasured:
     """The use of volumes, by persistence id, as their executors measured it.
 
@@ -231,14 +232,14 @@ class VolumesMeasured:
     states: Mapping[str, VolumeState] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ChecksReported:
     """The state of checks, by task id and kind, as their executors reported it."""
 
     tasks: Mapping[str, Mapping[str, CheckState]]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProgressReported:
     """An executor has told how far the task of a backup or a move is."""
 
@@ -246,21 +247,21 @@ class ProgressReported:
     progress: Progress
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ShortageChanged:
     """Other secrets than before are missing, or none any more."""
 
     shortage: Shortage
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PolicyRead:
     """The file of `--policy` has changed, or has become unusable."""
 
     policy: PolicyInForce
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RepositoriesChecked:
     """The `troubles` of the repositories of a service in words, by name, and those whose password
     is `changing`. `doubts` are on the env-files of those that work all the same. `seen`
@@ -275,17 +276,17 @@ class RepositoriesChecked:
     disks: Mapping[str, tuple[int, int]] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class FrameworkRemoved:
     """The framework is torn down; the master has nothing of it any more."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Tick:
     """Time passed."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Backlog:
     """In all that time more events of the master have waited than a step takes."""
 
@@ -699,7 +700,7 @@ class RefreshState(Command):
     verb = Verb.STATE_REFRESH
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DefineService:
     """An operator gives a service another definition, or, where there are many, adds one.
 
@@ -717,7 +718,7 @@ class DefineService:
     settings: PresentSettings | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SchedulerStarted:
     """Another scheduler of the service was started, and stands by."""
 

@@ -5,7 +5,6 @@ It continues only after the master has confirmed that there is nothing of the se
 
 import sys
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
 from threading import Event
 
 import structlog
@@ -13,6 +12,7 @@ import structlog
 from holdfast.core.framework.config import Framework
 from holdfast.core.tasks.presence import Claim, claims
 from holdfast.engine.exit import EXIT_ALREADY_THERE, EXIT_REFUSED_BY_MASTER, Fatal
+from holdfast.frozen import frozen
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.inventory import NoInventory
@@ -41,7 +41,7 @@ each start asks the master.
 log = structlog.get_logger("holdfast")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class FirstStart:
     """A framework that is about to subscribe for the first time. `service` is None for a framework
     with many services.

@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -68,6 +68,7 @@ from holdfast.engine.listener import Listener
 from holdfast.engine.loop import Engine
 from holdfast.engine.quotas import QuotaAsker
 from holdfast.engine.storage_asker import StorageAskers
+from holdfast.frozen import frozen, replace
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.connection import SchedulerConnection
@@ -96,7 +97,7 @@ if TYPE_CHECKING:
 log = structlog.get_logger("holdfast")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Leader:
     """The leading scheduler, with everything that was prepared while it waited to be elected.
 

@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
 import structlog
 
@@ -15,6 +14,7 @@ from holdfast.daemon.first_start import LEADER_SECONDS
 from holdfast.daemon.options import Options
 from holdfast.daemon.service_folders import SVC_YML, VARIABLES, read_services
 from holdfast.engine.exit import EXIT_BAD_INPUT, EXIT_RECORDS, Fatal
+from holdfast.frozen import frozen
 from holdfast.mesos.access import Access
 from holdfast.mesos.inventory import NoInventory, ask_operator
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
@@ -28,7 +28,7 @@ from holdfast.service.model import ServiceSpec
 log = structlog.get_logger("holdfast")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LostRecords:
     """Those of a framework that Mesos has and ZooKeeper has not.
 

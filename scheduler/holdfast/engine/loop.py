@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent import futures
 from concurrent.futures import Future
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Protocol
 
@@ -28,6 +28,7 @@ from holdfast.engine.masked import HostedSecrets, without_secrets
 from holdfast.engine.messages import message_of
 from holdfast.engine.step_log import StepTimes, log_step, told_of
 from holdfast.engine.timer import Timer
+from holdfast.frozen import frozen, replace
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import CallOutcome, CallResult
 from holdfast.secrets.delivery import Delivery
@@ -117,7 +118,7 @@ class _Step:
     times: StepTimes
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _Lagging:
     """A step that is being stored and sent, and what comes of its calls."""
 

@@ -1,8 +1,8 @@
 """Splits the name of an image as Mesos does, so that the scheduler asks what agents will ask."""
 
 import re
-from dataclasses import dataclass
 
+from holdfast.frozen import frozen
 from holdfast.images.errors import ImageRefused
 
 DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
@@ -16,7 +16,7 @@ _IN_REGISTRY = re.compile(
 MAX_LENGTH = 512
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ImageName:
     """`registry` is a URL without path. `version` is the digest, or else the tag."""
 

@@ -1,15 +1,16 @@
 """Credentials and TLS settings for requests to masters and agents."""
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 import requests
 from requests.adapters import HTTPAdapter
 from requests.auth import AuthBase, HTTPBasicAuth
 
+from holdfast.frozen import frozen
 from holdfast.http_session import open_session
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Access:
     """HTTP Basic credentials or a service `account`, if any.
 

@@ -7,12 +7,12 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from itertools import takewhile
 from typing import Any, NoReturn, Protocol
 from urllib.parse import urlsplit
 
+from holdfast.frozen import frozen
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
@@ -78,7 +78,7 @@ class SubscriptionListener(Protocol):
         ...
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _Subscription:
     url: str
     stream_id: str

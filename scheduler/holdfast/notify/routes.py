@@ -5,11 +5,12 @@ import binascii
 import re
 from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from holdfast.frozen import frozen
 from holdfast.inputs.keys import Keys
 from holdfast.inputs.limits import PASSWORD
 from holdfast.inputs.problems import InputError, Problem, Report, Stopped
@@ -75,7 +76,7 @@ class CannotSend(Exception):
     """Apprise is not there, or cannot do what a route says."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Route:
     """Who is told of what. `address` is a URL or key and may hold credentials, `secret` signs.
 
@@ -96,7 +97,7 @@ class Route:
         return not self.services or not service or service in self.services
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Routes:
     """The whole file. What fails for less than `after` seconds is told to nobody.
 

@@ -1,7 +1,8 @@
 """What an operator decides where Mesos has no evidence, and the refusals that ask for it."""
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, replace
+
+from holdfast.frozen import frozen, replace
 
 RIGHT_FILE = "Give the svc.yml that was deployed last, with its variables"
 
@@ -16,7 +17,7 @@ class Undecided(CannotRebuild):
     """Mesos does not tell which data an instance has. An operator can say it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Choices:
     """The options of the operator.
 

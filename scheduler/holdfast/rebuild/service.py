@@ -4,7 +4,6 @@ All or nothing: a pod instance without a record would be started a second time, 
 """
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, replace
 
 from holdfast.core.instances.pod_plans import spared_tasks
 from holdfast.core.instances.replace import REPLACE, from_backup
@@ -18,6 +17,7 @@ from holdfast.core.records.pods import BackupSource, Pod, Predecessor, Reservati
 from holdfast.core.records.replicated import REPLICATED_LABEL
 from holdfast.core.records.step_status import planned_tasks
 from holdfast.core.replicated.lost_restores import is_rebuilt
+from holdfast.frozen import frozen, replace
 from holdfast.rebuild.choices import NOT_CONVERTED, RIGHT_FILE, CannotRebuild, Choices, Undecided
 from holdfast.rebuild.cluster import Cluster
 from holdfast.rebuild.configs import Definition, add_configs, definition_of
@@ -34,7 +34,7 @@ from holdfast.service.model import PodSpec, ServiceSpec
 from holdfast_executor.contract.replicated import replicated_ids
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RebuiltService:
     """The records of a service, not stored yet, and what an operator should know of them."""
 

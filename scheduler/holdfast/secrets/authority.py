@@ -19,6 +19,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.shortage import Signer, Stage
+from holdfast.frozen import frozen
 from holdfast_executor.contract.confidential import Certificate
 
 AuthorityKey = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
@@ -38,7 +39,7 @@ class AuthorityError(Exception):
     """The certificate authority is invalid; the text never contains a key."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Issued:
     """The key and certificate of a task."""
 

@@ -2,7 +2,7 @@
 
 import datetime
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from types import MappingProxyType
 from typing import Any
 
@@ -10,6 +10,7 @@ from holdfast.core.backups.faults import repository_fault
 from holdfast.core.launch.complete import Complete
 from holdfast.core.launch.secrets import Needs
 from holdfast.core.shortage import PodSecrets, Shortage
+from holdfast.frozen import frozen
 from holdfast.inputs.text import encoding_of
 from holdfast.mesos.parse import parse_labels
 from holdfast.secrets import forms
@@ -45,7 +46,7 @@ or less if the stack is limited; svc.yml may use the other half.
 """
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RepositoryAccess:
     """What programs on agents are told of a repository, with the credentials, and for which
     `services`; None for all.
@@ -57,7 +58,7 @@ class RepositoryAccess:
     """The variables of restic in `told`, whose credentials are masked in messages."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _Looked:
     """Why a launch would lack secrets of a pod, "" if it would not; valid while `stamps` do not
     change.

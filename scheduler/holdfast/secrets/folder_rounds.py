@@ -7,8 +7,9 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait
-from dataclasses import dataclass, field
+from dataclasses import field
 
+from holdfast.frozen import frozen
 from holdfast.secrets.key_folder import DamagedKey, FolderError, KeyFolder
 from holdfast.secrets.key_mirror import Wanted
 from holdfast.secrets.sealing import StoredKey
@@ -18,7 +19,7 @@ PATIENCE_SECONDS = 2.0
 first launch."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Read:
     """The keys that were `found`, and why files are `unread`; under "" why the folder is."""
 
@@ -26,7 +27,7 @@ class Read:
     unread: Mapping[str, str] = field(default_factory=dict)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Written:
     """What was `wanted`, and why it has `failed`, by volume id."""
 

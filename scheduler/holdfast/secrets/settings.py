@@ -2,7 +2,6 @@
 
 import datetime
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, TypeVar
@@ -11,6 +10,7 @@ import click
 import structlog
 
 from holdfast.core.launch.secrets import AUTHORITY_PATH, needs
+from holdfast.frozen import frozen
 from holdfast.inputs.arguments import Amount
 from holdfast.inputs.passwords import read_keys
 from holdfast.inputs.pem import check_no_passphrase, read_pem
@@ -57,7 +57,7 @@ class _FolderThatMayHang(click.Path):
         return Path(value)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SecretSettings:
     """The options of the command line, and the environment variables that can contain secrets."""
 

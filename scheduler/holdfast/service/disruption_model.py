@@ -1,9 +1,9 @@
 """The disruption check of a pod: whom to ask before its instances are stopped."""
 
-from dataclasses import dataclass
+from holdfast.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DisruptionCheck:
     """A URL to ask or a command to run before each stop; the other one is empty.
 

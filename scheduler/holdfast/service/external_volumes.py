@@ -1,8 +1,8 @@
 """Names the external volumes of pod instances, and finds those that several of them write to."""
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 
+from holdfast.frozen import frozen
 from holdfast.service.model import AccessMode, CsiAccess, ExternalVolumeSpec, PodSpec, ServiceSpec
 
 PORTWORX = "pxd"
@@ -39,7 +39,7 @@ def writable_volumes(service: str, pod: PodSpec, index: int) -> dict[str, Extern
     }
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class VolumeUser:
     """A pod instance that can write to an external volume."""
 

@@ -1,9 +1,9 @@
 """Settings for the automatic replacement of failed pod instances."""
 
-from dataclasses import dataclass
+from holdfast.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReplacementPolicy:
     """When a failed pod instance is replaced automatically.
 
@@ -16,7 +16,7 @@ class ReplacementPolicy:
     per_hour: int = 2
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DisasterSpec:
     """How many losses within `window` seconds stop automatic replacement.
 

@@ -1,8 +1,9 @@
 """Gives definitions the digests of their images. A name is resolved once: then its pin stays."""
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
+from holdfast.frozen import frozen, replace
 from holdfast.inputs.problems import Problem
 from holdfast.service.model import ImagePin, ServiceSpec
 
@@ -10,7 +11,7 @@ Pins = Mapping[str, ImagePin | None]
 """By pod type. None: the pod runs its image by name."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class CheckedImages:
     """What came of asking registries: by pod type the `pins`, or why the image is `refused`."""
 

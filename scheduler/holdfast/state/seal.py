@@ -7,13 +7,13 @@ transaction of a scheduler that does not give it. `core/records/handover.py` jud
 import hashlib
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from typing import Any
 
+from holdfast.frozen import frozen
 from holdfast.state.store import RESERVED_PATHS, Nodes
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Seal:
     """`records` is a digest of all records. The node `epoch` was `created` by that transaction of
     ZooKeeper, and has that `version` with this seal: a copy of the node differs in one of them.
@@ -24,7 +24,7 @@ class Seal:
     records: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Handover:
     """The evidence of a new leader.
 

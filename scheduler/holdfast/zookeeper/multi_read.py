@@ -2,12 +2,13 @@
 
 import struct
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from kazoo.exceptions import EXCEPTIONS
 from kazoo.protocol.serialization import GetChildren, GetData, stat_struct
 from kazoo.protocol.states import ZnodeStat
+
+from holdfast.frozen import frozen
 
 _HEADER = struct.Struct("!i?i")
 """Before each part: its type, whether the list ends here, and an error code."""
@@ -16,7 +17,7 @@ _INT = struct.Struct("!i")
 _ERROR = -1
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class MultiRead:
     """A request for kazoo's connection. Its result has an item for each read, in their order: what
     kazoo returns for that read, or the exception that it raises.

@@ -10,6 +10,8 @@ from enum import StrEnum
 import argon2
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
 
+from holdfast.frozen import frozen
+
 ANY_ACCOUNT = "*"
 ANYBODY = "anonymous"
 
@@ -21,13 +23,13 @@ class Role(StrEnum):
     OPERATOR = "operator"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class User:
     role: Role
     password_hash: str = field(repr=False)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Token:
     """`expires` is in seconds since the epoch, None for never."""
 
@@ -36,7 +38,7 @@ class Token:
     expires: float | None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Accounts:
     """DC/OS accounts by `uid`, and the keys that sign their tokens, by key id."""
 

@@ -1,7 +1,6 @@
 """Judges the command to restore a backup, before anything stops for it."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 
 from holdfast.core.backups.checks import BackupChecks, Verdict
 from holdfast.core.backups.choice import Choice, in_place
@@ -25,6 +24,7 @@ from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.records.turns import mode_of
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.repository.work import Mode
+from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast.service.model import PodSpec, VolumeKind, backup_task
 
@@ -37,7 +37,7 @@ RETURN_SECONDS = 60.0
 """So long after `snapshot: stop` a server is waited for, so that the check can run beside it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Restore:
     """All instances that stop, by their `names`, and the `sources` of those that get a backup."""
 

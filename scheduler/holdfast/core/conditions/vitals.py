@@ -1,8 +1,10 @@
 """What the scheduler's process knows of itself, beside the core."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple
+
+from holdfast.frozen import frozen
 
 
 class Failing(NamedTuple):
@@ -36,7 +38,7 @@ class TooFewStandbys(NamedTuple):
     waiting: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Vitals:
     """Times are in seconds since the epoch. `now` is the core's time; None if it is not known.
 

@@ -29,6 +29,7 @@ from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.news import News
 from holdfast.core.weakly import weakly
+from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec
 
 
@@ -133,7 +134,7 @@ class StopRequest:
     ahead: Collection[str] = ()  # those of its type that are to stop for the same reason
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Denial:
     """The first rule that forbids a stop, and why."""
 

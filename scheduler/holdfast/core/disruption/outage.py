@@ -1,13 +1,13 @@
 """Tells what a service loses while some of its instances are down, also if no data is lost."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 
 from holdfast.core.disruption.disruption_budget import wanted
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import vital_tasks
 from holdfast.core.roles.status import RoleStatus
+from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, ServiceSpec
 
 
@@ -20,7 +20,7 @@ class Loss(StrEnum):
     LEADER = "leader"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Outage:
     """One loss. With `service_down`, clients are not served until an instance is back."""
 

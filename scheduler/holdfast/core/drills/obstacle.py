@@ -1,7 +1,8 @@
 """Why a drill does not run."""
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from holdfast.frozen import frozen
 
 
 class Kind(StrEnum):
@@ -13,7 +14,7 @@ class Kind(StrEnum):
     NOT_NOW = "not-now"  # something is open or under way
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Obstacle:
     """`instances` are those that the operator would have to name."""
 

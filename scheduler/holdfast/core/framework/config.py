@@ -1,13 +1,12 @@
 """Identity of the framework for the Mesos master and for ZooKeeper."""
 
-from dataclasses import dataclass
-
+from holdfast.frozen import frozen
 from holdfast.service.admission.admit import Source, require_admission
 from holdfast.service.admission.policy import Policy
 from holdfast.service.model import ServiceSpec
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Framework:
     """What the master and the store are told of it. `web_url` None is the API itself; `region` is
     where pods of its services go that name none. Tasks run as `task_users` alone, if there are any.

@@ -1,11 +1,10 @@
 """Judges a session of a move by what its two tasks have reported. Pure."""
 
-from dataclasses import dataclass, replace
-
 from holdfast.core.records.moves import Move, TransferTask
 from holdfast.core.records.pods import UNCERTAIN
 from holdfast.core.replicated.failover import driver_error
 from holdfast.core.tasks.tracker import TOLERANCE_SECONDS
+from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState
 from holdfast_executor.contract import transfer
 from holdfast_executor.contract.causes import CANNOT_ENCRYPT, NOT_ENCRYPTED
@@ -20,7 +19,7 @@ FINAL = (transfer.NO_RSYNC, transfer.TARGET_FULL, transfer.NOT_EMPTY, transfer.C
 """Another session with the same two agents would fail in the same way."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Failure:
     """Why a session has failed. `of_target`: another target may do. `final`: this one will not."""
 

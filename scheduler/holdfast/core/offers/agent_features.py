@@ -1,7 +1,6 @@
 """Remembers what agents support, and asks each agent once, when it first matters."""
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 from functools import lru_cache
 
 from holdfast.core.effects import InspectAgent
@@ -9,6 +8,7 @@ from holdfast.core.events import AgentInspected
 from holdfast.core.outbox import Outbox
 from holdfast.core.placement.constraints import Refusal
 from holdfast.core.placement.pool import AgentPool
+from holdfast.frozen import frozen
 from holdfast.mesos.messages import AgentFeatures
 from holdfast.service.model import LimitsSpec, PodSpec, SeccompSpec
 
@@ -29,7 +29,7 @@ MOST_AGENTS = 10_000
 """What is known of so many agents is kept; the one that was asked first is forgotten first."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Need:
     """Something of svc.yml that an agent must be set up for, and how to do that."""
 
@@ -144,7 +144,7 @@ def cannot(wanted: tuple[Need, ...], agent: AgentFeatures) -> Refusal | None:
     return Refusal(RULE, f"cannot: {'; '.join(lacking)}") if lacking else None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Inspection:
     """What an agent told at `at`, or why it is not known; both empty while it is being asked."""
 

@@ -1,11 +1,12 @@
 """Whose reservations are: the roles and labels of a service's."""
 
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any
 
 from holdfast.core.records.encryption import ENCRYPTION_LABEL
 from holdfast.core.records.pods import Reservation
+from holdfast.frozen import frozen
 from holdfast.mesos import operations
 from holdfast.service.model import ANY_ROLE, ServiceSpec
 from holdfast.service.policy.guardrails import Guardrails
@@ -25,7 +26,7 @@ UNLABELLED = "unlabelled"
 """The owner of what names none."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ExecutorShare:
     """What the executor itself takes, once per pod instance; by default as in dcos-commons."""
 
@@ -48,7 +49,7 @@ def foreign_owner(
     return None if labels.get(SERVICE) == service and owner in framework_ids else owner
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Owner:
     """Whose reservations these are: they carry it as labels. `executor` is its executors' share.
 

@@ -5,12 +5,13 @@ definition. Nothing is decided by it.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 
 from holdfast.core.records.plan import Phase, Status
+from holdfast.frozen import frozen, replace
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Finished:
     """The phases under one configuration, the one with the id `about`.
 

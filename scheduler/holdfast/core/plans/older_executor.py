@@ -5,15 +5,15 @@ restarts the whole instance. Other work waits for the operator.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from holdfast.core.launch.executor_release import lacks_for
 from holdfast.core.records.pods import Pod
 from holdfast.core.records.step_status import vital_tasks
+from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Lack:
     """The `features` that the executor lacks, and whether the instance is restarted for them.
 

@@ -1,11 +1,12 @@
 """The record of a backup of svc.yml: when it was last made, and restored on trial."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from holdfast.core.records.causes import Cause, cause_from_json, cause_to_json
+from holdfast.frozen import frozen
 
 BACKUPS = "backups/"
 
@@ -47,7 +48,7 @@ class Finding(NamedTuple):
     command: str = ""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Trial:
     """The last restore on trial of a backup; `fault` says why it failed, if it did."""
 
@@ -65,7 +66,7 @@ class Seen(NamedTuple):
     elsewhere: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class BackupRecord:
     """A backup by the name of its plan. Times are in seconds since the epoch.
 

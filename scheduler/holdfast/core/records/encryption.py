@@ -4,10 +4,11 @@ Each encrypted volume has a key of its own, which is known by the volume's id.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Annotated
 
 from holdfast.codec import OMIT_EMPTY, OMIT_NONE, Codec
+from holdfast.frozen import frozen
 
 FEATURE = "encryption"
 
@@ -16,7 +17,7 @@ ENCRYPTION_LABEL = "encryption"
 OWN, SECRET = "own", "secret:"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Encryption:
     """The key of a volume is derived from that `secret`; without one, the scheduler has made it.
 
@@ -51,7 +52,7 @@ def encryption_in(labels: Mapping[str, str]) -> Encryption | None:
     return Encryption("" if label == OWN else label.removeprefix(SECRET))
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class KeyState:
     """The key of a volume of that `service`, as the scheduler keeps it.
 
@@ -76,7 +77,7 @@ class KeyState:
         return self.shredded and not self.uncopied and not self.copying
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Keys:
     """The keys that are `known`, by volume id.
 

@@ -4,9 +4,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from holdfast.core.records.pods import BackupSource
+from holdfast.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class WaitingRestore:
     """A command that has no final answer yet. It would stop the instances with these `names`, and
     counts `until` that time, unless it is repeated."""

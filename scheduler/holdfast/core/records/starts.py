@@ -6,11 +6,12 @@ gives no order by starting: that file may be meant for another service.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from enum import Enum, auto
 from typing import Any
 from urllib.parse import quote
 
+from holdfast.frozen import frozen, replace
 from holdfast.releases import REQUIRES
 from holdfast.service.earlier_reading import with_earlier_reading
 from holdfast.service.encode import config_id, from_json, to_json
@@ -26,7 +27,7 @@ MOST_ORDERED = 20
 """Definitions that are remembered of each."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SchedulerStart:
     """A scheduler as it was started.
 

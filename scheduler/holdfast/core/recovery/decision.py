@@ -1,7 +1,7 @@
 """Makes one decision for each failed pod instance."""
 
 from collections.abc import Collection, Container, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from datetime import UTC, datetime
 from enum import StrEnum
 from itertools import islice
@@ -11,6 +11,7 @@ from holdfast.core.disruption.disruption_budget import exceeds
 from holdfast.core.instances.copies import only_copy
 from holdfast.core.records.replacements import HOUR, ReplacementHistory
 from holdfast.core.recovery.failure import Failure, FailureCause
+from holdfast.frozen import frozen, replace
 from holdfast.service.model import PodSpec
 
 EMPTY = "starts it elsewhere with an EMPTY volume"
@@ -29,7 +30,7 @@ class Choice(StrEnum):
     ASK = "ask the operator"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RecoveryDecision:
     """The decision about a pod instance that failed at `since`, and why.
 
@@ -49,7 +50,7 @@ class RecoveryDecision:
         return f"{self.pod}: {self.choice}: {self.reason}"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RecoveryInputs:
     """What decisions depend on besides the policy.
 

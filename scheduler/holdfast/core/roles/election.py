@@ -7,11 +7,13 @@ withheld, and an operator is told. All functions return a new `Election`; times 
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from enum import IntEnum
 from typing import TypeVar
 
 from immutables import Map
+
+from holdfast.frozen import frozen, replace
 
 T = TypeVar("T")
 
@@ -32,7 +34,7 @@ PROVEN_SECONDS = 60.0
 """A former leader that follows for so long while its readiness check passes is like any other."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Answer:
     """What a task said. `leads` is None if it did not answer. `ready` is False while it starts or
     is being stopped, True if its readiness check has passed, and None if it has no such check."""
@@ -51,7 +53,7 @@ class Standing(IntEnum):
     PROVEN = 2
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Seen:
     """What is known of the running task of an instance.
 
@@ -78,7 +80,7 @@ class Seen:
         return self.leads and not self.silent
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Election:
     """What is known of an endpoint.
 

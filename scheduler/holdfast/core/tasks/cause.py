@@ -2,7 +2,6 @@
 kinds."""
 
 import re
-from dataclasses import dataclass, replace
 
 from holdfast.core.instances.limits import raised_limits
 from holdfast.core.records.causes import Cause, CauseCode, reported
@@ -11,6 +10,7 @@ from holdfast.core.records.pods import Pod, Task
 from holdfast.core.repository.trouble import Trouble
 from holdfast.core.storage.faults import Fault, error_in
 from holdfast.core.tasks.normal_end import normal_end
+from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.mesos.status_signs import (
     OVER_MEMORY,
@@ -182,7 +182,7 @@ def with_trouble(failed: LastFailure, status: TaskStatus) -> LastFailure:
     return replace(failed, trouble=int(code))
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class InstanceCause:
     """Why a pod instance does not serve, or did not: what `failed` of its `task`.
 

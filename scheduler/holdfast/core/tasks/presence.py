@@ -5,16 +5,16 @@ another ZooKeeper: subscribed as new, it would run a second time, on empty volum
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
 
 from holdfast.core.placement.owner import FRAMEWORK_ID, POD, SERVICE, UNLABELLED
+from holdfast.frozen import frozen
 from holdfast.mesos.messages import Held, Presence
 
 MOST_TOLD = 10
 """Pod instances: of so many it is told what is reserved for them."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Claim:
     """What Mesos has of the service under one framework id, in words.
 

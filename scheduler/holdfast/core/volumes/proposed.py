@@ -1,9 +1,11 @@
 """A volume that is to grow once an operator agrees."""
 
-from dataclasses import dataclass, field
+from dataclasses import field
+
+from holdfast.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProposedGrowth:
     """A volume of a pod instance that is to grow to `size_mb` once an operator agrees."""
 

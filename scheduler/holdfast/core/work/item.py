@@ -1,7 +1,8 @@
 """One piece of long work, and its numbers in words."""
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from holdfast.frozen import frozen
 
 
 class Unit(StrEnum):
@@ -9,7 +10,7 @@ class Unit(StrEnum):
     STEPS = "steps"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class WorkItem:
     """Work of that `kind` for the `plan` that shows it. `name` is that of a backup or of the plan.
 

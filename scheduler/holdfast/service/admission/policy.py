@@ -1,13 +1,12 @@
 """What the operator who starts a scheduler allows definitions to do."""
 
-from dataclasses import dataclass
-
+from holdfast.frozen import frozen
 from holdfast.service.admission.commands import SchedulerCommand, digest, scheduler_commands
 from holdfast.service.model import ServiceSpec
 from holdfast.service.policy.model import SitePolicy
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Policy:
     """Tasks run only as `task_users`, if there are any.
 

@@ -2,8 +2,10 @@
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
+
+from holdfast.frozen import frozen
 
 
 class SnapshotMode(StrEnum):
@@ -18,7 +20,7 @@ class SnapshotMode(StrEnum):
     STORAGE = "storage"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class BackupSpec:
     """What a task does that backs up its pod instance besides running its command.
 

@@ -1,9 +1,9 @@
 """An item of `uris` that is proven and cached."""
 
-from dataclasses import dataclass
+from holdfast.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DownloadSpec:
     """How the file of `uri`, one of the pod's `uris`, is fetched. No change restarts an instance.
 

@@ -3,8 +3,9 @@
 No launch has any of this, so a change restarts nothing.
 """
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from holdfast.frozen import frozen
 
 
 class Fault(StrEnum):
@@ -42,7 +43,7 @@ class Hits(StrEnum):
     NOTHING = "nothing"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DrillSpec:
     """A drill that hits `count` instances of `pod`, or what they run on.
 
@@ -67,7 +68,7 @@ class DrillSpec:
     hits: Hits = Hits.INSTANCE
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProbeFile:
     """The `content` of the file at `path`, which a probe finds under its last name."""
 
@@ -75,7 +76,7 @@ class ProbeFile:
     content: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ProbeSpec:
     """Shell commands that run beside `task` of `pod`. One write may take `timeout` seconds."""
 
@@ -88,7 +89,7 @@ class ProbeSpec:
     files: tuple[ProbeFile, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DrillSchedule:
     """One of `drills` runs in turn, at most once in `every` seconds.
 
@@ -102,7 +103,7 @@ class DrillSchedule:
     drills: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DrillsSpec:
     """`scenarios` are all drills of the service: the built-in ones that are not skipped, then its
     own. The instances in `only_copy` may be hit although nobody else has their data. Without

@@ -1,9 +1,9 @@
 """The digest that the image of a pod was resolved to."""
 
-from dataclasses import dataclass
+from holdfast.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ImagePin:
     """What the scheduler found when it accepted an `image`. svc.yml has no key for it.
 

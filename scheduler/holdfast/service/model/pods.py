@@ -1,11 +1,12 @@
 """A pod, with its placement, hooks and container."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
 from typing import Final
 
+from holdfast.frozen import frozen, replace
 from holdfast.service.disruption_model import DisruptionCheck
 from holdfast.service.failure_model import ReplacementPolicy
 from holdfast.service.model.downloads import DownloadSpec
@@ -35,7 +36,7 @@ class Operator(StrEnum):
     SPREAD = "SPREAD"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Constraint:
     """One placement constraint. `field` is `hostname`, `@zone`, `@region` or an agent attribute.
 
@@ -57,7 +58,7 @@ class Constraint:
         return 1 if self.operator is Operator.UNIQUE else int(self.parameter)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class RLimitSpec:
     """A POSIX resource limit; None for both values means unlimited."""
 
@@ -66,7 +67,7 @@ class RLimitSpec:
     hard: int | None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class HookSpec:
     """A command that runs in a new pod instance, on its new volumes, before the tasks start.
 
@@ -78,7 +79,7 @@ class HookSpec:
     timeout: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class HooksSpec:
     """`create` runs in a new instance, `replace` in one that replaces a lost instance, and `move`
     in one that has come to another address with its data."""
@@ -92,7 +93,7 @@ class HooksSpec:
         return {"create": self.create, "replace": self.replace, "move": self.move}
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class NetworkSpec:
     """A CNI network that the pod joins. `host_ports[i]` of the agent leads to `container_ports[i]`.
 
@@ -119,7 +120,7 @@ class AccessMode(StrEnum):
     RO = "RO"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class HostVolumeSpec:
     """A path of the agent that tasks see. It is neither reserved nor kept for the pod."""
 
@@ -139,7 +140,7 @@ class CsiAccess(StrEnum):
     MULTI_NODE_MULTI_WRITER = "MULTI_NODE_MULTI_WRITER"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class CsiSpec:
     """How a CSI plugin is asked to mount a volume."""
 
@@ -148,7 +149,7 @@ class CsiSpec:
     mount_flags: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ExternalVolumeSpec:
     """A volume of a Docker volume driver or a CSI plugin. It is kept if the agent is lost.
 
@@ -166,7 +167,7 @@ class ExternalVolumeSpec:
     csi: CsiSpec | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SeccompSpec:
     """The system calls that a container may make: all (`unconfined`), or those in a named
     profile.
@@ -179,7 +180,7 @@ class SeccompSpec:
 ANY_ROLE: Final = "*"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class AfterReplaceSpec:
     """After an instance is replaced, restart all other instances of type `restart`.
 
@@ -204,6 +205,9 @@ class ReadBy(StrEnum):
     FIRST_RELEASE_MULTI = "0.1.0 --multi"
 
 
+_NO_HOOKS, _NO_SECCOMP = HooksSpec(), SeccompSpec()
+
+
 @dataclass(frozen=True)  # without slots, because of its cached properties
 class PodSpec:
     """A pod type and the number of its instances.
@@ -226,7 +230,7 @@ class PodSpec:
     placement: tuple[Constraint, ...] = ()
     uris: tuple[str, ...] = ()
     rlimits: tuple[RLimitSpec, ...] = ()
-    hooks: HooksSpec = HooksSpec()
+    hooks: HooksSpec = _NO_HOOKS
     allow_decommission: bool = False
     max_unavailable: int = 1
     min_serving_copies: int | None = None
@@ -239,7 +243,7 @@ class PodSpec:
     host_volumes: tuple[HostVolumeSpec, ...] = ()
     external_volumes: tuple[ExternalVolumeSpec, ...] = ()
     share_pid_namespace: bool = False
-    seccomp: SeccompSpec = SeccompSpec()
+    seccomp: SeccompSpec = _NO_SECCOMP
     ipc_mode: IpcMode | None = None
     shm_size_mb: int | None = None
     after_replace: tuple[AfterReplaceSpec, ...] = ()

@@ -1,12 +1,14 @@
 """Ports, volumes and the other resources that a task reserves."""
 
 from collections.abc import Mapping
-from dataclasses import Field, asdict, dataclass, field, fields
+from dataclasses import Field, asdict, field, fields
 from enum import StrEnum
 from typing import Any, Final, Literal
 
+from holdfast.frozen import frozen
 
-@dataclass(frozen=True, slots=True)
+
+@frozen
 class VipSpec:
     """A virtual address on DC/OS: `<prefix>.<service>.l4lb.thisdcos.directory:<port>`."""
 
@@ -14,7 +16,7 @@ class VipSpec:
     port: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PortRange:
     """The ports from `begin` to `end`, both included."""
 
@@ -22,7 +24,7 @@ class PortRange:
     end: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PortSpec:
     """A port of a task; 0 means any free port of the agent, within `ranges` if there are any.
 
@@ -47,7 +49,7 @@ class VolumeKind(StrEnum):
     PATH = "PATH"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class GrowthRule:
     """Lets a volume grow when it is nearly full.
 
@@ -62,7 +64,7 @@ class GrowthRule:
     approve: bool = False
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class EncryptionSpec:
     """Each volume gets a key that is derived from that `secret`, or else one of the scheduler."""
 
@@ -82,7 +84,7 @@ FOR_EXECUTOR: Final = {"for_executor": "yes"}
 """Marks a setting that a step of the executor acts on, as in `RESTARTS | FOR_EXECUTOR`."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class VolumeSpec:
     """A persistent volume, mounted at `path` in the sandbox.
 
@@ -116,7 +118,7 @@ class VolumeSpec:
 UNLIMITED: Final = "unlimited"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class LimitsSpec:
     """The most that a task may use beyond its reservation; None: no more than is reserved."""
 
@@ -127,7 +129,7 @@ class LimitsSpec:
 NO_LIMITS: Final = LimitsSpec()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ResourceSetSpec:
     """Resources that are reserved together and used by one task at a time.
 

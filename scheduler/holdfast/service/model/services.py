@@ -6,6 +6,7 @@ from enum import StrEnum
 from functools import cached_property
 from typing import NamedTuple
 
+from holdfast.frozen import frozen
 from holdfast.service.extra_model import ClientSpec, EndpointSpec, RuleSpec
 from holdfast.service.failure_model import USUAL_DISASTER, DisasterSpec
 from holdfast.service.model.backups import BackupSpec
@@ -35,7 +36,7 @@ class InstanceSteps(NamedTuple):
     steps: tuple[tuple[str, ...], ...]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PhaseSpec:
     """A phase of a plan: instances of one pod type, in their order.
 
@@ -62,7 +63,7 @@ class PhaseSpec:
         return listed.get(index, listed.get(None, ()))
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class PlanSpec:
     """A plan of svc.yml; `strategy` is the order of its phases.
 

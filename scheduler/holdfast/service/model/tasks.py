@@ -1,9 +1,10 @@
 """A task, with its checks and files."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import StrEnum
 
+from holdfast.frozen import frozen
 from holdfast.service.model.backups import BackupSpec
 from holdfast.service.model.resources import (
     NO_LIMITS,
@@ -23,7 +24,7 @@ class Goal(StrEnum):
     ONCE = "ONCE"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class HealthCheckSpec:
     """A command that must keep succeeding, or the task is killed (a Mesos health check)."""
 
@@ -35,7 +36,7 @@ class HealthCheckSpec:
     timeout: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ReadinessCheckSpec:
     """A command that must succeed once before a plan continues (a Mesos check)."""
 
@@ -45,7 +46,7 @@ class ReadinessCheckSpec:
     timeout: float
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ConfigSpec:
     """A config file in the sandbox: the text of its template, its path, and whether to fill in
     variables.
@@ -66,7 +67,7 @@ class Visibility(StrEnum):
     EXTERNAL = "EXTERNAL"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class DiscoverySpec:
     """The name under which a task is discovered: `<prefix>-<index>`."""
 
@@ -81,7 +82,7 @@ class EncryptionType(StrEnum):
     KEYSTORE = "KEYSTORE"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class TransportEncryptionSpec:
     """A key and certificate for the task, in files named after `name`."""
 
@@ -115,7 +116,7 @@ class KillSignal(StrEnum):
     SIGWINCH = "SIGWINCH"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SecretSpec:
     """A secret at path `secret` of the secret store, given to the tasks in a variable, a file, or
     both.
@@ -127,7 +128,7 @@ class SecretSpec:
     file: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class TaskSpec:
     """One task of a pod.
 

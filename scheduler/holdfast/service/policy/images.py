@@ -3,9 +3,9 @@
 import hashlib
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 
+from holdfast.frozen import frozen, replace
 from holdfast.service.model import PodSpec
 from holdfast.service.policy.checks import Check
 
@@ -15,7 +15,7 @@ _LEADS_ELSEWHERE = re.compile(r"(^|/)\.\.($|[/:@])|[%?#\\]|@.*/")
 """Mesos puts the name into a URL unchanged, where these can make it that of another image."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SigningKey:
     """A public key of cosign in DER, and its `name` in messages."""
 
@@ -27,7 +27,7 @@ class SigningKey:
         return f"sha256:{hashlib.sha256(self.der).hexdigest()}"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Scanner:
     """A shell command that accepts an image by exit code 0, within `timeout` seconds."""
 
@@ -40,7 +40,7 @@ class Scanner:
         return f"sha256:{hashlib.sha256(self.command.strip().encode()).hexdigest()}"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class ImageRules:
     """The section `images`. With `pin`, images run by digest; `keys` and `scanner` imply that.
 

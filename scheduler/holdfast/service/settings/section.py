@@ -6,9 +6,10 @@ The rest of the file depends on it. So it is cut out and read before Mustache fi
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import field
 from functools import lru_cache
 
+from holdfast.frozen import frozen, replace
 from holdfast.inputs.document import MapNode, parse
 from holdfast.inputs.limits import DEFINITION
 from holdfast.inputs.problems import Problem, Report, Stopped
@@ -43,7 +44,7 @@ _NEAR = 200
 """So many characters before a tag tell whether it is the value of a password."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Stay:
     """Where a definition has the value of a setting, and its value in one that has none there."""
 
@@ -51,7 +52,7 @@ class Stay:
     former: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Declared:
     """The settings of a svc.yml by name, the line of each, and the problems of the key.
 

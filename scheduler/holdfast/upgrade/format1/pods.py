@@ -1,7 +1,6 @@
 """Converts the records of pod instances and of their retired reservations."""
 
-from dataclasses import dataclass
-
+from holdfast.frozen import frozen
 from holdfast.upgrade.format1.definitions import config_uuid, goals, stand_in
 from holdfast.upgrade.format1.reading import Record
 
@@ -19,7 +18,7 @@ _NEVER_STARTED = "the launch never started"
 _RESTART_IF_RESTORED = "its instance was replaced, and is restored"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Context:
     """The converted `definitions` of a service by id, the id of its target, and of the framework.
 
