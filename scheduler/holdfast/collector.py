@@ -2,13 +2,15 @@
 
 import gc
 import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-MOST_PILED_UP = 10_000
+MOST_PILED_UP = 0.005
+"""Seconds taken to look through the objects of the next generation while they were new."""
 
 _switch = threading.Lock()
-_piled_up = 0
+_piled_up = 0.0
 
 
 def switch(on: bool) -> None:
@@ -30,12 +32,13 @@ def collect_young() -> None:
     global _piled_up
     if not gc.isenabled():
         return
-    _piled_up += len(gc.get_objects(0))
-    if _piled_up < MOST_PILED_UP:
-        gc.collect(0)
-    else:
+    # By the time, since `gc.get_objects` breaks a tuple that another thread is building.
+    began = time.thread_time()
+    gc.collect(0)
+    _piled_up += time.thread_time() - began
+    if _piled_up >= MOST_PILED_UP:
         gc.collect(1)
-        _piled_up = 0
+        _piled_up = 0.0
 
 
 @contextmanager
