@@ -398,6 +398,7 @@ class Core:
     def _take_down(self, now: float) -> None:
         parts = self._parts
         self._behind = False  # nothing is decided of instances any more
+        parts.news.silence_counted(now)
         parts.waits.nobody_waits()
         parts.moves.step(self._session.subscribed_at, now)
         parts.uninstall.offered(parts.offers.values(), now)
@@ -448,6 +449,7 @@ class Core:
         """Take a slice of the changes into the picture. Return whether that is whole."""
         parts = self._parts
         going = parts.inverse_offers.going(now) | parts.unreachable.silent
+        parts.news.silence_counted(now)
         if parts.coordinator.update(going, now):
             parts.demand.sweep(now)
         self._behind = parts.coordinator.behind

@@ -224,7 +224,8 @@ class CommandHandler:
         if self._uninstall.begun and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
             name = self._ledger.service.name
             raise Conflict(f"{name} is being uninstalled and accepts no other commands")
-        if self._news.waits(command, self._gate.news.is_missing(now), now):
+        counts_instances = not self._uninstall.begun
+        if self._news.waits(command, counts_instances and self._gate.news.is_missing(now), now):
             raise _Deferred
         result = dict(self._table())[type(command)](command, now)
         return (Outcome.DONE, result) if isinstance(result, str) else result

@@ -95,12 +95,15 @@ class Waiters:
         if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
             before, self._ready_by = self._ready_by, known
             is_full = all(self._gate.is_full(type_, now) for type_ in self._types_for_ready)
-            if len(self._for_ready) < FEW or not is_full:
+            if len(self._for_ready) <= FEW or not is_full:
                 self._types_for_ready.clear()
                 queue.enqueue(self._for_ready)
-            elif before is None or before[0] is not known[0]:
-                # The rule spares those that are doubted themselves. The others go on waiting.
-                queue.enqueue(self._for_ready & (known[0].unready | known[0].overdue))
+            else:
+                # The rule counts less against those that are doubted themselves. They can be many.
+                doubted = known[0].unready | known[0].overdue
+                queue.enqueue(self._for_ready - doubted)
+                if before is None or _may_be_better(before, known):
+                    queue.enqueue(self._for_ready & doubted)
 
     def _readiness_basis(self, now: float) -> ReadinessBasis:
         return self._gate.doubts(now), self._gate.down.names, self._gate.down.serviced
@@ -110,3 +113,7 @@ class Waiters:
         known = self._gate.leaders.known
         applied = rule in OF_LEADERS or rule is Rule.CHECK or pod.name in known.weights
         return applied and next(known.of_type(pod.type), None) is not None
+
+
+def _may_be_better(before: ReadinessBasis, now: ReadinessBasis) -> bool:
+    return before[0] is not now[0] or len(now[1]) < len(before[1]) or before[2] != now[2]

@@ -29,6 +29,7 @@ class News:
     def take_over(self, former: "News") -> None:
         """Go on after an update, which misses no event."""
         self._continues = former._connected and not former._awaits_answers
+        self._awaits_answers = former._awaits_answers
 
     def subscribed(self) -> None:
         self._connected, self._awaits_answers, self._continues = True, not self._continues, False
@@ -50,6 +51,11 @@ class News:
         """The core has taken in the events of this step."""
         if self.backlog_since is None:
             self._unrecorded.read_all(now)
+        if not any(self._reconciler.silent(now)):
+            self.silence_counted(now)
+
+    def silence_counted(self, now: float) -> None:
+        """The instances of which the master says nothing count as down from now on."""
         if self._connected and self._reconciler.is_settled(now):
             self._awaits_answers = False
 

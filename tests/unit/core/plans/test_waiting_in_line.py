@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from benchmarks import situations
+from benchmarks.in_memory import PODS_PER_AGENT
 from benchmarks.situations import CHECK, NAME, Definition, report_all, status
 from holdfast.core import events as ev
 from holdfast.core.pacing import SLICE
@@ -78,3 +79,33 @@ def test_one_that_becomes_unready_in_the_line_is_updated_first():
     situations.reconcile(stepper)
     stepper.wait(2)
     assert stopping(stepper) == [200]
+
+
+def test_one_that_is_overdue_stops_when_another_is_back():
+    stepper = situations.deployed(definition(2))
+    unready, lost, *others = stepper.pods()
+    stepper.wait(40)
+    report_all(stepper, [unready, lost])
+    stepper.wait(40)
+    stepper.tell([ev.AgentsDeactivated({"agent-0": stepper.now})])
+    report_all(stepper, [unready], failing_for=600.0)
+    stepper.order(replace(definition(2), command="serve anew").order)
+    stepper.tell([status(lost, TaskState.UNREACHABLE), *map(status, [unready, *others])])
+    stepper.wait(2)
+    assert not stopping(stepper)
+    stepper.tell([status(lost)])
+    stepper.wait(2)
+    assert stopping(stepper) == [PODS_PER_AGENT]
+
+
+def test_the_reason_names_the_instance_that_is_unready_now():
+    stepper = situations.deployed(definition(1))
+    first, second, *_ = stepper.pods()
+    stepper.tell([ev.AgentsDeactivated({"agent-0": stepper.now})])
+    report_all(stepper, [first], failing_for=600.0)
+    situations.update(stepper, definition(1))
+    report_all(stepper, [second], failing_for=600.0)
+    report_all(stepper, [first])
+    stepper.wait(30)
+    why = stepper.scheduler.view(stepper.now).services[NAME].explanations
+    assert "; node-1 is no longer ready" in why[f"node-{PODS_PER_AGENT}"].reason

@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from benchmarks import situations
+from benchmarks.in_memory import PODS_PER_AGENT
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.commands.news import WAIT_SECONDS
@@ -217,3 +219,27 @@ def test_no_agent_is_given_to_maintenance_before_a_new_master_has_told_of_the_ot
     answers = [e for e in effects if isinstance(e, ef.AcceptInverse | ef.DeclineInverse)]
     assert list(map(type, answers)) == [ef.DeclineInverse]
     assert not world.core.view(world.now).link.awaits_master
+
+
+def answers_to_a_restart(stepper):
+    effects = stepper.tell([ev.RestartPod("node-0", service=situations.NAME, id="c")])
+    for _ in range(int(WAIT_SECONDS) + 1):
+        stepper.now += 1.0
+        effects += stepper.tell([ev.Tick()])
+    return [outcome for outcome, _ in replies(effects)]
+
+
+def test_an_update_does_not_make_up_for_the_master():
+    stepper = situations.deployed(situations.Definition(3))
+    stepper.tell([ev.Disconnected("cut off")])
+    stepper.order(situations.Definition(4).order)
+    assert answers_to_a_restart(stepper) == [Outcome.CONFLICT]
+
+
+@pytest.mark.parametrize("after", range(0, 14, 2))
+def test_an_instance_of_which_a_new_master_is_silent_never_counts_as_serving(after):
+    stepper = situations.deployed(situations.Definition(PODS_PER_AGENT + 1))
+    stepper.tell([ev.Disconnected("cut off"), ev.Subscribed("framework", MASTER)])
+    stepper.tell(map(situations.status, stepper.pods()[:-1]))
+    stepper.wait(after)
+    assert answers_to_a_restart(stepper) == [Outcome.CONFLICT]
