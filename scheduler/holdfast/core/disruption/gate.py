@@ -205,6 +205,10 @@ class Gate:
         down = self.down.by_type.get(pod_type, ())
         return pod_type in doubts.by_type and doubts.fill(limit, pod_type, down)
 
+    def in_line(self, pod_type: str) -> Reason:
+        """Return the reason of an instance that waits for its turn under max-unavailable."""
+        return _held_back(pod_type, self._ledger.service.pod(pod_type).max_unavailable)
+
     def other_failure(self, name: str) -> str | None:
         """Return how another instance fails with what the update has changed."""
         return next((how for other, how in self.failing.items() if other != name), None)
@@ -260,7 +264,7 @@ class Gate:
             case Rule.QUEUE:
                 limit = (then.spec if then else ledger.service.pod(pod.type)).max_unavailable
                 full = exceeds(limit, self.down.by_type.get(pod.type, ()), (pod.name,))
-                return held_back(pod.type, limit) if full else None
+                return _held_back(pod.type, limit) if full else None
             case Rule.RECONCILED:
                 text = "Mesos has not reported the state of the other instances yet"
                 return None if self.reconciled else text
@@ -336,7 +340,7 @@ class Gate:
 
 
 @lru_cache(maxsize=256)
-def held_back(pod_type: str, limit: int) -> Reason:
+def _held_back(pod_type: str, limit: int) -> Reason:
     """In an update, thousands of instances share this reason."""
     return Reason("", most=limit, pod_type=pod_type)
 

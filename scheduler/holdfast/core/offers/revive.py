@@ -36,6 +36,9 @@ class _Tokens:
     def __init__(self, seconds: float) -> None:
         self._seconds, self._left, self._filled = seconds, float(TOKENS), 0.0
 
+    def has_one(self, now: float) -> bool:
+        return self._left + max(0.0, now - self._filled) / self._seconds >= 1.0
+
     def take(self, now: float) -> bool:
         elapsed = max(0.0, now - self._filled)
         self._left = min(float(TOKENS), self._left + elapsed / self._seconds)
@@ -54,6 +57,8 @@ class Demand:
         self._out = out
         self._suppresses = suppresses
         self.suppressed = False
+        self.expects_more = False
+        """Whether instances may need offers in a moment, as between the batches of an update."""
         self._needs: dict[str, str] = {}
         self._known: dict[str, str] = {}
         self._changed: dict[str, None] = {}
@@ -131,6 +136,8 @@ class Demand:
         self._others = wanted
         if not self._needs:
             self._accept()
+            if self.expects_more and not self._tokens.has_one(now):
+                return  # they would stay down until the next REVIVE is allowed
             unheard = self._offered > self._told and now - self._told > UNHEARD_SECONDS
             if self._suppresses and (unheard or not self.suppressed):
                 self.suppressed = True

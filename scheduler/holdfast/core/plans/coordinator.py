@@ -107,7 +107,7 @@ class PlanCoordinator:
         self._finished = Finished()
         self._orders: tuple[Mapping[str, PlanOverrides], tuple[str, ...]] | None = None
         self.queue = WorkQueue(ledger)
-        self._waiters = Waiters(ledger, self.queue, gate, storage.waiting)
+        self._waiters = Waiters(self.queue, gate, storage.waiting)
         self._due = DueStops(ledger, self._progress, gate.down)
         self.behind = False
         """Whether the last `update` has left changes, so that the picture is not whole."""

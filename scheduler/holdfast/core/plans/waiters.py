@@ -3,10 +3,9 @@
 from collections.abc import Mapping
 
 from holdfast.core.disruption.doubts import Doubts
-from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule, held_back
+from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule
 from holdfast.core.instances.requirement import NOTHING, Reason, WorkResult
 from holdfast.core.plans.work_queue import Rank, WorkQueue
-from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import Pod
 
 FEW = 20
@@ -20,9 +19,8 @@ ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
 class Waiters:
     """The instances of which their own record does not tell when they can go on."""
 
-    def __init__(self, ledger: Ledger, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
+    def __init__(self, queue: WorkQueue, gate: Gate, for_storage: set[str]) -> None:
         """Those that wait for their storage are added to `for_storage`."""
-        self._ledger = ledger
         self._queue, self._gate, self._for_storage = queue, gate, for_storage
         self.for_writers: set[str] = set()
         """Those that wait until another task has left their external volumes."""
@@ -43,7 +41,7 @@ class Waiters:
             self._for_leaders.add(pod.name)  # the lead may change meanwhile
         reason, serves = denial.reason, self._surely_serves(pod, now)
         if denial.rule in (Rule.READY, Rule.RECONCILED) and self._is_crowded(pod.type, serves, now):
-            reason = held_back(pod.type, self._ledger.service.pod(pod.type).max_unavailable)
+            reason = self._gate.in_line(pod.type)
         if reason.most is not None:
             self._queue.held.add(rank, pod.name, reason.most, self._gate.down.by_type, serves)
             if serves:
