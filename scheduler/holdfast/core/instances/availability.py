@@ -58,13 +58,14 @@ def fails_since(ledger: Ledger, pod: Pod) -> float | None:
     One failure may be an accident. Another one, or minutes without getting ready, are not. What was
     stopped on purpose starts with what has changed, unless it was to pause it.
     """
-    if all(task.running for task in pod.tasks) or pod.name in ledger.paused:
+    down = [task for task in pod.tasks if not (task.running or task.uncertain or task.paused)]
+    if not down or pod.name in ledger.paused:
         return None
     spec = ledger.spec_of(pod)
     vital = vital_tasks(spec)
     times = []
-    for task in pod.tasks:
-        if task.name not in vital or task.running or task.uncertain or task.paused:
+    for task in down:
+        if task.name not in vital:
             continue
         fails = task.failures > 1 and keeps_failing(spec.task(task.name), task)
         stopped = task.dead and task.stopping is not None

@@ -1,6 +1,7 @@
 """Decides which plan may work on which tasks of a pod instance."""
 
 from collections.abc import Container, Mapping, Sequence, Set
+from functools import lru_cache
 
 from holdfast.core.disruption.gate import Action
 from holdfast.core.instances.availability import has_arrived
@@ -29,6 +30,8 @@ from holdfast.frozen import frozen
 from holdfast.service.model import PodSpec, Strategy
 
 UNDER_WAY = frozenset({Status.STARTING, Status.STARTED})
+
+_no_orders = lru_cache(maxsize=64)(PlanOverrides)
 
 Need = tuple[str, str]
 """A `task` or a resource `set` of the pod instance, by name."""
@@ -215,7 +218,7 @@ def _job(
     # No update comes to an instance that only this plan uses.
     alone = plan in ledger.triggers and not planned_tasks(ledger.service, pod_type, index)
     config_id = ledger.config_for(pod, may_move=plan == DEPLOY or anew or alone)
-    orders = ledger.orders.get(plan, PlanOverrides(plan))
+    orders = ledger.orders.get(plan) or _no_orders(plan)
     is_run = plan not in BUILT_IN
     run = LEAVE if plan == DECOMMISSION else orders.run_id if is_run else ""
     parameters = orders.parameters if is_run else {}

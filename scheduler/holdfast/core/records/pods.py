@@ -427,7 +427,7 @@ class Pod:
     @property
     def launched_with(self) -> str:
         """The configuration of what runs of it, or ran last; it must have tasks."""
-        if len({task.config_id for task in self.tasks}) == 1:
+        if len(self.tasks) == 1 or len({task.config_id for task in self.tasks}) == 1:
             return self.tasks[0].config_id
         live = [task for task in self.tasks if not task.dead]
         return max(live or self.tasks, key=lambda task: task.since).config_id
@@ -456,10 +456,10 @@ class Pod:
     @property
     def drained(self) -> bool:
         """Whether Mesos ended it to empty its agent, and nothing of it was launched since."""
-        launched = max((task.launched for task in self.tasks), default=0.0)
-        return not self.has_live_tasks and any(
-            task.message.code is CauseCode.DRAINED and task.since >= launched for task in self.tasks
-        )
+        ends = [task.since for task in self.tasks if task.message.code is CauseCode.DRAINED]
+        if not ends or self.has_live_tasks:
+            return False
+        return max(ends) >= max(task.launched for task in self.tasks)
 
     def with_task(self, task: Task) -> "Pod":
         """Return the same pod instance with `task` in place of the one of that name."""
