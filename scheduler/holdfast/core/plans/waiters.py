@@ -88,8 +88,8 @@ class Waiters:
         if weights != self._weights:
             concerned, self._weights = (*weights, *self._weights), weights
             queue.enqueue(name for name in concerned if outcomes.get(name, NOTHING).reason)
-        for doubted in self._gate.doubts(now).by_type.values() if self._for_ready else ():
-            queue.enqueue(self._serving_in_line & doubted)  # the rule spares them
+        for names in self._gate.doubts(now).by_type.values() if self._for_ready else ():
+            queue.enqueue(self._serving_in_line & names)  # the rule spares them
         if self._for_ready and (known := self._readiness_basis(now)) != self._ready_by:
             before, self._ready_by = self._ready_by, known
             is_full = all(self._gate.is_full(type_, now) for type_ in self._types_for_ready)
