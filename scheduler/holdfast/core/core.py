@@ -442,7 +442,7 @@ class Core:
             parts.waits.note(name, outcome, now)
         parts.schedule.observe(now)  # the deadline of a server that stops is stored with its stop
         if not parts.news.is_missing(now):
-            parts.inverse_offers.answer(now)
+            parts.inverse_offers.answer(parts.unreachable.silent, now)
         return not parts.coordinator.queue.undecided
 
     def _catch_up(self, now: float) -> bool:

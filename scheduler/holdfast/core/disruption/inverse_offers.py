@@ -94,22 +94,23 @@ class InverseOffers:
         windows = self._ledger.windows.values()
         return [w for w in windows if not w.over(now) or self._is_listed(w.agent_id, now)]
 
-    def answer(self, now: float) -> None:
+    def answer(self, silent: frozenset[str], now: float) -> None:
         """Answer all open questions, earlier windows first.
 
-        Those wait that a disruption check is to be asked about.
+        Those wait that a disruption check is to be asked about. The agents of which Mesos is
+        `silent` count as down in each window: nobody knows when they return.
         """
         waiting: dict[str, InverseOffer] = {}
         for offer in sorted(
             self._open.values(), key=lambda o: (o.unavailability.start, o.agent_id)
         ):
-            if self._answer(offer, now):
+            if self._answer(offer, silent, now):
                 self._sent[offer.agent_id] = offer
             else:
                 waiting[offer.agent_id] = offer
         self._open = waiting
 
-    def _answer(self, offer: InverseOffer, now: float) -> bool:
+    def _answer(self, offer: InverseOffer, silent: frozenset[str], now: float) -> bool:
         """Answer the question; False while a disruption check is asked first."""
         when = offer.unavailability
         window = Window(offer.agent_id, when.start, when.end)
@@ -120,7 +121,7 @@ class InverseOffers:
             if other.agent_id != offer.agent_id
             and other.while_listed(now).overlaps(window.while_listed(now))
         ]
-        refusal = self._refusal(window, others, now)
+        refusal = self._refusal(window, others, silent, now)
         if refusal is None:
             return False
         known = self._ledger.windows.get(offer.agent_id)
@@ -141,7 +142,9 @@ class InverseOffers:
             self._out.log(_words(answered, names, now))
         return True
 
-    def _refusal(self, window: Window, others: list[Window], now: float) -> str | None:
+    def _refusal(
+        self, window: Window, others: list[Window], silent: frozenset[str], now: float
+    ) -> str | None:
         """Return why the agent must stay, given the `others` windows; "" if it may go.
 
         None before disruption checks answer. All are asked at once, so that no answer gets old.
@@ -152,7 +155,8 @@ class InverseOffers:
         text = f"its agent {self._hostname(agent_id)} has planned maintenance"
         why = Cause(CauseCode.MAINTENANCE, text)
         names = self._ledger.index.on_agent(agent_id)
-        besides = [n for other in others for n in self._ledger.index.on_agent(other.agent_id)]
+        away = sorted(silent.union(other.agent_id for other in others) - {agent_id})
+        besides = [name for each in away for name in self._ledger.index.on_agent(each)]
         refusals = {}
         for name in names:
             pod = self._ledger.pods[name]

@@ -243,3 +243,14 @@ def test_an_instance_of_which_a_new_master_is_silent_never_counts_as_serving(aft
     stepper.tell(map(situations.status, stepper.pods()[:-1]))
     stepper.wait(after)
     assert answers_to_a_restart(stepper) == [Outcome.CONFLICT]
+
+
+def test_no_agent_is_given_to_maintenance_while_a_new_master_is_silent_about_another():
+    world = World(version("old", 0), 3).settle(20)
+    world.agents["agent-1"].reachable = False
+    world.step(ev.Subscribed("framework", MASTER))
+    world.settle(15)
+    question = InverseOffer("question", "agent-2", Unavailability(world.now + 3600, None))
+    effects = world.core.step([ev.InverseOffersReceived((question,))], world.now)
+    answers = [e for e in effects if isinstance(e, ef.AcceptInverse | ef.DeclineInverse)]
+    assert list(map(type, answers)) == [ef.DeclineInverse]
