@@ -4,8 +4,6 @@ import json
 import math
 from collections.abc import Callable, Iterator
 
-import orjson
-
 from holdfast.core.effects import AcknowledgeOperation
 from holdfast.core.records.causes import DRAINED, Cause
 from holdfast.core.records.pods import NEVER_STARTED, UNCERTAIN, Mount, Pod, Task
@@ -23,6 +21,8 @@ from holdfast.frozen import frozen, replace
 from holdfast.mesos.messages import OperationStatus, TaskState, TaskStatus
 from holdfast.mesos.status_signs import Sign
 from holdfast.service.model import Goal, PodSpec, TaskSpec
+
+_COMPACT = json.JSONEncoder(separators=(",", ":"), check_circular=False)
 
 FROM_EXECUTOR = "SOURCE_EXECUTOR"
 
@@ -108,7 +108,7 @@ def task_after(task: Task, status: TaskStatus, message: Cause, now: float) -> Ta
 
 
 def _as_text(status: TaskStatus) -> str:
-    return orjson.dumps(status.raw).decode() if status.raw else ""
+    return _COMPACT.encode(status.raw) if status.raw else ""
 
 
 def _as_known(status: TaskStatus) -> TaskStatus:
