@@ -203,6 +203,7 @@ def update(stepper: Stepper, definition: Definition) -> int:
     """Begin an update of all pods. Return how many are being stopped."""
     stepper.order(replace(definition, command="serve anew").order)
     reconcile(stepper)
+    stepper.tell([ev.Tick()])  # it takes in the last stops
     return sum(bool(pod.stopping) for pod in stepper.pods())
 
 

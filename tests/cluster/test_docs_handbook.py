@@ -128,6 +128,8 @@ def test_what_is_said_of_instances_machines_and_volumes(
         operator = Operator(service, tmp_path)
         operator.follows("An instance fails")
         operator.follows("Status and health")
+        operator.own = {"POD": "etcd-0"}
+        operator.follows("Large services")
         before = service.task_ids()
         operator.follows("Restarting an instance")
         after = service.task_ids()

@@ -59,7 +59,7 @@ def test_a_step_is_short_however_many_instances_change() -> None:
             steps.append(calls(lambda: stepper.step([])))
         return max(steps)
 
-    assert most_calls(6 * SLICE) <= most_calls(3 * SLICE) * SURPLUS
+    assert most_calls(66 * SLICE) <= most_calls(44 * SLICE) * SURPLUS  # each slice is full by then
 
 
 @pytest.mark.parametrize(

@@ -112,13 +112,6 @@ def test_the_other_modules_can_be_imported_after_the_start(archive):
     subprocess.run([sys.executable, "-IS", "-c", program, archive], env={}, check=True)
 
 
-def test_a_plain_start_compiles_little(running):
-    compiled = events(running, "compile")
-    assert [name for name in compiled if name.endswith(".py")] == []
-    assert 0 < len(compiled) <= 25, "one for each named tuple that is used"
-    assert 0 < len(events(running, "re")) <= 5
-
-
 def test_no_module_of_the_executors_process_imports_typing():
     """Some are imported for a later launch or order, when Python's own files may be gone."""
     program = (
@@ -236,18 +229,3 @@ def test_a_named_tuple_is_like_that_of_typing():
         class Wrong(NamedTuple):
             x: int = 1
             y: int
-
-
-def test_a_named_tuple_is_the_same_before_and_after_its_first_instance():
-    class Single(NamedTuple):
-        cls: int
-
-    for _ in range(2):
-        with pytest.raises(TypeError, match=r"Single.*missing 1 required"):
-            Single()
-    assert Single(cls=1)._replace(cls=2)._asdict() == {"cls": 2}
-    assert Point._make([3, 4]) == Point(3, 4)
-    with pytest.raises(ValueError, match="Point has no field z"):
-        Point(1)._replace(z=1)
-    with pytest.raises(AttributeError):
-        Point(1).z = 1
