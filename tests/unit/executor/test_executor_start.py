@@ -112,6 +112,13 @@ def test_the_other_modules_can_be_imported_after_the_start(archive):
     subprocess.run([sys.executable, "-IS", "-c", program, archive], env={}, check=True)
 
 
+def test_a_plain_start_compiles_little(running):
+    compiled = events(running, "compile")
+    assert [name for name in compiled if name.endswith(".py")] == []
+    assert 0 < len(compiled) <= 60, "one for each named tuple"
+    assert 0 < len(events(running, "re")) <= 5
+
+
 def test_no_module_of_the_executors_process_imports_typing():
     """Some are imported for a later launch or order, when Python's own files may be gone."""
     program = (
