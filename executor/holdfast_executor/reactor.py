@@ -10,8 +10,8 @@ import signal
 import time
 from collections.abc import Callable
 
-READ = select.EPOLLIN
-WRITE = select.EPOLLOUT
+READ, WRITE = 1, 4
+"""EPOLLIN and EPOLLOUT. `pymesos` imports this module, also where Python has no such names."""
 LONGEST_WAIT = 86_400.0
 """Seconds. epoll refuses to wait for more than 24 days."""
 
