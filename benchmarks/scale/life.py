@@ -55,8 +55,8 @@ def svc_yml(name: str, count: int, version: int = 1) -> str:
 class Phase:
     """What one phase took: `seconds` by the clock, and `cpu` seconds of the scheduler.
 
-    `commands` are the seconds until a command was answered, and `zookeeper` those of its slowest
-    request so far.
+    `commands` are the seconds until a command was answered. `zookeeper` and `master` are those of
+    their slowest answers so far.
     """
 
     name: str
@@ -65,6 +65,7 @@ class Phase:
     cpu: float = 0.0
     megabytes: float = 0.0
     zookeeper: float = 0.0
+    master: float = 0.0
     steps: list[Step] = field(default_factory=list)
     commands: list[float] = field(default_factory=list)
 
@@ -106,6 +107,7 @@ def measured(phase: Phase, scheduler: Scheduler, api: str = "/v1") -> Iterator[P
         operator.join()
     phase.cpu, phase.megabytes = cpu_of(scheduler.process) - cpu, peak_mb(scheduler.process)
     phase.steps, phase.zookeeper = scheduler.steps(), rig.slowest_request(scheduler.zookeeper)
+    phase.master = scheduler.slowest_answer
     if not phase.commands:
         raise Failed(f"{phase.name}: the scheduler answered no command\n{rig.tail(scheduler.log)}")
     click.echo(phase, err=True)

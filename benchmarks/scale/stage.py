@@ -31,6 +31,7 @@ MASTER_PORT = 5050
 DEADLINE_SECONDS = 900.0
 POLL_SECONDS = 0.1
 _STEP = re.compile(r"(?: cpu_ms=([0-9.]+) events=\d+)? ms=([0-9.]+)(?: wait_ms=([0-9.]+))?")
+_SLOW_MASTER = re.compile(r" answer_ms=(\d+)")
 
 
 class Step(NamedTuple):
@@ -50,6 +51,8 @@ class Scheduler:
     log: Path
     url: str
     zookeeper: str
+    slowest_answer: float = 0.0
+    """The most seconds that the calls of a step have taken, of those that `steps` has seen."""
     _read: int = 0
 
     def check(self) -> None:
@@ -63,6 +66,8 @@ class Scheduler:
             lines.seek(self._read)
             text = lines.read()
             self._read = lines.tell()
+        answers = [int(ms) / 1000 for ms in _SLOW_MASTER.findall(text)]
+        self.slowest_answer = max([self.slowest_answer, *answers])
         return [
             Step(float(ms) / 1000, float(cpu or ms) / 1000, (float(ms) - float(waited or 0)) / 1000)
             for cpu, ms, waited in _STEP.findall(text)

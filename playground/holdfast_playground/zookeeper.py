@@ -28,7 +28,7 @@ CLASS_PATH: Final = (
 MAIN_CLASS: Final = "org.apache.zookeeper.server.ZooKeeperServerMain"
 SMALL: Final = ("-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
 """Java's options for a small server on a shared machine: a quick start, and few threads."""
-LARGE: Final = ("-Xmx1000m", "-XX:+UseG1GC")
+LARGE: Final = ("-Xmx1000m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20")
 """Those for tens of thousands of records: the heap that `zkServer.sh` gives, and short pauses."""
 
 

@@ -19,7 +19,9 @@ T = TypeVar("T")
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
 def frozen(cls: type[T]) -> type[T]:
     """Use it in place of `@dataclass(frozen=True, slots=True)`."""
+    doc, cls.__doc__ = cls.__doc__, cls.__name__  # or `dataclass` takes long to make one up
     made: Any = dataclass(slots=True, eq=False, repr=False)(cls)
+    made.__doc__ = doc
     key = _reader([each.name for each in fields(made) if each.compare])
     hashed = _reader([f.name for f in fields(made) if (f.compare if f.hash is None else f.hash)])
 

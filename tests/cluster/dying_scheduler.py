@@ -16,7 +16,7 @@ from typing import Any
 from holdfast.daemon import leading
 from holdfast.daemon import main as program
 from holdfast.engine import loop as product
-from holdfast.engine.loop import Calls
+from holdfast.engine.sender import Calls
 from holdfast.mesos.channel import CallResult
 from holdfast.state.store import Record, Store, Writes
 

@@ -1,11 +1,12 @@
-"""A scheduler as in a large cluster: it is behind with the master's events, and decides a step
-while the one before is still to be stored and sent."""
+"""A scheduler as in a large cluster: it is behind with the master's events, and decides steps
+while those before are still to be stored and sent."""
 
-from functools import cached_property
+from concurrent.futures import Future
+from functools import cached_property, partial
 
 from holdfast.core import events as ev
 from holdfast.core.records.causes import CauseCode
-from holdfast.engine.loop import Engine
+from holdfast.engine.loop import Engine, Threads
 from tests.simulation.news_judge import NewsJudge
 from tests.simulation.scheduler import Scheduler, TracedFramework
 
@@ -15,11 +16,27 @@ OF_THE_MASTER = (
 )
 
 
-class Late:
-    """The other thread at its slowest: it does its work only when the engine waits for it."""
+class Late(Future):
+    """Work that is done only when the engine waits for it."""
 
     def __init__(self, work):
-        self.result = work
+        super().__init__()
+        self._work = work
+
+    def result(self):
+        if not self.done():
+            self.set_result(self._work())
+        return super().result()
+
+
+class Slowest:
+    """Another thread at its slowest."""
+
+    def submit(self, work, *arguments):
+        return Late(partial(work, *arguments))
+
+
+SLOWEST = Threads(Slowest(), Slowest())
 
 
 class JudgedFramework(TracedFramework):
@@ -44,8 +61,16 @@ class BusyScheduler(Scheduler):
 
     def _engine_of(self, core) -> Engine:
         engine = super()._engine_of(core)
-        engine._aside = Late
+        engine._threads = SLOWEST
         engine._has_unread = self._is_behind
+        cycle = engine.cycle
+
+        def after_some_answers(events):
+            if self._clock.between(0, 1) < 0.2:
+                engine._sender.collect(leave=int(self._clock.between(0, len(engine._sender) / 2)))
+            cycle(events)
+
+        engine.cycle = after_some_answers
         return engine
 
     def _is_behind(self):
@@ -73,7 +98,7 @@ class BusyScheduler(Scheduler):
         super()._cycle()
         if self.alive and waits and self._replaced() - before:
             self.seen.add("NEWS: a policy has replaced an instance while events waited unread")
-        if self.alive and self.engine._lagging is not None:
+        if self.alive and (self.engine._unstored or self.engine._sender):
             self.seen.add("a lag")
             self._cycle_soon(0.0, 0.01)
         if self.alive and self.engine._behind_since is not None:

@@ -526,7 +526,7 @@ class Scheduler:
 
     @property
     def failed_calls(self) -> Sequence[ev.Event]:
-        return self.engine._failed
+        return self.engine._sender.failed
 
     def die(self) -> None:
         """Kill the process; when it is within a cycle, at its next wait."""

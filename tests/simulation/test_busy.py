@@ -4,6 +4,7 @@ import pytest
 
 from holdfast.core import events as ev
 from holdfast.core.recovery.policy import RecoveryPolicy
+from holdfast.core.tasks import tracker
 from holdfast.core.tasks.news import News
 from holdfast.engine.loop import Engine
 from tests.simulation.busy import BusyScheduler
@@ -16,6 +17,7 @@ from tests.simulation.world import World
 def _busy(monkeypatch):
     monkeypatch.setattr(World, "scheduler_type", BusyScheduler)
     monkeypatch.setattr(BusyScheduler, "seen", set(), raising=False)
+    monkeypatch.setattr(tracker, "MOST_LISTED", 2)
 
 
 def broken(seed):
@@ -32,14 +34,14 @@ def test_seeds(seed):
 
 
 def test_a_lagging_step_that_sends_before_it_stores_is_found(monkeypatch):
-    begin = Engine._begin_to_store
+    hand_over = Engine._hand_over
 
-    def sends_first(engine, step):
+    def sends_first(engine, step, threads):
         engine._send(step.effects)
         step.effects = []
-        return begin(engine, step)
+        hand_over(engine, step, threads)
 
-    monkeypatch.setattr(Engine, "_begin_to_store", sends_first)
+    monkeypatch.setattr(Engine, "_hand_over", sends_first)
     assert any("I9" in broken(seed) for seed in range(1, 30))
 
 

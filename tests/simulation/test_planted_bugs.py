@@ -60,8 +60,7 @@ Plant = Callable[[pytest.MonkeyPatch], None]
 
 def sends_before_it_stores(patch: pytest.MonkeyPatch) -> None:
     def cycle(self: Engine, events: Iterable[ev.Event]) -> None:
-        taken = [*self._failed, *events]
-        self._failed = []
+        taken = [*self._sender.take_failed(), *events]
         self._now = self.now()
         effects = self._core.step(taken, self._now)
         self._send(effects)

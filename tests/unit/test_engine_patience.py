@@ -12,7 +12,8 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.scheduler import FrameworkScheduler
 from holdfast.engine.inbox import Inbox
-from holdfast.engine.loop import RETRY_SECONDS, TICK_SECONDS, Engine
+from holdfast.engine.loop import TICK_SECONDS, Engine
+from holdfast.engine.sender import RETRY_SECONDS
 from holdfast.mesos.channel import CallOutcome, CallResult, rejected
 from holdfast.mesos.messages import MasterInfo
 from holdfast.state.memory import MemoryStore

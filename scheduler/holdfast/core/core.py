@@ -526,6 +526,8 @@ class Core:
 def _work_of(event: ev.Event) -> int:
     """Return to about how many statuses the event comes."""
     match event:
+        case ev.OffersReceived(offers):
+            return 1 + len(offers) // 100
         case ev.VolumesMeasured(_, states):
             return 1 + len(states) // 2
         case ev.ChecksReported(tasks):

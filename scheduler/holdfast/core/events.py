@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Mapping
-from dataclasses import KW_ONLY, dataclass, field, fields
+from dataclasses import KW_ONLY, field, fields
 from enum import StrEnum
 from typing import ClassVar
 
@@ -339,7 +339,7 @@ class Verb(StrEnum):
     STATE_REFRESH = "state refresh"
 
 
-@dataclass(frozen=True)
+@frozen
 class Command:
     """An operator's command for `target`, answered with a `Reply` effect that has the same `id`.
 
@@ -369,7 +369,7 @@ class Command:
         return [*self.subject(), f"with {', '.join(names)}"] if names else self.subject()
 
 
-@dataclass(frozen=True)
+@frozen
 class RestartPod(Command):
     verb = Verb.POD_RESTART
     stopped: tuple[str, ...] = ()
@@ -377,7 +377,7 @@ class RestartPod(Command):
     force: bool = False
 
 
-@dataclass(frozen=True)
+@frozen
 class ReplacePod(Command):
     verb = Verb.POD_REPLACE
     empty: tuple[str, ...] = ()
@@ -386,7 +386,7 @@ class ReplacePod(Command):
     force: bool = False
 
 
-@dataclass(frozen=True)
+@frozen
 class MovePod(Command):
     """Move the instance with its data `to` that host, or to any that fits.
 
@@ -405,14 +405,14 @@ class MovePod(Command):
     agent: Offer | None = field(default=None, repr=False, compare=False)
 
     def arguments(self) -> list[str]:
-        return [each for each in super().arguments() if each != "agent"]
+        return [each for each in Command.arguments(self) if each != "agent"]
 
 
 class CancelMove(Command):
     verb = Verb.POD_MOVE_CANCEL
 
 
-@dataclass(frozen=True)
+@frozen
 class FailOverPod(Command):
     """With `force` also an instance that Mesos takes for running."""
 
@@ -420,7 +420,7 @@ class FailOverPod(Command):
     force: bool = False
 
 
-@dataclass(frozen=True)
+@frozen
 class Recover(Command):
     """Run the proposed actions that the operator has `seen`; the rest is as in `ReplacePod`."""
 
@@ -430,7 +430,7 @@ class Recover(Command):
     stopped: tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
+@frozen
 class RestorePod(Command):
     """Restore the backup whose id is `target`, at a point in `time` as the operator typed it.
 
@@ -460,7 +460,7 @@ class RestorePod(Command):
         return ["backup", "snapshot", *given]
 
 
-@dataclass(frozen=True)
+@frozen
 class VerifyBackup(Command):
     """`classes` are those of data that the backup carries."""
 
@@ -473,7 +473,7 @@ class VerifyBackup(Command):
         return ["backup", "snapshot"]
 
 
-@dataclass(frozen=True)
+@frozen
 class DeleteBackup(Command):
     """Allow and journal that a backup of `instance` is deleted, or journal the `failure` to do so.
 
@@ -487,10 +487,10 @@ class DeleteBackup(Command):
     found: Found = field(default=Found(), repr=False)
 
     def arguments(self) -> list[str]:
-        return [name for name in super().arguments() if name != "found"]
+        return [name for name in Command.arguments(self) if name != "found"]
 
 
-@dataclass(frozen=True)
+@frozen
 class ChangePassword(Command):
     """Journal that the password of a repository is about to be changed, or how that has ended."""
 
@@ -499,7 +499,7 @@ class ChangePassword(Command):
     failure: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class ResumePod(Command):
     verb = Verb.POD_RESUME
     tasks: tuple[str, ...] = ()
@@ -509,7 +509,7 @@ class ResumePod(Command):
         return list(dict.fromkeys(self.tasks))
 
 
-@dataclass(frozen=True)
+@frozen
 class PausePod(Command):
     verb = Verb.POD_PAUSE
     tasks: tuple[str, ...] = ()
@@ -519,7 +519,7 @@ class PausePod(Command):
         return [*dict.fromkeys(self.tasks), *(["--force"] if self.force else [])]
 
 
-@dataclass(frozen=True)
+@frozen
 class ExecInPod(Command):
     verb = Verb.POD_EXEC
     task: str
@@ -529,7 +529,7 @@ class ExecInPod(Command):
         return [self.task]
 
 
-@dataclass(frozen=True)
+@frozen
 class DestroyVolume(Command):
     verb = Verb.VOLUMES_DESTROY
     owner: str | None = None
@@ -542,13 +542,13 @@ class ForgetVolume(Command):
     verb = Verb.VOLUMES_FORGET
 
 
-@dataclass(frozen=True)
+@frozen
 class RestoreVolume(Command):
     verb = Verb.VOLUMES_RESTORE
     force: bool = False
 
 
-@dataclass(frozen=True)
+@frozen
 class ResizeVolume(Command):
     """`size` is in MB. `path` chooses the volume if the instance has several."""
 
@@ -564,13 +564,13 @@ class ShrinkVolume(ResizeVolume):
     verb = Verb.VOLUMES_SHRINK
 
 
-@dataclass(frozen=True)
+@frozen
 class SnapshotVolume(Command):
     verb = Verb.VOLUMES_SNAPSHOT
     name: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class KillOrphan(Command):
     verb = Verb.ORPHANS_KILL
     agent: str | None
@@ -584,7 +584,7 @@ class StartMaintenance(Command):
     verb = Verb.MAINTENANCE_START
 
 
-@dataclass(frozen=True)
+@frozen
 class EmptyHost(Command):
     """Move all instances off the host; the rest is as in `MovePod`."""
 
@@ -597,7 +597,7 @@ class EndMaintenance(Command):
     verb = Verb.MAINTENANCE_END
 
 
-@dataclass(frozen=True)
+@frozen
 class PlanCommand(Command):
     phase: str | None = None
     step: str | None = None
@@ -609,7 +609,7 @@ class PlanCommand(Command):
         return []
 
 
-@dataclass(frozen=True)
+@frozen
 class StartPlan(PlanCommand):
     verb = Verb.PLAN_START
     parameters: Mapping[str, str] = field(default_factory=dict, repr=False)
@@ -638,13 +638,13 @@ class ForceCompletePlan(PlanCommand):
     verb = Verb.PLAN_FORCE_COMPLETE
 
 
-@dataclass(frozen=True)
+@frozen
 class SetLeader(Command):
     verb = Verb.ENDPOINT_LEADER
     instance: str
 
 
-@dataclass(frozen=True)
+@frozen
 class SwitchOver(Command):
     """Have the leader of the endpoint hand the lead `to` that instance, or to any that is fit."""
 
@@ -655,7 +655,7 @@ class SwitchOver(Command):
         return [*self.subject(), f"to {self.to}"] if self.to else self.subject()
 
 
-@dataclass(frozen=True)
+@frozen
 class RunDrill(Command):
     """Run the drill of that name. The answer has the id of the run as `drill`.
 
@@ -684,13 +684,13 @@ class DismissDrill(Command):
 DrillCommand = RunDrill | StopDrill | DismissDrill
 
 
-@dataclass(frozen=True)
+@frozen
 class RotateCertificates(Command):
     verb = Verb.AUTHORITY_ROTATE
     force: bool = False
 
 
-@dataclass(frozen=True)
+@frozen
 class StoreFile(Command):
     verb = Verb.STATE_STORE_FILE
     content: str = field(repr=False)

@@ -4,7 +4,7 @@ import heapq
 from itertools import islice
 from math import inf
 
-SLICE = 64
+SLICE = 48
 """How many pod instances a step looks at, unless it has about as many events."""
 
 

@@ -65,7 +65,7 @@ from holdfast.engine.exit import (
 )
 from holdfast.engine.fetch_errors import FetchErrorReader
 from holdfast.engine.listener import Listener
-from holdfast.engine.loop import Engine
+from holdfast.engine.loop import Engine, Threads
 from holdfast.engine.quotas import QuotaAsker
 from holdfast.engine.storage_asker import StorageAskers
 from holdfast.frozen import frozen, replace
@@ -425,6 +425,7 @@ class Leader:
             framework_id=core.framework_id,
             ignored=options.mesos.ignore_framework,
             suppressed_roles=lambda: core.suppressed_roles,
+            give_way=lambda: engine.precedence.give_way(),
             access=self.access,
         )
         inspector = AgentInspector(
@@ -550,7 +551,7 @@ class Leader:
                 engine.cycle(first_events)
                 connection.start()
             if not ending.stop.is_set():
-                engine.run(ThreadPoolExecutor(1, thread_name_prefix="store-and-send").submit)
+                engine.run(Threads(ThreadPoolExecutor(1, "store"), ThreadPoolExecutor(1, "send")))
                 self._end_seal()
         finally:
             if reporter:

@@ -5,14 +5,17 @@ rest stays with the master, as on a slow network, and commands need not wait for
 """
 
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from holdfast.core import events as ev
 from holdfast_executor.contract.report import Report
 
-MOST_FROM_MASTER = 80
+MOST_FROM_MASTER = 60
 """Events, offers and reports of executors for one step. The offers of one event stay together. A
 status counts twice, unless it answers a question: then it seldom changes a record."""
+
+_STEP_OF_ITS_OWN = 1_000
+"""So many offers wait until the events before them are taken."""
 
 
 class Inbox:
@@ -25,6 +28,7 @@ class Inbox:
         self._events: list[ev.Event] = []
         self._reports: list[Report] = []
         self._from_master = 0
+        self._has_order = False
         self.was_full = False
         """Whether the stream was waiting for the last `take`."""
         self.closed = False
@@ -33,13 +37,17 @@ class Inbox:
         """Add an event without waiting."""
         with self._lock:
             self._events.append(event)
+            self._has_order = self._has_order or isinstance(event, ev.Order)
             self._arrived.notify()
 
     def from_master(self, event: ev.Event) -> None:
         """Add an event, and wait for the next step if that was the last one for it."""
+        weight = _weight(event)
         with self._lock:
+            if weight >= _STEP_OF_ITS_OWN and self._from_master:
+                self._count(MOST_FROM_MASTER)
             self.post(event)
-            self._count(_weight(event))
+            self._count(weight)
 
     def reported(self, report: Report) -> None:
         """The same for the report of an executor. It is not urgent: only many begin a step."""
@@ -65,10 +73,19 @@ class Inbox:
         """Return all events; wait at most so long for the first one."""
         with self._lock:
             self._arrived.wait_for(lambda: self._events or self._is_full or self.closed, seconds)
-            self.was_full = self._is_full
+            self.was_full, self._has_order = self._is_full, False
             events, self._events, self._from_master = self._events, [], 0
             self._emptied.notify_all()
             return events
+
+    def await_order(self, unless: Callable[[], bool]) -> None:
+        """Wait for an operator's order, or until `unless` is true after a `wake` or an event."""
+        with self._lock:
+            self._arrived.wait_for(lambda: self._has_order or self.closed or unless())
+
+    def wake(self) -> None:
+        with self._lock:
+            self._arrived.notify()
 
     def take_reports(self) -> Sequence[Report]:
         """Return all reports."""

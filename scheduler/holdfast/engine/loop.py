@@ -4,11 +4,10 @@ One thread decides, and steps are stored and sent in their order. A crash betwee
 is harmless: the next start finds what was stored but not sent, and asks Mesos about it.
 """
 
-import operator
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from concurrent import futures
-from concurrent.futures import Future
+from concurrent.futures import Executor, Future
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Protocol
@@ -18,32 +17,32 @@ import structlog
 from holdfast import collector
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.framework.overlap import may_pass, without_early_questions
+from holdfast.core.framework.overlap import MOST_LAGGING, may_pass
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, Needs, needs
 from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
-from holdfast.engine.messages import message_of
+from holdfast.engine.sender import RETRY_SECONDS, SLOW_SECONDS, CallAll, Calls, Outgoing, Sender
 from holdfast.engine.step_log import StepTimes, log_step, told_of
 from holdfast.engine.timer import Timer
 from holdfast.frozen import frozen, replace
-from holdfast.mesos.backoff import Backoff
-from holdfast.mesos.channel import CallOutcome, CallResult
+from holdfast.pace import Precedence
 from holdfast.secrets.delivery import Delivery
-from holdfast.secrets.store import Unavailable
-from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Store, StoreUnavailable, Writes
 from holdfast_executor.contract.report import Report
 
 TICK_SECONDS = 1.0
-RETRY_SECONDS = 0.2
-MOST_RETRY_SECONDS = 5.0
 BEHIND_TICK_SECONDS = 0.05
 """So soon after a backlog the core is to know that it is over."""
 BACKLOG_GAP_SECONDS = 0.5
 """A long backlog is over only after so long without one: the master sends it with gaps."""
+AHEAD = 3
+"""While the master owes the answers to so many steps, only an operator's order begins another."""
+
+_Action = ef.Reply | ef.Question | ef.RotateAuthority
+"""What a stored step does besides its calls."""
 
 log = structlog.get_logger("holdfast.engine.loop")
 
@@ -72,23 +71,6 @@ class Scheduler(Protocol):
         ...
 
 
-class Calls(Protocol):
-    """Sends calls to the master."""
-
-    def call(self, message: Mapping[str, Any]) -> CallResult: ...
-
-    def teardown(self) -> CallResult:
-        """End the framework. Once this is SENT, the master sends nothing more."""
-        ...
-
-    def update_framework(self) -> CallResult:
-        """Send the current roles to the master."""
-        ...
-
-
-CallAll = Callable[[Sequence[Mapping[str, Any]]], Iterable[CallResult]]
-
-
 class Follower(Protocol):
     """Who tells people what happens. It is asked in each cycle, and must not keep it waiting."""
 
@@ -101,8 +83,12 @@ class Follower(Protocol):
         ...
 
 
-Aside = Callable[[Callable[[], list[CallResult]]], "Future[list[CallResult]]"]
-"""Runs a function in another thread."""
+@frozen
+class Threads:
+    """Two executors with one thread each: one waits for ZooKeeper, and one for the master."""
+
+    storing: Executor
+    sending: Executor
 
 
 @dataclass(slots=True)
@@ -119,12 +105,11 @@ class _Step:
 
 
 @frozen
-class _Lagging:
-    """A step that is being stored and sent, and what comes of its calls."""
+class _Unstored:
+    """A step that another thread is storing."""
 
     step: _Step
-    calls: Sequence[ef.Worded | ef.Ack]
-    results: "Future[list[CallResult]]"
+    commit: "Future[None]"
 
 
 class Engine:
@@ -157,24 +142,22 @@ class Engine:
         """
         self._core = core
         self._store = store
-        self._link = link
-        self._call_all = call_all or partial(map, link.call)
         self._has_unread = has_unread
         self._seal = seal
-        self._aside: Aside | None = None
-        self._lagging: _Lagging | None = None
+        self._threads: Threads | None = None
+        self._unstored: _Unstored | None = None
         self._new_id = new_id
         self._ask = ask
         self._delivery = delivery or Delivery(None, None)
         self._follower = follower
         self._shortage = Shortage()
-        self._needs: tuple[Sequence[ServiceSpec], Needs] = (), Needs()
+        self._needs: tuple[object, Needs] = None, Needs()
         self._steady = steady
         self._began = clock() - steady()
         self._pause = pause
         self._inbox = Inbox()
-        self._failed: list[ev.Event] = []
-        self._patience = Backoff(RETRY_SECONDS, MOST_RETRY_SECONDS)
+        call_all = call_all or partial(map, link.call)
+        self._sender = Sender(link, call_all, self._delivery, self._answered)
         self._answers: dict[str, Future[ef.Reply]] = {}
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
@@ -182,6 +165,7 @@ class Engine:
         self._behind_since: float | None = None
         self._behind_at = 0.0
         self._unshown_since: float | None = None
+        self.precedence = Precedence()
         self.offers_timer = Timer()
         self.events = EventLog()
         self._events_of: dict[str, EventLog] = {}
@@ -223,35 +207,43 @@ class Engine:
         return self._events_of.get(service) or self._events_of.setdefault(service, EventLog())
 
     def behind_since(self) -> float | None:
-        """Return since when `view` may lack what the master has told: in a backlog, or while a step
-        is not stored yet. Thread-safe."""
-        times = (self._behind_since, self._unshown_since)
+        """Return since when `view` may lack what the master has told: in a backlog, while a step is
+        not stored yet, or while its calls have no answer. Thread-safe."""
+        times = (self._behind_since, self._unshown_since, *self._sender.unanswered())
         return min((at for at in times if at is not None), default=None)
 
     def stop(self) -> None:
         """Let `run` return after the current cycle; tasks keep running."""
         self._inbox.close()
 
+    def _answered(self, went_well: bool) -> None:
+        if went_well:
+            self._inbox.wake()
+        else:
+            self.post(ev.Tick())
+
     # -- the loop -----------------------------------------------------------------------------
 
-    def run(self, aside: Aside | None = None) -> None:
+    def run(self, threads: Threads | None = None) -> None:
         """Run cycles until stopped. An error of the store ends the loop: the scheduler must not act
-        any more. With `aside`, a step is stored and sent while the next one is decided, where the
+        any more. With `threads`, a step is stored and sent while later ones are decided, where the
         core allows that.
         """
-        self._aside = aside
+        self._threads = threads
         try:
             while True:
                 batch = self._batch()
                 if batch is None:
                     self.finish()
                     return
-                self.cycle(batch)
+                with self.precedence.taken():
+                    self.cycle(batch)
                 collector.collect_young()
         finally:
             self._inbox.close()
-            if self._lagging is not None:  # after an error: nobody else may use the store meanwhile
-                futures.wait([self._lagging.results])
+            self._sender.abandon()
+            if self._unstored is not None:  # after an error: nobody else may use the store now
+                futures.wait([self._unstored.commit])
             for id_, future in list(self._answers.items()):
                 if id_ not in self._stepping:  # the command was not taken up, and never will be
                     future.cancel()
@@ -263,18 +255,25 @@ class Engine:
         which grows while no other call succeeds: a master that accepts no calls must not be
         flooded.
         """
+        sender = self._sender
+        if len(sender.unanswered()) >= AHEAD:
+            self._await_store()
+            self._inbox.await_order(unless=lambda: len(sender.unanswered()) < AHEAD)
         wait = TICK_SECONDS if self._behind_since is None else BEHIND_TICK_SECONDS
-        wait = 0.0 if self._core.unfinished or self._lagging else wait
+        wait = 0.0 if self._core.unfinished or self._unstored else wait
         wait = min(wait, max(0.0, self._core.wakes_at(self._now) - self.now()))
-        if self._failed:
+        if sender.failed:
             self.finish()
-        batch = self._inbox.take(self._patience.next() if self._failed else wait)
+        batch = self._inbox.take(sender.patience.next() if sender.failed else wait)
         return None if self._inbox.closed else batch or [ev.Tick()]
 
     def _backlog(self) -> Iterable[ev.Event]:
-        """Tell the core if what it hears from the master may be old."""
-        since = self._behind_since
-        if self._inbox.was_full or self._has_unread():
+        """Tell the core if what it hears from the master may be old, or if the master may not have
+        heard it yet."""
+        since, asked = self._behind_since, min(self._sender.unanswered(), default=self._now)
+        if self._now - asked >= SLOW_SECONDS:
+            since, self._behind_at = asked if since is None else min(asked, since), self._now
+        elif self._inbox.was_full or self._has_unread():
             since, self._behind_at = self._now if since is None else since, self._now
         elif since is not None:
             gap = min(BACKLOG_GAP_SECONDS, (self._behind_at - since) / 2)
@@ -297,10 +296,12 @@ class Engine:
         taken = list(self._look_for_secrets())
         told = (*self._take_reports(), *events)
         taken += (without_secrets(event, self._delivery.masked) for event in told)
-        if self._lagging and (self._failed or not may_pass(taken)):
-            with times.waiting():
+        with times.waiting():
+            if not may_pass(taken, self._sender.asks_for_all):
                 self.finish()
-        taken, self._failed = [*self._failed, *taken], []
+            self._sender.collect(leave=MOST_LAGGING - 1)
+        failed = self._sender.take_failed()
+        taken[:0] = failed
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
@@ -308,43 +309,33 @@ class Engine:
         taken[:0] = self._backlog()
         effects = self._core.step(taken, self._now)
         with times.waiting():
-            self.finish()
-        effects = without_early_questions(effects, self._failed)
+            self._await_store()
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
-        may_lag = bool(effects) and not writes and self._may_lag()
+        threads = self._threads
+        may_lag = threads is not None and not writes and not failed and self._core.may_lag
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)
         commits = self._seal() or bool(writes)
         step = _Step(self._now, taken, effects, writes, commits, self._viewed(), times)
-        if may_lag:
-            self._lagging = self._begin_to_store(step)
-        else:
-            with times.waiting():
+        with times.waiting():
+            if threads is not None and may_lag:
+                self._hand_over(step, threads)
+            else:
                 self._store_and_send(step)
         times.stop()
         self._deferred = {id_ for id_ in self._stepping if id_ in self._answers}
         self._stepping = set()
-        if not may_lag:
+        if self._unstored is None:
             self._log(step)
 
     def finish(self) -> None:
-        """Wait until the last step is stored and sent. Raises what the store has raised."""
-        if (lagging := self._lagging) is None:
-            return
-        self._lagging = None
-        results = lagging.results.result()
-        self._show(lagging.step)
-        self._note_all(lagging.calls, results)
-        self._log(lagging.step)
-
-    def _may_lag(self) -> bool:
-        """Return whether the next step comes at once, and need not wait for this one."""
-        if self._aside is None or self._failed or self._stepping or not self._core.may_lag:
-            return False
-        return self._core.unfinished or self._inbox.has_events or self._has_unread()
+        """Wait until all steps are stored and sent. Raises what the store has raised."""
+        self._await_store()
+        self._sender.collect(leave=0)
 
     def _store_and_send(self, step: _Step) -> None:
+        self.finish()
         if step.commits:
             self._commit(step.writes)
         if any(isinstance(effect, ef.Wipe) for effect in step.effects):
@@ -352,19 +343,33 @@ class Engine:
         self._show(step)
         self._send(step.effects)
 
-    def _begin_to_store(self, step: _Step) -> _Lagging:
-        """The same in another thread, which only waits for ZooKeeper and the master."""
-        assert self._aside is not None
-        worded = [effect for effect in step.effects if isinstance(effect, ef.Worded)]
-        acks = [effect for effect in step.effects if isinstance(effect, ef.Ack)]
-        sendable, messages = self._messages([*worded, *acks])
+    def _hand_over(self, step: _Step, threads: Threads) -> None:
+        """The same without waiting for the master; if the next step comes at once, and nobody waits
+        for an answer, also without waiting for ZooKeeper."""
+        calls: list[Outgoing] = [each for each in step.effects if isinstance(each, ef.CALL_TYPES)]
+        calls += [each for each in step.effects if isinstance(each, ef.Ack)]
+        others = [each for each in step.effects if isinstance(each, _Action)]
+        if step.commits and step.effects and not others and self._has_more():
+            commit = threads.storing.submit(self._commit, step.writes)
+            self._unstored = _Unstored(step, commit)
+            self._sender.queue(threads.sending, calls, step.at, stored=commit.result)
+            return
+        if step.commits:
+            self._commit(step.writes)
+        self._show(step)
+        self._sender.queue(threads.sending, calls, step.at, stored=bool)
+        for effect in others:
+            self._carry_out(effect)
 
-        def store_and_send() -> list[CallResult]:
-            if step.commits:
-                self._commit(step.writes)
-            return list(self._call_all(messages))
+    def _has_more(self) -> bool:
+        return self._core.unfinished or self._inbox.has_events or self._has_unread()
 
-        return _Lagging(step, sendable, self._aside(store_and_send))
+    def _await_store(self) -> None:
+        if (unstored := self._unstored) is not None:
+            self._unstored = None
+            unstored.commit.result()
+            self._show(unstored.step)
+            self._log(unstored.step)
 
     def _show(self, step: _Step) -> None:
         """Its records are stored."""
@@ -393,10 +398,10 @@ class Engine:
 
     def _look_for_secrets(self) -> Iterable[ev.Event]:
         """Tell the core if a secret, or the list of missing ones, has changed."""
-        specs = [spec for view in self.view.services.values() for spec in view.configs.values()]
         known, needed = self._needs
-        if len(specs) != len(known) or not all(map(operator.is_, specs, known)):
-            self._needs = specs, (needed := needs(specs))
+        if known is not self.view.definitions:
+            specs = [spec for view in self.view.services.values() for spec in view.configs.values()]
+            self._needs = self.view.definitions, (needed := needs(specs))
         shortage = self._delivery.shortage(needed, self.now())
         if shortage != self._shortage:
             self._shortage = shortage
@@ -455,30 +460,17 @@ class Engine:
 
     def _send(self, effects: Sequence[ef.Effect]) -> None:
         """Carry the effects out in their order, acknowledgements last."""
-        waiting: list[ef.Worded | ef.Ack] = []
-        acks: list[ef.Ack] = []
+        waiting: list[Outgoing] = []
         for effect in effects:
-            match effect:
-                case ef.Acknowledge() | ef.AcknowledgeOperation():
-                    acks.append(effect)
-                case (
-                    ef.Write()
-                    | ef.Wipe()
-                    | ef.Log()
-                    | ef.Journalled()
-                    | ef.KeepKey()
-                    | ef.DropKey()
-                ):
-                    pass
-                case _ if isinstance(effect, ef.Worded) and not isinstance(effect, ef.Teardown):
-                    waiting.append(effect)
-                case _:
-                    self._call(waiting)
-                    waiting = []
-                    self._carry_out(effect)
-        self._call([*waiting, *acks])
+            if isinstance(effect, ef.CALL_TYPES):
+                waiting.append(effect)
+            elif isinstance(effect, _Action):
+                self._sender.send(waiting)
+                waiting = []
+                self._carry_out(effect)
+        self._sender.send([*waiting, *(each for each in effects if isinstance(each, ef.Ack))])
 
-    def _carry_out(self, effect: ef.Effect) -> None:
+    def _carry_out(self, effect: _Action) -> None:
         match effect:
             case ef.RotateAuthority(signer):
                 self._delivery.rotate(
@@ -488,48 +480,5 @@ class Engine:
                 future = self._answers.pop(effect.id, None)
                 if future is not None:
                     future.set_result(effect)
-            case ef.Teardown():
-                result = self._link.teardown()
-                if result.outcome is CallOutcome.SENT:
-                    self._failed.append(ev.FrameworkRemoved())
-                self._note(effect, result)
-            case ef.UpdateFramework():
-                self._note(effect, self._link.update_framework())
             case _:
-                assert isinstance(effect, ef.Question)
                 self._ask(effect)
-
-    def _call(self, effects: Sequence[ef.Worded | ef.Ack]) -> None:
-        sendable, messages = self._messages(effects)
-        self._note_all(sendable, self._call_all(messages))
-
-    def _messages(
-        self, effects: Sequence[ef.Worded | ef.Ack]
-    ) -> tuple[list[ef.Worded | ef.Ack], list[dict[str, Any]]]:
-        """Return the calls that can be sent, and their messages. The others have failed."""
-        sendable, messages = [], []
-        for effect in effects:
-            filled = effect
-            if isinstance(effect, ef.Accept):
-                try:
-                    # From here on it contains secrets: send it, but never store or show it.
-                    filled = replace(effect, operations=self._delivery.filled(effect.operations))
-                except Unavailable as error:
-                    self._failed.append(ev.CallFailed(effect, str(error), sent=False))
-                    continue
-            sendable.append(effect)
-            messages.append(message_of(filled))
-        return sendable, messages
-
-    def _note_all(self, sent: Sequence[ef.Worded | ef.Ack], results: Iterable[CallResult]) -> None:
-        for effect, result in zip(sent, results, strict=True):
-            # A lost acknowledgement is harmless: the agent sends the status again.
-            if not isinstance(effect, ef.Ack):
-                self._note(effect, result)
-
-    def _note(self, call: ef.Call, result: CallResult) -> None:
-        if result.outcome is CallOutcome.SENT:
-            self._patience.reset()
-        else:
-            unknown = result.outcome is CallOutcome.UNKNOWN
-            self._failed.append(ev.CallFailed(call, result.reason, sent=unknown))

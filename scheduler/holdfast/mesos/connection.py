@@ -109,7 +109,10 @@ class SchedulerConnection:
         access: Access | None = None,
         backoff: Backoff | None = None,
         steady_after: float = 15.0,
+        give_way: Callable[[], object] = bool,
     ) -> None:
+        """`give_way` is called every few milliseconds while a large event is parsed."""
+        self._give_way = give_way
         self._info = info
         self._detector = detector
         self._listener = listener
@@ -340,7 +343,7 @@ class SchedulerConnection:
         for record in records:
             self._parses = self._delivers = True
             try:
-                event = parse_event(record)
+                event = parse_event(record, self._give_way)
                 deliver = self._understand(event, url, answer)
             except (ParseError, KeyError, TypeError, ValueError) as error:
                 if self._subscription is None:
@@ -352,6 +355,7 @@ class SchedulerConnection:
             finally:
                 self._parses = False
             deliver()
+            del deliver  # or thousands of offers are freed at once, when the next event comes
             self._delivers = False
             if self._ending is not None:
                 self._read_last(records, *self._ending)

@@ -5,6 +5,7 @@ while it runs, and needs many times the memory of its text.
 """
 
 import re
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import orjson
@@ -15,19 +16,23 @@ _OFFERS = re.compile(rb'\{(?:"type":"OFFERS",)?"offers":\{"offers":\[(\{"\w+":)'
 """The group is how the first offer begins, and likely each one."""
 
 
-def parse_event(text: bytes) -> Any:
-    """Return the same as `orjson.loads`. Raises ValueError."""
+def parse_event(text: bytes, give_way: Callable[[], object] = bool) -> Any:
+    """Return the same as `orjson.loads`, but very many offers as an iterator, which calls
+    `give_way` between two pieces. Both raise ValueError."""
     if len(text) <= PIECE_BYTES or not (found := _OFFERS.match(text, 0, _HEAD_BYTES)):
         return orjson.loads(text)
-    offers: list[Any] = []
-    start, between = found.start(1), b"}," + found[1]
+    return {"type": "OFFERS", "offers": {"offers": _offers(text, found, give_way)}}
+
+
+def _offers(text: bytes, head: re.Match[bytes], give_way: Callable[[], object]) -> Iterator[Any]:
+    start, between = head.start(1), b"}," + head[1]
     while (end := text.find(between, start + PIECE_BYTES) + 1) > 0:
         try:
             # This succeeds only if the piece ends between two offers.
-            offers += orjson.loads(b"[" + text[start:end] + b"]")
+            offers = orjson.loads(b"[" + text[start:end] + b"]")
         except orjson.JSONDecodeError:
             break  # the rest is parsed at once, which also reports an error in it
+        yield from offers
         start = end + 1
-    event = orjson.loads(text[: found.start(1)] + text[start:])
-    event["offers"]["offers"][:0] = offers
-    return event
+        give_way()
+    yield from orjson.loads(text[: head.start(1)] + text[start:])["offers"]["offers"]

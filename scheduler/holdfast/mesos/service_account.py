@@ -9,7 +9,6 @@ from collections.abc import Callable
 from dataclasses import field
 from typing import Any
 
-import jwt
 import orjson
 import requests
 import structlog
@@ -67,6 +66,8 @@ def parse_credential(text: str) -> Credential:
     login = given.get("login_endpoint", DEFAULT_LOGIN)
     if not (isinstance(login, str) and login.startswith(("http://", "https://"))):
         raise CredentialError("expected an http:// or https:// address as 'login_endpoint'")
+    import jwt  # it slows each start, and only DC/OS needs it
+
     credential = Credential(given["uid"], given["private_key"], login)
     try:
         _signed(credential, 0)
@@ -169,6 +170,8 @@ class ServiceAccount(AuthBase):
                 f"{where} refuses the login of service account {uid!r} (HTTP {answer.status}): "
                 "the account was deleted or expired, or its key has changed"
             )
+        import jwt
+
         try:
             if answer.status != 200:
                 raise ValueError(f"HTTP {answer.status}")
@@ -184,5 +187,7 @@ class ServiceAccount(AuthBase):
 
 
 def _signed(credential: Credential, ends: float) -> str:
+    import jwt
+
     claims = {"uid": credential.uid, "exp": int(ends)}
     return jwt.encode(claims, credential.private_key, algorithm="RS256")

@@ -1,4 +1,4 @@
-"""A step is decided while the one before is stored and sent, and all keeps its order."""
+"""Steps are decided while those before are stored and sent, and all keeps its order."""
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -7,12 +7,15 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.framework.overlap import may_lag, without_early_questions
-from holdfast.engine.loop import Engine
+from holdfast.core.errors import Outcome
+from holdfast.core.framework.overlap import MOST_LAGGING, doubted_by, may_lag, without_question
+from holdfast.engine.loop import AHEAD, Engine, Threads
+from holdfast.engine.sender import SLOW_SECONDS
 from holdfast.mesos.channel import SENT, unknown
+from holdfast.mesos.messages import TaskState, TaskStatus
 from holdfast.state.memory import MemoryStore
 from holdfast.state.store import Fenced
-from tests.simulation.busy import Late
+from tests.simulation.busy import SLOWEST
 from tests.unit.core.made_up_offers import service
 from tests.unit.core.world import World, scheduler_of
 
@@ -26,15 +29,20 @@ class Rig:
 
     def __init__(self):
         self.did, self.told, self.result, self.error = [], [], SENT, None
+        self.answers = threading.Event()
+        self.answers.set()
         self._empty = scheduler_of(service(), MemoryStore(), 0.0).view(0.0)
-        self.engine = Engine(self, self, self, str, print)
-        self.engine._aside = Late  # as within `run`
+        self.now, self.more = 0.0, []
+        self.engine = Engine(self, self, self, str, print, float, steady=lambda: self.now)
+        self.engine._threads = SLOWEST  # as within `run`
 
     def step(self, events, now):
         self.told.append([type(event).__name__ for event in events])
         name = str(len(self.told))
         self.did.append(f"decide {name}")
-        return [ef.Write(name, {}), ef.Kill(name, None), ef.Log(name)]
+        replies = [ef.Reply(e.id, Outcome.DONE, {}) for e in events if isinstance(e, ev.Command)]
+        more, self.more = self.more, []
+        return [ef.Write(name, {}), *more, ef.Kill(name, None), ef.Log(name), *replies]
 
     def view(self, now):
         return self._empty
@@ -51,8 +59,14 @@ class Rig:
         self.did.append(f"store {writes[0][0]}")
 
     def call(self, message):
-        self.did.append(f"send {message['kill']['task_id']['value']}")
+        what = message["kill"]["task_id"]["value"] if "kill" in message else message["type"]
+        self.did.append(f"send {what}")
+        self.answers.wait(30)
         return self.result
+
+    def run(self):
+        with ThreadPoolExecutor(1) as storing, ThreadPoolExecutor(1) as sending:
+            self.engine.run(Threads(storing, sending))
 
 
 def test_the_next_step_is_decided_meanwhile_and_nothing_is_shown_before_it_is_stored():
@@ -61,61 +75,98 @@ def test_the_next_step_is_decided_meanwhile_and_nothing_is_shown_before_it_is_st
     assert rig.engine.events.last == 0
     rig.engine.cycle([ev.Tick()])
     rig.engine.finish()
-    assert rig.did == ["decide 1", "decide 2", "store 1", "send 1", "store 2", "send 2"]
+    assert rig.did == ["decide 1", "decide 2", "store 1", "store 2", "send 1", "send 2"]
 
 
-@pytest.mark.parametrize("event", [ev.Disconnected("gone"), ev.RefreshState("", id="order")])
-def test_other_events_are_taken_only_after_the_failures_of_the_step_before(event):
+@pytest.mark.parametrize(
+    "event",
+    [
+        ev.Disconnected("gone"),
+        ev.StatusReceived(TaskStatus("task", TaskState.GONE)),
+        ev.StatusReceived(TaskStatus("db__roll-call", TaskState.UNKNOWN)),
+    ],
+)
+def test_some_events_are_taken_only_after_the_failures_of_the_steps_before(event):
     rig = Rig()
-    rig.result = unknown("no answer")
+    rig.result, rig.more = unknown("no answer"), [ef.Reconcile(())]
     rig.engine.cycle([ev.Tick()])
     rig.engine.cycle([event])
-    assert rig.did[:4] == ["decide 1", "store 1", "send 1", "decide 2"]
-    assert rig.told[1] == ["CallFailed", type(event).__name__]
+    assert rig.told[1] == ["CallFailed", "CallFailed", type(event).__name__]
 
 
-def test_after_a_failed_call_no_step_lags_until_it_is_told():
+def test_a_failure_is_told_with_all_later_ones_and_that_step_does_not_lag():
     rig = Rig()
     rig.result = unknown("no answer")
-    for _ in range(3):
+    for _ in range(MOST_LAGGING + 1):
         rig.engine.cycle([ev.Tick()])
-    assert rig.did[:7] == [
-        *("decide 1", "decide 2", "store 1", "send 1", "store 2", "send 2", "decide 3")
-    ]
-    assert rig.told[2] == ["CallFailed", "CallFailed", "Tick"]
+    assert rig.told[-1] == ["CallFailed"] * MOST_LAGGING + ["Tick"]
+    assert rig.did[-1] == f"send {MOST_LAGGING + 1}"
 
 
-def test_a_step_does_not_lag_if_no_other_follows():
+def test_a_step_that_must_not_lag_is_stored_after_the_calls_before():
+    rig = Rig()
+    rig.engine.cycle([ev.Tick()])
+    rig.may_lag = False
+    rig.engine.cycle([ev.Tick()])
+    assert rig.did[2:] == ["store 1", "send 1", "store 2", "send 2"]
+
+
+def test_a_step_is_stored_at_once_if_no_other_follows():
     rig = Rig()
     rig.unfinished = False
     rig.engine.cycle([ev.Tick()])
-    assert rig.did == ["decide 1", "store 1", "send 1"]
+    assert rig.did == ["decide 1", "store 1"]
 
 
 def test_a_step_without_effects_leaves_nothing_to_hurry_for():
     rig = Rig()
     rig.step = lambda events, now: []
     rig.engine.cycle([ev.Tick()])
-    assert rig.engine._lagging is None
+    assert rig.engine._unstored is None
+    assert rig.engine.behind_since() is None
+
+
+def test_calls_without_an_answer_are_a_backlog():
+    rig = Rig()
+    rig.engine.cycle([ev.Tick()])
+    rig.now = SLOW_SECONDS
+    rig.engine.cycle([ev.Tick()])
+    assert rig.told == [["Tick"], ["Backlog", "Tick"]]
+    assert rig.engine.behind_since() == 0
+
+
+def test_while_the_master_does_not_answer_commands_are_answered_and_other_work_waits():
+    rig = Rig()
+    rig.answers.clear()
+    with ThreadPoolExecutor(1) as thread:
+        running = thread.submit(rig.run)
+        try:
+            for _ in range(5):
+                assert rig.engine.command(ev.RefreshState("")).result(20).outcome is Outcome.DONE
+            assert len(rig.told) <= AHEAD + 5
+            assert "send 2" not in rig.did
+        finally:
+            rig.answers.set()
+            rig.engine.stop()
+        running.result()
 
 
 def test_a_fenced_scheduler_sends_nothing_of_either_step():
-    with ThreadPoolExecutor(1) as thread:
-        rig = Rig()
-        rig.error = Fenced("another leads")
-        with pytest.raises(Fenced):
-            rig.engine.run(thread.submit)
-    assert rig.did == ["decide 1", "decide 2"]
+    rig = Rig()
+    rig.error = Fenced("another leads")
+    with pytest.raises(Fenced):
+        rig.run()
+    assert set(rig.did) <= {"decide 1", "decide 2"}
 
 
 def test_an_engine_that_is_stopped_stores_and_sends_all_that_it_has_decided():
-    with ThreadPoolExecutor(1) as thread:
-        rig = Rig()
-        threading.Timer(0.05, rig.engine.stop).start()
-        rig.engine.run(thread.submit)
-        steps = range(1, len(rig.told) + 1)
-        carried_out = [each for each in rig.did if not each.startswith("decide")]
-        assert carried_out == [f"{what} {n}" for n in steps for what in ("store", "send")]
+    rig = Rig()
+    threading.Timer(0.05, rig.engine.stop).start()
+    rig.run()
+    steps = range(1, len(rig.told) + 1)
+    for what in ("store", "send"):
+        assert [each for each in rig.did if what in each] == [f"{what} {n}" for n in steps]
+    assert all(rig.did.index(f"store {n}") < rig.did.index(f"send {n}") for n in steps)
 
 
 @pytest.mark.parametrize(
@@ -123,7 +174,7 @@ def test_an_engine_that_is_stopped_stores_and_sends_all_that_it_has_decided():
     [
         ef.Accept(("offer",), ({"type": "DESTROY"},), 1.0),
         ef.Accept(("offer",), ({"type": "UNRESERVE"}, {"type": "LAUNCH"}), 1.0),
-        *(ef.Reconcile(()), ef.Wipe(), ef.Teardown(), ef.DropKey("volume")),
+        *(ef.AcceptInverse(("offer",), 1.0), ef.Wipe(), ef.Teardown(), ef.DropKey("volume")),
     ],
 )
 def test_only_plain_steps_lag(effect):
@@ -138,7 +189,10 @@ def test_a_step_that_takes_an_offer_back_does_not_lag():
     assert world.scheduler.may_lag
     decline = ef.Decline(("offer",), 1.0)
     world.scheduler._out.call(decline, "db")
-    world.step()  # the failure is told one step late
+    for number in range(MOST_LAGGING - 1):  # the failure is told as late as can be
+        world.step()
+        world.scheduler._out.call(ef.Kill(str(number), None), "db")
+    world.step()
     effects = world.step(ev.CallFailed(decline, "no answer", sent=True))
     assert decline in effects
     assert world.core.withdrawing
@@ -147,12 +201,27 @@ def test_a_step_that_takes_an_offer_back_does_not_lag():
 
 def test_no_question_for_a_doubted_launch_goes_before_its_offer_is_taken_back():
     launch = {"type": "LAUNCH", "launch": {"task_infos": [{"task_id": {"value": "new"}}]}}
-    failed = [ev.CallFailed(ef.Accept(("offer",), (launch,), 1.0), "no answer", sent=True)]
+    doubted = doubted_by([ef.Accept(("offer",), (launch,), 1.0)])
     others = [ef.Reconcile(()), ef.Kill("old", None)]
     both = ef.Reconcile((("new", None), ("old", None)))
-    effects = [*others, both, ef.Reconcile((("new", None),)), ef.Kill("new", None)]
-    assert without_early_questions(effects, []) == effects
-    assert without_early_questions(effects, failed) == [*others, ef.Reconcile((("old", None),))]
+    calls = [*others, both, ef.Reconcile((("new", None),)), ef.Kill("new", None)]
+    assert [without_question(call, ()) for call in calls] == calls
+    left = [without_question(call, doubted) for call in calls]
+    assert left == [*others, ef.Reconcile((("old", None),)), None, None]
+
+
+def test_a_queued_kill_is_left_out_if_the_launch_before_it_fails():
+    rig = Rig()
+    launch = {"type": "LAUNCH", "launch": {"task_infos": [{"task_id": {"value": "3"}}]}}
+    rig.engine._delivery.filled = tuple
+    rig.result, rig.more = unknown("no answer"), [ef.Accept(("offer",), (launch,), 1.0)]
+    for _ in range(3):
+        rig.engine.cycle([ev.Tick()])
+    rig.engine.finish()
+    assert rig.did[-3:] == ["send ACCEPT", "send 1", "send 2"]
+    rig.more = [ef.Kill("3", None)]
+    rig.engine.cycle([ev.Tick()])  # the core has heard of it
+    assert "send 3" in rig.did
 
 
 def test_a_cycle_before_the_run_is_stored_when_it_returns():

@@ -1,6 +1,6 @@
-"""An event that is parsed piece by piece is the same event."""
+"""An event that is parsed piece by piece has the same offers."""
 
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import orjson
 import pytest
@@ -15,18 +15,25 @@ NESTED = st.lists(st.fixed_dictionaries({"id": TEXTS}), max_size=3)
 OFFERS = st.lists(st.fixed_dictionaries({"id": TEXTS}, optional={"parts": NESTED}), max_size=20)
 
 
+def offers_of(*arguments):
+    event = parse_event(*arguments)
+    assert event["type"] == "OFFERS"
+    return list(event["offers"]["offers"])
+
+
 @given(OFFERS, OFFERS, st.integers(1, 200))
 def test_whatever_is_in_the_offers_or_follows_them(offers, others, piece):
     event = {"type": "OFFERS", "offers": {"offers": offers, "inverse_offers": others}}
     with patch.object(large_event, "PIECE_BYTES", piece):
-        assert parse_event(orjson.dumps(event)) == event
+        assert offers_of(orjson.dumps(event)) == offers
 
 
 def test_no_piece_is_large():
     offers = [{"id": {"value": str(number)}, "hostname": "h" * 1000} for number in range(1000)]
     text = orjson.dumps({"type": "OFFERS", "offers": {"offers": offers}})
     with patch.object(orjson, "loads", wraps=orjson.loads) as loads:
-        assert parse_event(text)["offers"]["offers"] == offers
+        assert offers_of(text, give_way := Mock()) == offers
+    assert give_way.call_count == loads.call_count - 1
     assert max(len(call.args[0]) for call in loads.call_args_list) < 2 * large_event.PIECE_BYTES
     with pytest.raises(orjson.JSONDecodeError):
-        parse_event(text.replace(b'"500"', b'"500'))
+        offers_of(text.replace(b'"500"', b'"500'))

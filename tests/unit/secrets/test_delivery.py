@@ -210,7 +210,7 @@ class SameLaunch:
         return ()
 
     def view(self, now: float) -> Any:
-        return type("View", (), {"configs": {}, "services": {}, "hosted": {}})()
+        return type("View", (), {"definitions": 1, "services": {}, "hosted": {}})()
 
 
 class Link:

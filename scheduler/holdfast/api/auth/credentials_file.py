@@ -10,7 +10,6 @@ from stat import S_ISREG
 from typing import Any
 
 import argon2
-import jwt
 import structlog
 import yaml
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -219,6 +218,8 @@ def _accounts(dcos: Section, keys_in: Callable[[str], _PublicKeys]) -> Accounts:
 
 def _public_keys(path: Path, regular: bool) -> _PublicKeys:
     """Return the RSA keys of a JWKS by id, or that of a PEM file under None. Raises InputError."""
+    import jwt  # it slows each start, and only DC/OS needs it
+
     content, source = read_pem(path, regular=regular), str(path)
     try:
         if b"-----BEGIN" in content:

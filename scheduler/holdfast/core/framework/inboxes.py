@@ -23,7 +23,7 @@ QUIET_SECONDS = 4.0
 
 ROUNDING_SECONDS = 1e-6
 
-MOST_WORK = 3 * SLICE
+MOST_WORK = 2 * SLICE
 WORK_OF_A_STEP = 8
 """In the units of `Core.work`: what a step of the framework does, and what each core adds."""
 
@@ -31,7 +31,9 @@ WORK_OF_A_STEP = 8
 class Inboxes:
     """Those of all services."""
 
-    def __init__(self, services: Services) -> None:
+    def __init__(self, services: Services, many: bool) -> None:
+        """Only to a framework of `many` can services be added."""
+        self._many = many
         self._services = services
         self._recipients = Recipients(services)
         self._events: dict[str, list[ev.Event]] = {}
@@ -53,7 +55,7 @@ class Inboxes:
         """Give the event to that service; `at_once` in this step, however long that gets."""
         self._events.setdefault(name, []).append(event)
         self._woken.add(name)
-        if isinstance(event, ev.OffersReceived):
+        if self._many and isinstance(event, ev.OffersReceived):
             self._offered.add(name)
             self._recipients.offered(name, event.offers)
         if at_once:
@@ -109,10 +111,16 @@ class Inboxes:
         self._woken, ordered, self._ordered = set(), self._ordered, set()
         work = 0
         for name in list(self._left):
-            if work < MOST_WORK or name in ordered:
+            if name in ordered or (work < MOST_WORK and not self._is_too_much(name, work)):
                 service = self._services[name]
                 yield service, self.take(name)
                 work += WORK_OF_A_STEP + service.core.work
+
+    def _is_too_much(self, name: str, work: int) -> bool:
+        """The launches of a deployment can fill a step by themselves."""
+        service = self._services[name]
+        has_offers = name in self._offered or service.core.has_offers
+        return work >= MOST_WORK // 2 and len(self._services) > FEW and has_offers and service.grows
 
     def take(self, name: str) -> list[ev.Event]:
         """Return the events for a step of that service, and forget them."""
@@ -137,6 +145,6 @@ class Inboxes:
     def forget(self, name: str) -> None:
         """The service is gone."""
         self.take(name)
-        self._recipients.forget_offers(name)
+        self._recipients.forget(name)
         self._quiet.discard(name)
         self._alarms.set(name, inf)

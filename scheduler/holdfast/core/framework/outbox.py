@@ -1,11 +1,13 @@
 """Collects the writes and the other effects of all services in one step of the framework."""
 
+from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
 from holdfast.core import effects as ef
 from holdfast.core.framework.inverse_offer_votes import InverseOfferVotes
 from holdfast.core.framework.journal import FrameworkJournal
+from holdfast.core.framework.overlap import MOST_LAGGING
 from holdfast.core.framework.service import HostedService
 from holdfast.core.framework.services import Services
 from holdfast.core.records.load import Record
@@ -31,7 +33,7 @@ class FrameworkOutbox:
         self.writes: dict[str, Record | None] = {}
         self.effects: list[ef.Effect] = []
         self._made: list[tuple[ef.Call, str]] = []
-        self._made_before: list[tuple[ef.Call, str]] = []
+        self._made_before: deque[list[tuple[ef.Call, str]]] = deque(maxlen=MOST_LAGGING)
 
     def add(self, service: HostedService, effects: Iterable[ef.Effect]) -> None:
         """Take on what a service wants done, as one of all."""
@@ -65,12 +67,15 @@ class FrameworkOutbox:
         self._made.append((call, service))
 
     def maker_of(self, call: ef.Call) -> str:
-        """Return the service that made the call in the last two steps; "" if the framework did."""
-        return next((name for made, name in (*self._made, *self._made_before) if made == call), "")
+        """Return the service that made the call lately; "" if the framework did."""
+        steps = (self._made, *self._made_before)
+        return next((name for step in steps for made, name in step if made == call), "")
 
     def forget_calls(self) -> None:
-        """Another step begins. Failures are told in the next one, or after a lag one later."""
-        self._made_before, self._made = self._made, []
+        """Another step begins. Failures are told in the next one, or later if it lags."""
+        if self._made:
+            self._made_before.appendleft(self._made)
+            self._made = []
 
     def take(self, only: str | None) -> tuple[dict[str, Record | None], list[ef.Effect]]:
         """Return what was collected, with `FOR_ALL` no more than once. What is told of the

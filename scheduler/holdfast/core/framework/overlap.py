@@ -1,27 +1,39 @@
-"""Tells when the next step may be decided while one is still being stored and sent.
+"""Tells when further steps may be decided while one is still being stored and sent.
 
-Steps are stored in their order, and each is stored before it is sent, as always. But the core hears
-of a failed call one step later. That must change nothing. So the first step must not take back an
-offer, destroy, ask the master or answer an operator. The second one takes only news of the cluster,
-and does not ask about a launch that may still arrive.
+Steps are stored and sent in their order, and each is stored before it is sent, as always. But the
+core hears of a failed call some steps later. That must change nothing. So a step that lags must not
+take back an offer, destroy, or act on anything but the master. Those that pass it do not ask about
+a launch that may still arrive, and take no answer whose meaning depends on an earlier call.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.offers.evaluator import launched_tasks
+from holdfast.core.records.unrecorded import ROLL_CALL
+from holdfast.mesos.messages import TaskState, TaskStatus
+
+MOST_LAGGING = 16
+"""Steps whose calls may wait for the master."""
 
 _ADDING = frozenset({"RESERVE", "CREATE", "LAUNCH"})
-_PLAIN = (ef.Write, ef.Log, ef.Acknowledge, ef.Kill, ef.Decline)
-_NEWS = (
-    *(ev.StatusReceived, ev.OffersReceived, ev.OfferRescinded, ev.AgentFailed),
-    *(ev.VolumesMeasured, ev.ChecksReported, ev.Tick),
+_PLAIN = (
+    *(ef.Write, ef.Log, ef.Journalled, ef.Reply),
+    *(ef.Acknowledge, ef.Kill, ef.Decline, ef.Reconcile),
+    *(ef.Revive, ef.Suppress, ef.UpdateFramework),
+    *(ef.InspectAgent, ef.AskQuotas, ef.ReadFetchError),
+)
+_PASSING = (
+    *(ev.OffersReceived, ev.OfferRescinded, ev.AgentFailed, ev.AgentsDeactivated),
+    *(ev.VolumesMeasured, ev.ChecksReported, ev.ProgressReported, ev.RoleAnswered, ev.Tick),
+    *(ev.AgentInspected, ev.QuotasTold, ev.FetchErrorRead, ev.RepositoriesChecked),
+    *(ev.Command, ev.DefineService),
 )
 
 
 def may_lag(effects: Iterable[ef.Effect], withdrawing: bool) -> bool:
-    """Return whether the next step need not wait for these effects.
+    """Return whether the next step need not wait for these effects, nor these for earlier calls.
 
     A core that is `withdrawing` takes a DECLINE for sent, unless its next step hears otherwise.
     """
@@ -35,27 +47,42 @@ def may_lag(effects: Iterable[ef.Effect], withdrawing: bool) -> bool:
     )
 
 
-def may_pass(events: Iterable[ev.Event]) -> bool:
-    """Return whether a step with these events need not wait for the one before."""
-    return all(isinstance(event, _NEWS) for event in events)
+def may_pass(events: Iterable[ev.Event], one_asks_for_all: bool) -> bool:
+    """Return whether a step with these events need not wait for those before."""
+    return all(
+        not _depends_on_call(event.status, one_asks_for_all)
+        if isinstance(event, ev.StatusReceived)
+        else isinstance(event, _PASSING)
+        for event in events
+    )
 
 
-def without_early_questions(
-    effects: list[ef.Effect], unheard: Sequence[ev.Event]
-) -> list[ef.Effect]:
-    """Leave out the kills and questions for tasks whose launch has failed, `unheard` by the core.
+def asks_for_all(call: ef.Call | ef.Ack) -> bool:
+    return isinstance(call, ef.Reconcile) and not call.tasks
 
-    The master would say that it does not know them, before their offers are taken back. The core
-    repeats both.
+
+def _depends_on_call(status: TaskStatus, one_asks_for_all: bool) -> bool:
+    """The roll call proves nothing if the question for all tasks has failed. That the master lacks
+    a task proves nothing if its launch has."""
+    if status.task_id.endswith(ROLL_CALL):
+        return one_asks_for_all
+    return status.uuid is None and status.state is TaskState.GONE
+
+
+def doubted_by(failed: Iterable[ef.Call | ef.Ack]) -> set[str]:
+    """Return the tasks that these calls may still launch."""
+    return {task for call in failed if isinstance(call, ef.Accept) for task in launched_tasks(call)}
+
+
+def without_question(
+    call: ef.Worded | ef.Ack, doubted: Collection[str]
+) -> ef.Worded | ef.Ack | None:
+    """Return what is left of a call that was decided before the core heard of the `doubted` tasks.
+
+    After a kill or a question the master would say that it does not know them, before their offers
+    are taken back. The core repeats both.
     """
-    failed = (event.call for event in unheard if isinstance(event, ev.CallFailed))
-    if not (doubted := {task for call in failed for task in launched_tasks(call)}):
-        return effects
-    left: list[ef.Effect] = []
-    for effect in effects:
-        if isinstance(effect, ef.Reconcile) and effect.tasks:
-            tasks = tuple(each for each in effect.tasks if each[0] not in doubted)
-            left += [ef.Reconcile(tasks)] if tasks else []
-        elif not (isinstance(effect, ef.Kill) and effect.task_id in doubted):
-            left.append(effect)
-    return left
+    if doubted and isinstance(call, ef.Reconcile) and call.tasks:
+        tasks = tuple(each for each in call.tasks if each[0] not in doubted)
+        return ef.Reconcile(tasks) if tasks else None
+    return None if isinstance(call, ef.Kill) and call.task_id in doubted else call

@@ -5,6 +5,7 @@ whose a status is; a failed call goes back to the core that made it. All writes 
 commit. The cores know nothing of each other.
 """
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -143,7 +144,7 @@ class FrameworkScheduler:
             self._out.writes |= last_records(stored)
         self._policy = FrameworkPolicy(stored)
         self._take_policy(policy)
-        self._inboxes = Inboxes(self._services)
+        self._inboxes = Inboxes(self._services, many=start is None)
         self._growing: set[str] | None = None
         self._held: frozenset[str] = frozenset()
         self._copies = False
@@ -241,6 +242,7 @@ class FrameworkScheduler:
             uninstall=self._uninstall.plan(views),
             removed=self._removed_services,
             policy=self._admission,
+            definitions=self._views.definitions,
         )
 
     @property
@@ -412,16 +414,17 @@ class FrameworkScheduler:
         else:
             self._inboxes.put(service.name, command, at_once=True)
 
-    def _offers(self, offers: Iterable[Offer], now: float) -> None:
+    def _offers(self, offers: Sequence[Offer], now: float) -> None:
         by_role = self._services.by_role
-        sorted_: dict[str, list[Offer]] = {}
+        offered = {offer.role for offer in offers} & by_role.keys()
+        takers = {role: by_role[role] for role in offered if not self._holds(by_role[role])}
+        sorted_: dict[str, list[Offer]] = defaultdict(list)
         unwanted = []
         for offer in offers:
-            name = by_role.get(offer.role)
-            if name is None or self._holds(name):
+            if (name := takers.get(offer.role)) is None:
                 unwanted.append(offer.id)
             else:
-                sorted_.setdefault(name, []).append(offer)
+                sorted_[name].append(offer)
         for name, of_it in sorted_.items():
             self._inboxes.put(name, ev.OffersReceived(tuple(of_it), now))
         if unwanted:

@@ -15,6 +15,8 @@ class ServiceViews:
         self._services, self._drills, self._clashes = services, drills, clashes
         self._views: dict[str, View] = {}
         self._basis: object = None
+        self.definitions = object()
+        """Replaced when the `configs` of the views have changed."""
 
     def all(self, now: float) -> dict[str, View]:
         """Return a picture of each service as it was after its last step."""
@@ -25,8 +27,11 @@ class ServiceViews:
         for name in (*services.changed, *self._drills.changing):
             if name not in services:
                 self._views.pop(name, None)
+                self.definitions = object()
                 continue
             view = self._drills.shown(name, services[name].view(now))
+            if name not in self._views or self._views[name].configs != view.configs:
+                self.definitions = object()
             self._views[name] = replace(view, clashes=clashes[name]) if name in clashes else view
         services.changed.clear()
         return dict(self._views)

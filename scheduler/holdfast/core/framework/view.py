@@ -33,6 +33,8 @@ class FrameworkView:
     removed: Mapping[str, Uninstalling] = field(default_factory=dict)
     policy: Policy = DEFAULT_POLICY
     """What the definition of a new service may do."""
+    definitions: object = field(default_factory=object, compare=False)
+    """Two views that share it have the same `configs`."""
 
     @property
     def classes(self) -> dict[str, str]:

@@ -52,7 +52,7 @@ before these are taken to be given back. Mesos may offer what an executor had in
 PARTS_SECONDS = 3.0
 """For so long an instance that is to grow waits for an offer with all that its agent has free."""
 
-MOST_WORK = 72
+MOST_WORK = 60
 """Statuses and operators wait for the end of a step. So it ends with this much work: one for each
 instance that it launches, for each task, for BYTES_AS_ONE of their data, and for TRIES_AS_ONE of
 the instances tried and the agents asked."""

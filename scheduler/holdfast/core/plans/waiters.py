@@ -114,4 +114,5 @@ class Waiters:
 
 
 def _may_be_better(before: ReadinessBasis, now: ReadinessBasis) -> bool:
-    return before[0] is not now[0] or len(now[1]) < len(before[1]) or before[2] != now[2]
+    is_one_back = any(name not in now[1] for name in before[1])
+    return before[0] is not now[0] or is_one_back or before[2] != now[2]

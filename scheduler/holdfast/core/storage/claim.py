@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from typing import Any
+
+from holdfast.frozen import frozen
 
 FORMAT = 1
 
@@ -19,7 +21,7 @@ FORGOTTEN = ".forgotten"
 It is no key of its own, because installed drivers refuse a claim with a key more."""
 
 
-@dataclass(frozen=True)
+@frozen
 class Owner:
     """What a volume was made for. `pod` is the instance, and `path` its place in the sandbox."""
 
@@ -29,7 +31,7 @@ class Owner:
     path: str
 
 
-@dataclass(frozen=True)
+@frozen
 class KeyName:
     """The key that was made for the volume `origin`, or derived for it from that `secret`. A clone
     has the key of its original. Nothing of this is secret."""
@@ -38,7 +40,7 @@ class KeyName:
     secret: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Claim:
     """It changes only by compare-and-set, and its `epoch` never goes down.
 

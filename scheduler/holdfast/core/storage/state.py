@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Mapping
 
 from holdfast.core.storage.claim import Claim
+from holdfast.frozen import frozen
 
 LEAST_COPIES = 3
 LEAST_FOR_WRITES = 2
@@ -17,7 +18,7 @@ OVERHEAD_MB, OVERHEAD = 96, 0.06
 """A file system is smaller than its image by at most its journal and this share."""
 
 
-@dataclass(frozen=True)
+@frozen
 class HostCopy:
     """A host of the storage, by its names there. `share` is the part of the pool, from 0 to 1, of
     which it has a current copy; `addresses` are the IP addresses of its daemons."""
@@ -28,7 +29,7 @@ class HostCopy:
     share: float
 
 
-@dataclass(frozen=True)
+@frozen
 class PoolState:
     """`cluster` is the id of the cluster, and `user` the one that agents use.
 
@@ -63,7 +64,7 @@ class PoolState:
     inconsistent: int = 0
 
 
-@dataclass(frozen=True)
+@frozen
 class Snapshot:
     """`at` is in seconds since the epoch."""
 
@@ -72,7 +73,7 @@ class Snapshot:
     size_mb: int
 
 
-@dataclass(frozen=True)
+@frozen
 class ImageState:
     """`size_mb` is None if the image does not exist. `claim` is None without a claim, or with the
     reason why it is `unreadable`. A clone `has_parent` until it has its own copy of all data.
@@ -96,7 +97,7 @@ class ImageState:
         return is_there and bool(claim and claim.complete and not claim.removed)
 
 
-@dataclass(frozen=True)
+@frozen
 class StorageState:
     """A pool, and the images of one service by their volume ids. `images` is None if the pool does
     not answer, though its cluster does."""

@@ -68,13 +68,13 @@ class PendingKills:
     @property
     def has_more(self) -> bool:
         """Whether `due` has left kills for the next step."""
-        return bool(self._due)
+        return bool(self._due or self._changes)
 
     def due(self, now: float) -> Iterator[tuple[str, str | None]]:
         """Yield the tasks to kill with their agents; first those of former instances."""
         ledger, index = self._ledger, self._ledger.index
-        self._due.update(dict.fromkeys(filter(index.has_to_kill, self._changes)))
-        self._changes.clear()
+        changed = take(self._changes, 40 * SLICE)
+        self._due.update(dict.fromkeys(filter(index.has_to_kill, changed)))
         self._due.update(dict.fromkeys(self._alarms.due(now)))
         if not self._due:
             return

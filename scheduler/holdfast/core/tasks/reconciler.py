@@ -9,7 +9,7 @@ does not count here.
 """
 
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from math import inf
 
 FIRST_DELAY = 1.0
@@ -35,15 +35,17 @@ class Reconciler:
         self._behind = self._behind_until = 0.0
         """The seconds that did not count, and when the last of them ended."""
         self._asked: dict[str, float] = {}
-        self._taken_over: Mapping[str, float] = {}
+        self._taken_over: dict[str, float] = {}
         self._delay = FIRST_DELAY
         self._last = self._next = 0.0
         self._next_round = 0.0
         self._first_by = inf
+        self._meanwhile: list[str] | None = None
+        """What was asked for since `prepare`, until the round starts."""
 
     def take_over(self, former: "Reconciler") -> None:
         """In the first round, count the silence from when `former` asked the same master."""
-        self._taken_over = dict(former._asked)
+        self._taken_over = dict(former._taken_over or former._asked)
         self._behind, self._behind_until = former._behind, former._behind_until
 
     def was_behind(self, since: float, until: float) -> None:
@@ -54,12 +56,17 @@ class Reconciler:
     @property
     def unfinished(self) -> bool:
         """Whether questions are left for the next step."""
-        return bool(self._unsent)
+        return bool(self._unsent) or self._meanwhile is not None
+
+    def prepare(self) -> None:
+        """A round starts in one of the next steps. Until then each task owes an answer."""
+        self._meanwhile = []
 
     def start(self, task_ids: Iterable[str], now: float, after: float = 0.0) -> None:
         """Begin a round over these tasks; the first question is due `after` so many seconds, and
         within MAX_DELAY also in a backlog. The silent ones stay silent until they answer."""
-        self._remaining, self._unsent = dict.fromkeys(task_ids), deque()
+        self._remaining = dict.fromkeys((*task_ids, *(self._meanwhile or ())))
+        self._unsent, self._meanwhile = deque(), None
         asked = self._taken_over or {id_: self._asked[id_] for id_ in self.silent(now)}
         self._asked = {id_: at for id_, at in asked.items() if id_ in self._remaining}
         self._taken_over = {}
@@ -70,7 +77,9 @@ class Reconciler:
     def ask(self, task_id: str, now: float) -> None:
         """Put one more task on the list."""
         now -= self._behind
-        if task_id not in self._remaining:
+        if self._meanwhile is not None:
+            self._meanwhile.append(task_id)
+        elif task_id not in self._remaining:
             if not self._remaining:
                 self._delay = FIRST_DELAY
                 self._next = now
@@ -81,6 +90,7 @@ class Reconciler:
     def answered(self, task_id: str) -> None:
         self._remaining.pop(task_id, None)
         self._asked.pop(task_id, None)
+        self._taken_over.pop(task_id, None)
 
     def unsent(self) -> None:
         """The last question may not have arrived: count the silence from the next one, except for
@@ -89,16 +99,18 @@ class Reconciler:
 
     def subscribed(self) -> None:
         """This may be another master, which has not been asked yet."""
+        if self._meanwhile is not None:
+            self._taken_over = {}
         self._asked = {}
 
     def awaits(self, task_id: str) -> bool:
         """Return whether the task still owes an answer."""
-        return task_id in self._remaining
+        return task_id in self._remaining or self._meanwhile is not None
 
     def is_settled(self, now: float) -> bool:
         """Return whether each task has answered, or was asked about so long ago that it is
         silent."""
-        if len(self._asked) < len(self._remaining):
+        if self._meanwhile is not None or len(self._asked) < len(self._remaining):
             return False
         last = next(reversed(self._asked.values()), -SILENT_SECONDS)  # in the order of time
         return now - self._behind - last >= SILENT_SECONDS
@@ -124,6 +136,8 @@ class Reconciler:
 
     def due(self, now: float) -> tuple[str, ...]:
         """Return the tasks to ask for now, sorted; empty while the backoff runs."""
+        if self._meanwhile is not None:
+            return ()
         is_overdue = now >= self._first_by
         now -= self._behind
         if not self._unsent:

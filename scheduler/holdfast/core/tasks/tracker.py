@@ -28,7 +28,7 @@ from holdfast.core.tasks.readiness import Readiness
 from holdfast.core.tasks.reconciler import FIRST_DELAY, Reconciler
 from holdfast.core.tasks.status import CrashBackoff, pod_after
 from holdfast.core.tasks.transfers import move_after, note_current
-from holdfast.core.tasks.unsettled import unsettled_tasks
+from holdfast.core.tasks.unsettled import other_unsettled_tasks, unsettled_tasks
 from holdfast.core.tasks.volume_faults import note_missing
 from holdfast.frozen import replace
 from holdfast.mesos.messages import TaskState, TaskStatus
@@ -40,6 +40,9 @@ TOLERANCE_SECONDS = 60.0
 
 STAGING_SECONDS = 30.0
 """A launch that has not been heard of for so long is asked about, and again after as long."""
+
+MOST_LISTED = 1_000
+"""Of so many instances a step lists the tasks for a round of questions."""
 
 
 class TaskTracker:
@@ -63,6 +66,9 @@ class TaskTracker:
         self._killer = TaskKiller()
         self._pending = PendingKills(ledger, self._killer)
         self._silent = SilentTasks(ledger, readiness)
+        self._unlisted: dict[str, None] = {}
+        self._listed: list[str] = []
+        """The instances and the tasks of the round that is about to begin."""
         self._connected = False
         self._has_own_times = False
         """Whether the times in the records fit the clock of this process."""
@@ -74,20 +80,18 @@ class TaskTracker:
     def subscribed(self, now: float) -> None:
         """Begin to ask for all tasks."""
         self._connected = True
-        if not self._has_own_times:
-            self._correct_times(now)
         self._reconciler.subscribed()
         self._begin_round(now)
         self._ledger.unrecorded.subscribed(now)
 
-    def _correct_times(self, now: float) -> None:
-        self._has_own_times = True
-        for name, pod in list(self._ledger.pods.items()):
+    def _correct_times(self, names: Iterable[str], now: float) -> None:
+        for pod in filter(None, map(self._ledger.pods.get, names)):
             mended = not_from_the_future(pod, now, self._backoff.most)
             if mended is not pod:
                 self._ledger.put_pod(mended)
                 self._out.log(
-                    f"{name}: corrected a record with a time in the future, since a clock was ahead"
+                    f"{pod.name}: corrected a record with a time in the future, since a clock was"
+                    " ahead"
                 )
 
     def disconnected(self) -> None:
@@ -150,20 +154,37 @@ class TaskTracker:
         for task_id, agent_id in self._pending.due(now):
             self.kill(task_id, agent_id, now)
         self.ask(self._silent.overdue(now), now)
-        if self._reconciler.round_due(now):
+        if self._unlisted:
+            self._list_tasks(now)
+        elif self._reconciler.round_due(now):
             self._begin_round(now)
         if due := self._reconciler.due(now):
             self._out.send(Reconcile(tuple((id_, self._agent_of(id_)) for id_ in due)))
         return self._pending.has_more or self._reconciler.unfinished or self._silent.has_more
 
     def _begin_round(self, now: float) -> None:
+        self._unlisted, self._listed = dict.fromkeys(self._ledger.pods), []
+        self._reconciler.prepare()
+        if len(self._unlisted) <= MOST_LISTED:
+            self._list_tasks(now)
+
+    def _list_tasks(self, now: float) -> None:
+        names = take(self._unlisted, MOST_LISTED)
+        if not self._has_own_times:
+            self._correct_times(names, now)
+        self._listed += unsettled_tasks(self._ledger, names)
+        if not self._unlisted:
+            listed, self._listed, self._has_own_times = self._listed, [], True
+            self._ask_for_all(listed, now)
+
+    def _ask_for_all(self, listed: Iterable[str], now: float) -> None:
         """Ask for all tasks that the master knows, then for each that is in doubt.
 
         Many get the time to answer the first question, or the master would tell of each twice.
         """
         unrecorded = self._ledger.unrecorded
         last = (self._ledger.roll_call,) if unrecorded.asks else ()
-        tasks = (*unsettled_tasks(self._ledger), *unrecorded.tasks, *last)
+        tasks = (*listed, *other_unsettled_tasks(self._ledger), *unrecorded.tasks, *last)
         are_many = len(tasks) > SLICE
         self._reconciler.start(tasks, now, after=FIRST_DELAY if are_many else 0.0)
         self._out.send(Reconcile(()))
@@ -292,7 +313,7 @@ class SilentTasks:
 
     def overdue(self, now: float) -> Iterator[str]:
         """Yield the tasks that are to be asked about now."""
-        for name in take(self._changes, 20 * SLICE):
+        for name in take(self._changes, 8 * SLICE):
             pod = self._ledger.pods.get(name)
             if pod is not None:
                 for task in pod.tasks:

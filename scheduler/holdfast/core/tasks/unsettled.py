@@ -1,6 +1,6 @@
 """Finds the tasks that the master is to be asked about."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DEAD, Pod, Task
@@ -9,11 +9,17 @@ from holdfast.mesos.messages import TaskState
 from holdfast.service.model import Goal
 
 
-def unsettled_tasks(ledger: Ledger) -> list[str]:
-    """Return every task whose state, or whose agent's state, is not known."""
+def unsettled_tasks(ledger: Ledger, names: Iterable[str]) -> list[str]:
+    """Return the tasks of these instances whose state, or whose agent's state, is not known."""
     ids: list[str] = []
-    for pod in ledger.pods.values():
+    for pod in filter(None, map(ledger.pods.get, names)):
         ids += _unsettled(ledger, pod)
+    return ids
+
+
+def other_unsettled_tasks(ledger: Ledger) -> list[str]:
+    """Return the same of former instances, and of moves."""
+    ids: list[str] = []
     for left in ledger.retired.values():
         ids += (t.id for t in left.tasks if not t.dead or _holds(ledger, left.former, t))
     ids += _copying(ledger)

@@ -40,8 +40,9 @@ def test_a_roll_call_counts_only_after_a_question_for_all_that_has_arrived(servi
     step(*answers(later))
     assert all(ledger.unrecorded.asks for ledger in ledgers)
     again = step(ev.Tick(), after=1.5)
-    questions = [effect for effect in again if isinstance(effect, ef.Reconcile)]
-    assert questions[0] == FOR_ALL
+    questions = [effect for effect in (*later, *again) if isinstance(effect, ef.Reconcile)]
+    counting = next(n for n, each in enumerate(questions) if "__1__roll-call" in str(each))
+    assert FOR_ALL in questions[:counting]
     step(*answers(again))
     assert not any(ledger.unrecorded.asks for ledger in ledgers)
 

@@ -1,0 +1,192 @@
+"""Sends the calls of each step to the master, in their order, and collects those that fail.
+
+A master answers nothing while it makes thousands of offers. So another thread can wait for it.
+"""
+
+import time
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent import futures
+from concurrent.futures import Executor, Future
+from itertools import groupby
+from typing import Any, Protocol
+
+import structlog
+
+from holdfast.core import effects as ef
+from holdfast.core import events as ev
+from holdfast.core.framework.overlap import asks_for_all, doubted_by, without_question
+from holdfast.engine.messages import message_of
+from holdfast.frozen import frozen, replace
+from holdfast.mesos.backoff import Backoff
+from holdfast.mesos.channel import CallOutcome, CallResult
+from holdfast.secrets.delivery import Delivery
+from holdfast.secrets.store import Unavailable
+
+RETRY_SECONDS = 0.2
+MOST_RETRY_SECONDS = 5.0
+SLOW_SECONDS = 0.25
+"""The master is slow when the calls of a step have no answer for so long."""
+
+log = structlog.get_logger("holdfast.engine.loop")
+
+Outgoing = ef.Call | ef.Ack
+CallAll = Callable[[Sequence[Mapping[str, Any]]], Iterable[CallResult]]
+_Filled = list[tuple[Outgoing, Outgoing]]
+"""Each call, and the same with its secrets: send that, but never store or show it."""
+_Results = list[tuple[Outgoing, CallResult]]
+
+
+class Calls(Protocol):
+    """Sends calls to the master."""
+
+    def call(self, message: Mapping[str, Any]) -> CallResult: ...
+
+    def teardown(self) -> CallResult:
+        """End the framework. Once this is SENT, the master sends nothing more."""
+        ...
+
+    def update_framework(self) -> CallResult:
+        """Send the current roles to the master."""
+        ...
+
+
+@frozen
+class _Queued:
+    """The calls of the step `at` that time."""
+
+    at: float
+    asks_for_all: bool
+    results: "Future[_Results]"
+
+
+class Sender:
+    """Used by the engine's thread. Its length is the number of steps whose calls are queued."""
+
+    def __init__(
+        self, link: Calls, call_all: CallAll, delivery: Delivery, answered: Callable[[bool], None]
+    ) -> None:
+        """The other thread calls `answered` after each step, with whether all went well."""
+        self._link, self._call_all, self._delivery = link, call_all, delivery
+        self._answered = answered
+        self._queue: deque[_Queued] = deque()
+        self._doubted: set[str] = set()
+        """The tasks of failed launches that the core has not heard of. Whoever sends owns it."""
+        self.failed: list[ev.Event] = []
+        """What the core has yet to hear."""
+        self.patience = Backoff(RETRY_SECONDS, MOST_RETRY_SECONDS)
+
+    def __len__(self) -> int:
+        return len(self._queue)
+
+    @property
+    def asks_for_all(self) -> bool:
+        """Whether the question for all tasks is among the queued calls."""
+        return any(each.asks_for_all for each in self._queue)
+
+    def unanswered(self) -> list[float]:
+        """Return the times of the steps that wait for the master. Thread-safe."""
+        return [each.at for each in self._queue.copy() if not each.results.done()]
+
+    def send(self, calls: Sequence[Outgoing]) -> None:
+        """Send the calls of a stored step after all others, and wait for their answers."""
+        self.collect(leave=0)
+        self._note(self._send(self._filled(calls)))
+
+    def queue(
+        self, thread: Executor, calls: Sequence[Outgoing], at: float, stored: Callable[[], object]
+    ) -> None:
+        """Have the only `thread` of that executor send them, once `stored` has returned."""
+        if not (filled := self._filled(calls)):
+            return
+
+        def send() -> _Results:
+            stored()
+            return self._send(filled)
+
+        results = thread.submit(send)
+        self._queue.append(_Queued(at, any(map(asks_for_all, calls)), results))
+        results.add_done_callback(lambda done: self._answered(_went_well(done)))
+
+    def collect(self, leave: int) -> None:
+        """Take in the answers that have come, and wait until at most so many steps are left; after
+        a failure none. Raises what the thread has raised."""
+        queue = self._queue
+        while queue and (len(queue) > leave or self.failed or queue[0].results.done()):
+            self._note(queue[0].results.result())
+            queue.popleft()
+
+    def take_failed(self) -> list[ev.Event]:
+        """Return the failures for the core's next step, after `collect`."""
+        failed, self.failed = self.failed, []
+        if not self._queue:
+            self._doubted.clear()
+        return failed
+
+    def abandon(self) -> None:
+        """Drop the calls that have not begun, and wait for the others."""
+        # The last first, or the thread could skip one and send a later one.
+        futures.wait([each.results for each in reversed(self._queue) if not each.results.cancel()])
+
+    def _filled(self, calls: Sequence[Outgoing]) -> _Filled:
+        """Return the calls that can be sent. The others have failed."""
+        sendable: _Filled = []
+        for call in calls:
+            filled = call
+            if isinstance(call, ef.Accept):
+                try:
+                    filled = replace(call, operations=self._delivery.filled(call.operations))
+                except Unavailable as error:
+                    self.failed.append(ev.CallFailed(call, str(error), sent=False))
+                    continue
+            sendable.append((call, filled))
+        return sendable
+
+    def _send(self, calls: _Filled) -> _Results:
+        began = time.perf_counter()
+        results = list(self._results(calls))
+        self._doubted |= doubted_by(call for call, result in results if _has_failed(call, result))
+        if (seconds := time.perf_counter() - began) >= SLOW_SECONDS:
+            log.info("the master is slow", calls=len(results), answer_ms=round(seconds * 1000))
+        return results
+
+    def _results(self, calls: _Filled) -> Iterator[tuple[Outgoing, CallResult]]:
+        for is_own, some in groupby(calls, lambda each: isinstance(each[0], _OF_THE_LINK)):
+            sent, messages = [], []
+            for call, filled in some:
+                if isinstance(filled, ef.Teardown):
+                    yield call, self._link.teardown()
+                elif isinstance(filled, ef.UpdateFramework):
+                    yield call, self._link.update_framework()
+                elif (left := without_question(filled, self._doubted)) is not None:
+                    sent.append(call)
+                    messages.append(message_of(left))
+            if not is_own:
+                yield from zip(sent, self._call_all(messages), strict=True)
+
+    def _note(self, results: _Results) -> None:
+        for call, result in results:
+            if isinstance(call, ef.Ack):
+                continue
+            if _has_failed(call, result):
+                unknown = result.outcome is CallOutcome.UNKNOWN
+                self.failed.append(ev.CallFailed(call, result.reason, sent=unknown))
+            else:
+                self.patience.reset()
+                if isinstance(call, ef.Teardown):
+                    self.failed.append(ev.FrameworkRemoved())
+
+
+_OF_THE_LINK = (ef.Teardown, ef.UpdateFramework)
+"""The link makes their messages."""
+
+
+def _has_failed(call: Outgoing, result: CallResult) -> bool:
+    """A lost acknowledgement is harmless: the agent sends the status again."""
+    return result.outcome is not CallOutcome.SENT and not isinstance(call, ef.Ack)
+
+
+def _went_well(done: "Future[_Results]") -> bool:
+    if done.cancelled() or done.exception() is not None:
+        return False
+    return not any(_has_failed(*each) for each in done.result())
