@@ -5,8 +5,10 @@ from concurrent.futures import Future
 from functools import cached_property, partial
 
 from holdfast.core import events as ev
+from holdfast.core.offers.evaluator import launched_tasks
 from holdfast.core.records.causes import CauseCode
 from holdfast.engine.loop import Engine, Threads
+from holdfast.mesos.channel import CallOutcome
 from tests.simulation.news_judge import NewsJudge
 from tests.simulation.scheduler import Scheduler, TracedFramework
 
@@ -44,7 +46,14 @@ class JudgedFramework(TracedFramework):
     def _judge(self):
         return NewsJudge()
 
+    @cached_property
+    def unheard(self):
+        """The tasks whose launch has failed, until it is told so."""
+        return set()
+
     def step(self, events, now):
+        failed = (event.call for event in events if isinstance(event, ev.CallFailed))
+        self.unheard -= {task for call in failed for task in launched_tasks(call)}
         if self._start is None or not self.launches:
             return super().step(events, now)
         self._judge.before(events, *self._services.ledgers.values(), now)
@@ -72,6 +81,17 @@ class BusyScheduler(Scheduler):
 
         engine.cycle = after_some_answers
         return engine
+
+    def call(self, message):
+        body, unheard = message.get(message["type"].lower(), {}), self.framework.unheard
+        asked = [body] if message["type"] == "KILL" else body.get("tasks", ())
+        if any(each["task_id"]["value"] in unheard for each in asked):
+            self.seen.add("LAG: the master is asked for a task before the core knows it is doubted")
+        result = super().call(message)
+        if result.outcome is CallOutcome.UNKNOWN:
+            launches = (each["launch"] for each in body.get("operations", ()) if "launch" in each)
+            unheard |= {i["task_id"]["value"] for each in launches for i in each["task_infos"]}
+        return result
 
     def _is_behind(self):
         """Most of the time other things wait too, such as reports of executors."""

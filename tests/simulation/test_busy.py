@@ -6,6 +6,7 @@ from holdfast.core import events as ev
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.tasks import tracker
 from holdfast.core.tasks.news import News
+from holdfast.engine import sender
 from holdfast.engine.loop import Engine
 from tests.simulation.busy import BusyScheduler
 from tests.simulation.faults import Fault
@@ -45,6 +46,33 @@ def test_a_lagging_step_that_sends_before_it_stores_is_found(monkeypatch):
     assert any("I9" in broken(seed) for seed in range(1, 30))
 
 
+class Impatient(BusyScheduler):
+    """While its first launch is queued, an operator restarts the instance. The launch is late."""
+
+    has_ordered = False
+
+    def _cycle(self):
+        super()._cycle()
+        if not self.has_ordered and self.ledger.pods and self.name.endswith("1"):
+            self.has_ordered = True
+            self.faults.calls += [("late", 0.1)] * 5
+            self.order(
+                ev.RestartPod(min(self.ledger.pods), force=True, service=self.view.service.name)
+            )
+
+
+def test_a_queued_kill_does_not_follow_a_launch_that_has_failed(monkeypatch):
+    def seen():
+        monkeypatch.setattr(BusyScheduler, "seen", set())
+        found = [text for seed in range(3) for text in run(seed, [], service="serial").violations]
+        return {text.split(":")[0] for text in (*BusyScheduler.seen, *found)}
+
+    monkeypatch.setattr(World, "scheduler_type", Impatient)
+    assert seen() == {"a lag", "a backlog"}
+    monkeypatch.setattr(sender, "without_question", lambda call, doubted: call)
+    assert "LAG" in seen()
+
+
 class Flooded(BusyScheduler):
     """Events that concern nobody keep coming, faster than it reads them."""
 
@@ -73,7 +101,7 @@ def test_a_policy_replaces_nothing_while_events_wait(monkeypatch):
 
 @pytest.mark.parametrize(
     ("fault", "what"),
-    [(Fault(104.0, "pod_restart", 1), "a command"), (Fault(131.0, "schedule", 905), "an agent")],
+    [(Fault(104.0, "pod_restart", 1), "a command"), (Fault(131.0, "schedule", 901), "an agent")],
 )
 def test_nothing_may_stop_before_the_master_has_told_of_the_others(monkeypatch, fault, what):
     faults = [Fault(100.0, "master_failover", 900), fault]

@@ -10,7 +10,7 @@ from benchmarks.situations import CHECK, NAME, Definition, report_all, status
 from holdfast.core import events as ev
 from holdfast.core.pacing import SLICE
 from holdfast.core.plans.coordinator import PlanCoordinator
-from holdfast.core.plans.waiters import FEW
+from holdfast.core.plans.waiters import FEW, _may_be_better
 from holdfast.mesos.messages import TaskState
 
 PODS = 5 * SLICE
@@ -96,6 +96,13 @@ def test_one_that_is_overdue_stops_when_another_is_back():
     stepper.tell([status(lost)])
     stepper.wait(2)
     assert stopping(stepper) == [PODS_PER_AGENT]
+
+
+def test_that_is_also_so_if_one_of_another_type_fails_at_the_same_time():
+    doubts, nobody = object(), frozenset()
+    before = doubts, {"node-1": True}, nobody
+    assert _may_be_better(before, (doubts, {"proxy-0": True}, nobody))
+    assert not _may_be_better(before, (doubts, {"node-1": True, "proxy-0": True}, nobody))
 
 
 def test_the_reason_names_the_instance_that_is_unready_now():

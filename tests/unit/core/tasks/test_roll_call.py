@@ -55,3 +55,14 @@ def test_the_first_question_is_asked_also_in_an_endless_backlog():
         reconciler.was_behind(0.0, now)
         asked += [now] if reconciler.due(now) else []
     assert asked == [MAX_DELAY]
+
+
+def test_until_all_tasks_of_a_round_are_listed_each_owes_an_answer():
+    reconciler = Reconciler()
+    reconciler.prepare()
+    reconciler.ask("launched meanwhile", 0.0)
+    assert reconciler.awaits("a")
+    assert not reconciler.is_settled(100.0)
+    assert not reconciler.due(100.0)
+    reconciler.start(["a"], 100.0)
+    assert reconciler.due(100.0) == ("a", "launched meanwhile")
