@@ -1,6 +1,8 @@
 """The quick dataclasses behave as Python's own frozen ones."""
 
 import dataclasses
+import inspect
+from typing import ClassVar
 
 import pytest
 
@@ -62,3 +64,29 @@ def test_a_subclass_is_not_equal_to_its_base_and_keeps_its_own_methods():
 
     assert Other(()) != Single(())
     assert (repr(Other(())), Other(())) == ("hidden", Other(()))
+
+
+def test_a_plain_class_takes_the_arguments_that_pythons_own_does():
+    def made(decorator):
+        @decorator
+        class Plain:
+            kind: ClassVar[str] = "plain"
+            first: int
+            second: str = "b"
+            third: tuple = ()
+
+        return Plain
+
+    assert inspect.signature(made(frozen)) == inspect.signature(made(dataclasses.dataclass))
+    assert dataclasses.astuple(made(frozen)(1, third=(3,))) == (1, "b", (3,))
+    with pytest.raises(TypeError, match=r"Plain.__init__.*'first'"):
+        made(frozen)()
+
+
+def test_a_default_does_not_slip_to_a_later_field():
+    class Wrong:
+        first: int = 1
+        second: int
+
+    with pytest.raises(TypeError, match="without a default"):
+        frozen(Wrong)

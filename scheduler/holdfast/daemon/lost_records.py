@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
 
 import structlog
 
@@ -20,10 +21,12 @@ from holdfast.mesos.inventory import NoInventory, ask_operator
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
 from holdfast.mesos.presence import ask_presence
 from holdfast.rebuild.choices import CannotRebuild, Choices
-from holdfast.rebuild.cluster import Cluster, parse_cluster
-from holdfast.rebuild.framework import Rebuilt, rebuild, rebuild_many
 from holdfast.service.hosted import split_path
 from holdfast.service.model import ServiceSpec
+
+if TYPE_CHECKING:  # a usual start does without them
+    from holdfast.rebuild.cluster import Cluster
+    from holdfast.rebuild.framework import Rebuilt
 
 log = structlog.get_logger("holdfast")
 
@@ -80,7 +83,9 @@ class LostRecords:
             f" restarted, and no volume is given up: {option}{listed}"
         )
 
-    def _made(self) -> Rebuilt:
+    def _made(self) -> "Rebuilt":
+        from holdfast.rebuild.framework import rebuild, rebuild_many
+
         options = self.options
         choices = Choices(options.mesos.ignore_framework, options.rebuild_lost, options.rebuild_use)
         if self.service is not None:
@@ -97,7 +102,9 @@ class LostRecords:
         )
         return rebuild_many(self.framework.name, services, self._cluster(), time.time(), choices)
 
-    def _cluster(self) -> Cluster:
+    def _cluster(self) -> "Cluster":
+        from holdfast.rebuild.cluster import parse_cluster
+
         master = self.detector.detect(None, LEADER_SECONDS)
         if master is None:
             raise CannotRebuild("no Mesos master was found")

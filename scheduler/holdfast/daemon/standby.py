@@ -4,9 +4,8 @@ The API is built last. A standby builds it while it waits, and a scheduler that 
 it after it has subscribed.
 """
 
-import tempfile
+import hashlib
 from collections.abc import Callable, Collection, Mapping
-from pathlib import Path
 from typing import Any, Protocol
 
 from starlette.types import ASGIApp
@@ -19,6 +18,7 @@ from holdfast.backup.repositories import NONE, Repositories
 from holdfast.backup.store import BackupStore
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.framework.config import Framework
+from holdfast.daemon.executor_archive import executor_archive
 from holdfast.discovery.announcer import Announcer
 from holdfast.discovery.leader_watch import LeaderWatch
 from holdfast.images.checker import ImageChecker
@@ -26,9 +26,9 @@ from holdfast.mesos.access import Access
 from holdfast.mesos.agents import Agents
 from holdfast.mesos.channel import CallResult, rejected
 from holdfast.mesos.inventory import Inventory, ask_master
+from holdfast.service import encode
 from holdfast.service.hosted import Hosted
 from holdfast.service.model import ServiceSpec
-from holdfast_executor import archive
 
 
 class _Master(Protocol):
@@ -85,7 +85,8 @@ class Prepared:
         """`many`: the framework has many services. `where`: the host and port at which agents reach
         the API, and whether it uses TLS. The other arguments are those of the API.
         """
-        self.executor_sha256, content = _executor()
+        content = executor_archive()
+        self.executor_sha256 = hashlib.sha256(content).hexdigest()
         # Agents cache the archive by name, so the name contains a hash.
         self.executor = f"holdfast-executor-{self.executor_sha256}.pyz"
         # Without a repository, no task of a backup or a restore is sent to an agent.
@@ -114,6 +115,7 @@ class Prepared:
             from holdfast.api.app import create_app
             from holdfast.api.context import Context
 
+            encode.prepare()
             context = Context(
                 source,
                 framework,
@@ -134,10 +136,3 @@ class Prepared:
             return create_app(context, credentials, names)
 
         self.app = DeferredApp(make_app)
-
-
-def _executor() -> tuple[str, bytes]:
-    """Return the digest and the content of the executor's archive."""
-    with tempfile.TemporaryDirectory(prefix="holdfast-") as folder:
-        path = archive.build(Path(folder) / "executor.pyz")
-        return archive.digest(path), path.read_bytes()

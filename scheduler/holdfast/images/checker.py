@@ -10,7 +10,6 @@ from holdfast.images.names import parse_name
 from holdfast.images.registry import Repository
 from holdfast.images.resolve import resolve
 from holdfast.images.scans import Scans
-from holdfast.images.signatures import signer_of
 from holdfast.service.image_pins import CheckedImages, kept_pins
 from holdfast.service.model import ImagePin, ServiceSpec
 from holdfast.service.policy.breach import Rule
@@ -89,6 +88,8 @@ class ImageChecker:
         version = (known.index or known.digest) if known else name.version
         pin = resolve(repository, version, rules)
         if rules.keys:
+            from holdfast.images.signatures import signer_of  # it slows the start
+
             pin = replace(pin, signed_by=signer_of(repository, pin, rules.keys).fingerprint)
         if rules.scanner:
             self._scans.require(rules.scanner, name.at(pin.digest), deadline)

@@ -20,6 +20,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
 from holdfast.core.shortage import Signer, Stage
 from holdfast.frozen import frozen
+from holdfast.secrets.errors import AuthorityError
 from holdfast_executor.contract.confidential import Certificate
 
 AuthorityKey = rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey
@@ -33,10 +34,6 @@ one runs on local time.
 AUTHORITY_KEY_BITS = 3072
 TASK_KEY_BITS = 2048
 """As in dcos-commons."""
-
-
-class AuthorityError(Exception):
-    """The certificate authority is invalid; the text never contains a key."""
 
 
 @frozen
@@ -71,6 +68,10 @@ class Authority:
         if first is not None and _end(first) < ends:
             above = first.subject.rfc4514_string(), _end(first)
         return Signer(known.hexdigest()[:16], ends, self.stage, above)
+
+    @property
+    def roots_pem(self) -> bytes:
+        return b"".join(map(to_pem, self.roots))
 
     @property
     def intermediates(self) -> tuple[x509.Certificate, ...]:

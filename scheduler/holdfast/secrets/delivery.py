@@ -1,10 +1,14 @@
-"""Adds secrets and certificates to launches before they are sent, and reports missing ones."""
+"""Adds secrets and certificates to launches before they are sent, and reports missing ones.
+
+What deals with certificates is imported when it is needed: it slows the start.
+"""
 
 import datetime
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import field
+from functools import cached_property
 from types import MappingProxyType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from holdfast.core.backups.faults import repository_fault
 from holdfast.core.launch.complete import Complete
@@ -13,19 +17,20 @@ from holdfast.core.shortage import PodSecrets, Shortage
 from holdfast.frozen import frozen
 from holdfast.inputs.text import encoding_of
 from holdfast.mesos.parse import parse_labels
-from holdfast.secrets import forms
-from holdfast.secrets.authority import Authority, to_pem
 from holdfast.secrets.history import History
 from holdfast.secrets.keyring import Keyring
 from holdfast.secrets.marks import Marks
-from holdfast.secrets.own import OwnAuthority
 from holdfast.secrets.store import SecretStore, Unavailable
-from holdfast.secrets.transfer_keys import TransferKeys
 from holdfast.service.name_limits import LONGEST_TEXT
 from holdfast_executor.contract.confidential import Secret
 from holdfast_executor.contract.launch import TaskLaunch
 from holdfast_executor.contract.masking import ENV_REPOSITORY, Mask
 from holdfast_executor.contract.transfer import ENV_KEYS
+
+if TYPE_CHECKING:
+    from holdfast.secrets.authority import Authority
+    from holdfast.secrets.own import OwnAuthority
+    from holdfast.secrets.transfer_keys import TransferKeys
 
 NO_AUTHORITY = (
     "the scheduler has no certificate authority; start it with --state-key-file, or with"
@@ -88,7 +93,7 @@ class Delivery:
     def __init__(
         self,
         store: SecretStore | None,
-        authority: Authority | OwnAuthority | None,
+        authority: "Authority | OwnAuthority | None",
         clock: Callable[[], datetime.datetime] = _now,
         repositories: Mapping[str, RepositoryAccess] = MappingProxyType({}),
         keyring: Keyring | None = None,
@@ -96,14 +101,20 @@ class Delivery:
         """`repositories` are where backups go, by name. `keyring` has the keys of volumes."""
         self.keyring = keyring or Keyring({})
         self._store = store
-        self._own = authority if isinstance(authority, OwnAuthority) else None
-        self._given = None if isinstance(authority, OwnAuthority) else authority
+        self._own: OwnAuthority | None = None
+        self._given: Authority | None = None
+        if authority is not None:
+            from holdfast.secrets import own
+
+            if isinstance(authority, own.OwnAuthority):
+                self._own = authority
+            else:
+                self._given = authority
         self._clock = clock
         self._repositories = repositories
         self._looked_at: dict[PodSecrets, _Looked] = {}
         self._history = History(store) if store else None
         self._marks = Marks(store) if store else None
-        self._transfer_keys = TransferKeys()
         self._mask = Mask()
         for access in repositories.values():
             self._mask.add_repository(access.environment)
@@ -112,14 +123,20 @@ class Delivery:
         """Return a message without the values of the secrets that were read so far."""
         return self._mask.message(text)
 
+    @cached_property
+    def _transfer_keys(self) -> "TransferKeys":
+        from holdfast.secrets.transfer_keys import TransferKeys
+
+        return TransferKeys()
+
     @property
-    def _authority(self) -> Authority | None:
+    def _authority(self) -> "Authority | None":
         return self._own.in_force if self._own else self._given
 
     def roots(self) -> str:
         """Return whom tasks with certificates trust, in PEM form; "" without an authority."""
         authority = self._authority
-        return b"".join(map(to_pem, authority.roots)).decode() if authority is not None else ""
+        return authority.roots_pem.decode() if authority is not None else ""
 
     def rotate(self, signer: str, store: Callable[[Mapping[str, Any]], None]) -> None:
         """Continue the replacement of the scheduler's own authority, if it still signs.
@@ -295,4 +312,6 @@ class Delivery:
                 issued = self._authority.issue(wanted)
             except ValueError as error:  # for example, an invalid name
                 raise Unavailable(f"for certificate {wanted.name}: {error}") from error
+            from holdfast.secrets import forms
+
             yield from forms.files(wanted, issued, self._authority)

@@ -36,7 +36,7 @@ def _pem(issued: Issued, authority: Authority) -> Iterator[tuple[str, bytes]]:
             serialization.NoEncryption(),
         ),
     )
-    yield "ca", b"".join(map(to_pem, authority.roots))
+    yield "ca", authority.roots_pem
 
 
 def _key_stores(issued: Issued, authority: Authority) -> Iterator[tuple[str, bytes]]:

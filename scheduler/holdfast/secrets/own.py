@@ -15,7 +15,8 @@ from cryptography import x509
 from holdfast.core.shortage import Stage
 from holdfast.frozen import frozen, replace
 from holdfast.secrets import authority
-from holdfast.secrets.authority import Authority, AuthorityError, to_pem
+from holdfast.secrets.authority import Authority, to_pem
+from holdfast.secrets.errors import AuthorityError
 
 
 @frozen

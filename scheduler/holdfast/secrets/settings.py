@@ -4,7 +4,7 @@ import datetime
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 import structlog
@@ -17,18 +17,20 @@ from holdfast.inputs.pem import check_no_passphrase, read_pem
 from holdfast.inputs.problems import InputError
 from holdfast.inputs.text import BYTE_ORDER_MARK
 from holdfast.inputs.units import DAYS
-from holdfast.secrets import authority
-from holdfast.secrets.authority import Authority, AuthorityError
 from holdfast.secrets.delivery import Delivery, RepositoryAccess
+from holdfast.secrets.errors import AuthorityError
 from holdfast.secrets.folder_rounds import RoundsAside
 from holdfast.secrets.key_folder import KeyFolder
 from holdfast.secrets.key_mirror import KeyMirror
 from holdfast.secrets.keyring import Keyring
-from holdfast.secrets.own import OwnAuthority
 from holdfast.secrets.store import SecretStore
 from holdfast.service.instance_names import service_key
 from holdfast.service.model import ServiceSpec
 from holdfast.state.store import Record, Store
+
+if TYPE_CHECKING:  # they slow the start of a scheduler that has none
+    from holdfast.secrets.authority import Authority
+    from holdfast.secrets.own import OwnAuthority
 
 SHARED_SECRETS_PATH = "shared-secrets"
 """The record with the paths of the secrets that many services had under release 0.1.0."""
@@ -205,8 +207,10 @@ class SecretSettings:
 
     def _authority(
         self, name: str, record: Record | None, store: Store, environment: Mapping[str, str]
-    ) -> Authority | OwnAuthority | None:
+    ) -> "Authority | OwnAuthority | None":
         if self.tls_ca_certificate and self.tls_ca_key:
+            from holdfast.secrets import authority
+
             try:
                 texts = read_pem(self.tls_ca_certificate), read_pem(self.tls_ca_key)
                 check_no_passphrase(texts[1], self.tls_ca_key)
@@ -216,6 +220,8 @@ class SecretSettings:
         keys = self._keys(environment)
         if not keys:
             return None
+        from holdfast.secrets.own import OwnAuthority
+
         if record is None:
             now = datetime.datetime.now(datetime.UTC)
             own, anew = OwnAuthority.created(name, keys[0], now), True

@@ -14,6 +14,7 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from enum import Enum
+from functools import cache
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -22,7 +23,6 @@ from holdfast import __version__, releases
 from holdfast.service.model import PodSpec, ServiceSpec
 
 _ADAPTER = TypeAdapter(ServiceSpec)
-_POD = TypeAdapter(PodSpec)
 _DIGITS = 32
 
 _Path = tuple[str | int, ...]
@@ -30,6 +30,16 @@ _Path = tuple[str | int, ...]
 
 class UnknownSetting(ValueError):
     """A stored definition has a key or requires a feature that this release does not know."""
+
+
+@cache
+def _of_pod() -> TypeAdapter[PodSpec]:
+    return TypeAdapter(PodSpec)
+
+
+def prepare() -> None:
+    """Do now what the first launch would have to do."""
+    _of_pod()
 
 
 def with_all_keys(spec: ServiceSpec) -> dict[str, Any]:
@@ -46,7 +56,7 @@ def to_json(spec: ServiceSpec) -> dict[str, Any]:
 
 def backup_features(pod: PodSpec) -> list[str]:
     """Return the features that a reader of the pod's backups must know."""
-    return [name for name in _encoded(_POD, pod)[1] if releases.DECLARED[name].in_backups]
+    return [name for name in _encoded(_of_pod(), pod)[1] if releases.DECLARED[name].in_backups]
 
 
 def _encoded(
@@ -133,7 +143,7 @@ def config_id(spec: ServiceSpec) -> str:
 
 def pod_config_id(spec: PodSpec) -> str:
     """Return the id of a pod type's settings, computed in the same way: 32 hex digits."""
-    return _identity(_POD, spec)
+    return _identity(_of_pod(), spec)
 
 
 def _identity(adapter: TypeAdapter[Any], spec: ServiceSpec | PodSpec) -> str:

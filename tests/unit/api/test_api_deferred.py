@@ -34,7 +34,8 @@ def test_the_command_imports_no_routes() -> None:
     code = "import sys, holdfast.daemon.main; print(*sys.modules); import rich"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert "holdfast.daemon.leading" in done.stdout.split()
-    assert not {"fastapi", "holdfast.api.app", "jwt", "rich"} & set(done.stdout.split())
+    later = {"fastapi", "holdfast.api.app", "jwt", "rich", "wsproto", "cryptography.x509"}
+    assert not later & set(done.stdout.split())
 
 
 def test_requests_wait_for_the_one_application() -> None:

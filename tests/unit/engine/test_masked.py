@@ -39,7 +39,9 @@ def test_the_core_gets_no_secret_of_a_task_that_a_former_scheduler_launched(tmp_
     core = Noting()
     delivery = Delivery(SecretStore(tmp_path, {}), None)
     engine = Engine(core, MemoryStore(), Link(), lambda: "order", lambda _: None, delivery=delivery)
-    engine.view = SimpleNamespace(services={"db": SimpleNamespace(configs={"1": SERVICE})}, definitions=object())
+    engine.view = SimpleNamespace(
+        services={"db": SimpleNamespace(configs={"1": SERVICE})}, definitions=object()
+    )
     said = "wrong: MARK-value"
     engine.cycle([ev.StatusReceived(failed(said)), ev.DisruptionAnswered("q", "db", False, said)])
     status, answer = core.told

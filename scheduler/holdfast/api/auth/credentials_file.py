@@ -14,7 +14,6 @@ import structlog
 import yaml
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
-from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from holdfast.api.auth.credentials import ANYBODY, Accounts, Credentials, Role, Token, User
 from holdfast.inputs.document import Node, Null, Scalar
@@ -219,6 +218,7 @@ def _accounts(dcos: Section, keys_in: Callable[[str], _PublicKeys]) -> Accounts:
 def _public_keys(path: Path, regular: bool) -> _PublicKeys:
     """Return the RSA keys of a JWKS by id, or that of a PEM file under None. Raises InputError."""
     import jwt  # it slows each start, and only DC/OS needs it
+    from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
     content, source = read_pem(path, regular=regular), str(path)
     try:

@@ -15,9 +15,7 @@ from typing import Any
 
 import structlog
 import uvicorn
-from cryptography import x509
 from starlette.types import ASGIApp
-from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
 
 from holdfast.api.server.connections import BACKLOG, Listener, Protocol, most_connections
 from holdfast.inputs.pem import check_pem
@@ -81,7 +79,7 @@ class ApiServer:
         config = uvicorn.Config(
             self._app,
             http=partial(Protocol, listener),  # type: ignore[arg-type]  # it is called as a class is
-            ws=WSProtocol,
+            ws=_websocket,  # type: ignore[arg-type]
             ws_max_size=FRAME_BYTES,
             ws_per_message_deflate=False,
             ws_ping_timeout=None,  # who is slow to read answers late
@@ -146,8 +144,17 @@ class _Server(uvicorn.Server):
         self.ready.set()
 
 
+def _websocket(**arguments: Any) -> asyncio.Protocol:
+    """Its library is imported with the first connection: most schedulers never have one."""
+    from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
+
+    return WSProtocol(**arguments)
+
+
 def _check_tls(certificate: Path, key: Path) -> float:
     """Return when the certificate expires, in seconds since the epoch. Raises AddressError."""
+    from cryptography import x509
+
     try:
         check_pem(key, is_key=True)
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key)
