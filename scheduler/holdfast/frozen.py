@@ -46,7 +46,7 @@ def _is_plain(cls: type) -> bool:
         cls.__bases__ == (object,)
         and "__post_init__" not in own
         and not any(isinstance(value, Field) for value in own.values())
-        and not any(kind is KW_ONLY or isinstance(kind, InitVar) for kind in kinds)
+        and not any(kind in (KW_ONLY, "KW_ONLY") or isinstance(kind, InitVar) for kind in kinds)
     )
 
 

@@ -193,9 +193,9 @@ async def answered(future: "Future[Reply]", command: str, seconds: float) -> Ans
     except TimeoutError:
         raise Unanswered(
             f"The scheduler accepted `{command}` but has not answered within {seconds:g} s. While"
-            " ZooKeeper is unavailable, scheduling is paused; the command is carried out"
-            " afterwards, unless the scheduler restarts before. Tasks keep running. Check the"
-            " pod, volume or plan before you repeat the command."
+            " ZooKeeper is unavailable, or the master takes no calls, scheduling is paused; the"
+            " command is taken up afterwards, unless the scheduler restarts before. Tasks keep"
+            " running. Check the pod, volume or plan before you repeat the command."
         ) from None
     except asyncio.CancelledError:
         # The server gave up waiting for this request while stopping.

@@ -234,6 +234,8 @@ class Core:
                 parts.tasks.disconnected()
                 session.subscribed_at = None
                 parts.news.disconnected()
+                if self.ledger.unrecorded.asks:
+                    self.ledger.unrecorded.ask_anew()
                 self.ledger.evidence = self.ledger.evidence.disconnected()
                 parts.offers.clear()
                 parts.inverse_offers.disconnected()
@@ -529,7 +531,7 @@ def _work_of(event: ev.Event) -> int:
         case ev.OffersReceived(offers):
             return 1 + len(offers) // 100
         case ev.VolumesMeasured(_, states):
-            return 1 + len(states) // 2
+            return 1 + len(states)
         case ev.ChecksReported(tasks):
             return 1 + len(tasks) // 2
     return 1

@@ -474,6 +474,7 @@ class Leader:
             delivery=delivery,
             follower=notifier,
             call_all=connection.call_all,
+            framework_update=connection.framework_update,
             has_unread=connection.has_unread,
             seal=lambda: self.store.seal(core.confirms_records),
         )

@@ -78,10 +78,10 @@ class Inbox:
             self._emptied.notify_all()
             return events
 
-    def await_order(self, unless: Callable[[], bool]) -> None:
+    def await_order(self, seconds: float | None, unless: Callable[[], bool]) -> None:
         """Wait for an operator's order, or until `unless` is true after a `wake` or an event."""
         with self._lock:
-            self._arrived.wait_for(lambda: self._has_order or self.closed or unless())
+            self._arrived.wait_for(lambda: self._has_order or self.closed or unless(), seconds)
 
     def wake(self) -> None:
         with self._lock:

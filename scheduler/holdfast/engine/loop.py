@@ -24,7 +24,14 @@ from holdfast.core.shortage import Shortage
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
-from holdfast.engine.sender import RETRY_SECONDS, SLOW_SECONDS, CallAll, Calls, Outgoing, Sender
+from holdfast.engine.sender import (
+    RETRY_SECONDS,
+    CallAll,
+    Calls,
+    Outgoing,
+    Prepared,
+    Sender,
+)
 from holdfast.engine.step_log import StepTimes, log_step, told_of
 from holdfast.engine.timer import Timer
 from holdfast.frozen import frozen, replace
@@ -40,6 +47,10 @@ BACKLOG_GAP_SECONDS = 0.5
 """A long backlog is over only after so long without one: the master sends it with gaps."""
 AHEAD = 3
 """While the master owes the answers to so many steps, only an operator's order begins another."""
+DEFERRED_SECONDS = 0.5
+"""So often it does, until it is answered."""
+LAST_CALLS_SECONDS = 5.0
+"""At the end, calls that have not begun by then are left to the next leader."""
 
 _Action = ef.Reply | ef.Question | ef.RotateAuthority
 """What a stored step does besides its calls."""
@@ -130,11 +141,13 @@ class Engine:
         call_all: CallAll | None = None,
         has_unread: Callable[[], bool] = bool,
         seal: Callable[[], bool] = bool,
+        framework_update: Callable[[], Prepared] | None = None,
     ) -> None:
         """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
         what `link.call` does for each message, in less time. `has_unread` tells whether events of
         the master wait on their connection. `seal` is called between a step and its commit, and
-        tells whether the store needs a commit even without records.
+        tells whether the store needs a commit even without records. `framework_update` returns
+        `link.update_framework` for the roles of that moment.
 
         `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
         starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
@@ -156,8 +169,9 @@ class Engine:
         self._began = clock() - steady()
         self._pause = pause
         self._inbox = Inbox()
-        call_all = call_all or partial(map, link.call)
-        self._sender = Sender(link, call_all, self._delivery, self._answered)
+        self._sender = Sender(
+            link, call_all, framework_update, self._delivery, self.now, self._answered
+        )
         self._answers: dict[str, Future[ef.Reply]] = {}
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
@@ -182,6 +196,8 @@ class Engine:
 
     def from_master(self, event: ev.Event) -> None:
         """Queue an event of the master's stream. Waits while the next step has enough of them."""
+        if isinstance(event, ev.Disconnected):
+            self._sender.subscription_ended()
         self._inbox.from_master(event)
 
     def reported(self, report: Report) -> None:
@@ -234,7 +250,8 @@ class Engine:
             while True:
                 batch = self._batch()
                 if batch is None:
-                    self.finish()
+                    self._await_store()
+                    self._sender.wait(LAST_CALLS_SECONDS)
                     return
                 with self.precedence.taken():
                     self.cycle(batch)
@@ -258,7 +275,8 @@ class Engine:
         sender = self._sender
         if len(sender.unanswered()) >= AHEAD:
             self._await_store()
-            self._inbox.await_order(unless=lambda: len(sender.unanswered()) < AHEAD)
+            seconds = DEFERRED_SECONDS if self._deferred else None
+            self._inbox.await_order(seconds, unless=lambda: len(sender.unanswered()) < AHEAD)
         wait = TICK_SECONDS if self._behind_since is None else BEHIND_TICK_SECONDS
         wait = 0.0 if self._core.unfinished or self._unstored else wait
         wait = min(wait, max(0.0, self._core.wakes_at(self._now) - self.now()))
@@ -270,8 +288,8 @@ class Engine:
     def _backlog(self) -> Iterable[ev.Event]:
         """Tell the core if what it hears from the master may be old, or if the master may not have
         heard it yet."""
-        since, asked = self._behind_since, min(self._sender.unanswered(), default=self._now)
-        if self._now - asked >= SLOW_SECONDS:
+        since = self._behind_since
+        if (asked := self._sender.take_slow(self._now)) is not None:
             since, self._behind_at = asked if since is None else min(asked, since), self._now
         elif self._inbox.was_full or self._has_unread():
             since, self._behind_at = self._now if since is None else since, self._now
@@ -302,6 +320,7 @@ class Engine:
             self._sender.collect(leave=MOST_LAGGING - 1)
         failed = self._sender.take_failed()
         taken[:0] = failed
+        self._sender.told(taken)
         self._stepping = {event.id for event in taken if isinstance(event, ev.Order)}
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()

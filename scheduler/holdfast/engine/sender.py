@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
 from concurrent.futures import Executor, Future
+from functools import partial
 from itertools import groupby
 from typing import Any, Protocol
 
@@ -19,7 +20,7 @@ from holdfast.core.framework.overlap import asks_for_all, doubted_by, without_qu
 from holdfast.engine.messages import message_of
 from holdfast.frozen import frozen, replace
 from holdfast.mesos.backoff import Backoff
-from holdfast.mesos.channel import CallOutcome, CallResult
+from holdfast.mesos.channel import CallOutcome, CallResult, rejected
 from holdfast.secrets.delivery import Delivery
 from holdfast.secrets.store import Unavailable
 
@@ -32,8 +33,10 @@ log = structlog.get_logger("holdfast.engine.loop")
 
 Outgoing = ef.Call | ef.Ack
 CallAll = Callable[[Sequence[Mapping[str, Any]]], Iterable[CallResult]]
-_Filled = list[tuple[Outgoing, Outgoing]]
-"""Each call, and the same with its secrets: send that, but never store or show it."""
+Prepared = Callable[[], CallResult]
+"""Sends one call, whose message the link makes."""
+_Filled = list[tuple[Outgoing, ef.Worded | ef.Ack | Prepared]]
+"""Each call, and what is sent for it. That has secrets: never store or show it."""
 _Results = list[tuple[Outgoing, CallResult]]
 
 
@@ -64,11 +67,22 @@ class Sender:
     """Used by the engine's thread. Its length is the number of steps whose calls are queued."""
 
     def __init__(
-        self, link: Calls, call_all: CallAll, delivery: Delivery, answered: Callable[[bool], None]
+        self,
+        link: Calls,
+        call_all: CallAll | None,
+        framework_update: Callable[[], Prepared] | None,
+        delivery: Delivery,
+        now: Callable[[], float],
+        answered: Callable[[bool], None],
     ) -> None:
         """The other thread calls `answered` after each step, with whether all went well."""
-        self._link, self._call_all, self._delivery = link, call_all, delivery
-        self._answered = answered
+        self._link, self._delivery, self._now, self._answered = link, delivery, now, answered
+        self._call_all = call_all or partial(map, link.call)
+        self._framework_update = framework_update or (lambda: link.update_framework)
+        self._ended = self._ends_told = 0
+        """How many subscriptions have ended, and of how many the core knows that."""
+        self._late: deque[float] = deque()
+        """The times of queued steps whose answers were slow."""
         self._queue: deque[_Queued] = deque()
         self._doubted: set[str] = set()
         """The tasks of failed launches that the core has not heard of. Whoever sends owns it."""
@@ -88,6 +102,21 @@ class Sender:
         """Return the times of the steps that wait for the master. Thread-safe."""
         return [each.at for each in self._queue.copy() if not each.results.done()]
 
+    def take_slow(self, now: float) -> float | None:
+        """Return since when the master is slow, if it has been since the last call."""
+        times = [at for at in self.unanswered() if now - at >= SLOW_SECONDS]
+        while self._late:
+            times.append(self._late.popleft())
+        return min(times, default=None)
+
+    def subscription_ended(self) -> None:
+        """What was decided for it is not sent on the next one. For the thread that reads events."""
+        self._ended += 1
+
+    def told(self, events: Iterable[ev.Event]) -> None:
+        """The core gets these events."""
+        self._ends_told += sum(isinstance(event, ev.Disconnected) for event in events)
+
     def send(self, calls: Sequence[Outgoing]) -> None:
         """Send the calls of a stored step after all others, and wait for their answers."""
         self.collect(leave=0)
@@ -99,10 +128,16 @@ class Sender:
         """Have the only `thread` of that executor send them, once `stored` has returned."""
         if not (filled := self._filled(calls)):
             return
+        ends_told = self._ends_told
 
         def send() -> _Results:
             stored()
-            return self._send(filled)
+            if self._ended > ends_told:
+                return [(call, rejected("its subscription has ended")) for call, _ in filled]
+            answers = self._send(filled)
+            if self._now() - at >= SLOW_SECONDS:
+                self._late.append(at)
+            return answers
 
         results = thread.submit(send)
         self._queue.append(_Queued(at, any(map(asks_for_all, calls)), results))
@@ -123,6 +158,10 @@ class Sender:
             self._doubted.clear()
         return failed
 
+    def wait(self, seconds: float) -> None:
+        """Give the queued calls at most so long."""
+        futures.wait([each.results for each in self._queue], seconds)
+
     def abandon(self) -> None:
         """Drop the calls that have not begun, and wait for the others."""
         # The last first, or the thread could skip one and send a later one.
@@ -132,15 +171,22 @@ class Sender:
         """Return the calls that can be sent. The others have failed."""
         sendable: _Filled = []
         for call in calls:
-            filled = call
-            if isinstance(call, ef.Accept):
-                try:
-                    filled = replace(call, operations=self._delivery.filled(call.operations))
-                except Unavailable as error:
-                    self.failed.append(ev.CallFailed(call, str(error), sent=False))
-                    continue
-            sendable.append((call, filled))
+            try:
+                sendable.append((call, self._to_send(call)))
+            except Unavailable as error:
+                assert isinstance(call, ef.Accept)
+                self.failed.append(ev.CallFailed(call, str(error), sent=False))
         return sendable
+
+    def _to_send(self, call: Outgoing) -> ef.Worded | ef.Ack | Prepared:
+        match call:
+            case ef.Accept():
+                return replace(call, operations=self._delivery.filled(call.operations))
+            case ef.Teardown():
+                return self._link.teardown
+            case ef.UpdateFramework():
+                return self._framework_update()  # later the core may have what is not stored yet
+        return call
 
     def _send(self, calls: _Filled) -> _Results:
         began = time.perf_counter()
@@ -151,17 +197,15 @@ class Sender:
         return results
 
     def _results(self, calls: _Filled) -> Iterator[tuple[Outgoing, CallResult]]:
-        for is_own, some in groupby(calls, lambda each: isinstance(each[0], _OF_THE_LINK)):
+        for _, some in groupby(calls, lambda each: callable(each[1])):
             sent, messages = [], []
             for call, filled in some:
-                if isinstance(filled, ef.Teardown):
-                    yield call, self._link.teardown()
-                elif isinstance(filled, ef.UpdateFramework):
-                    yield call, self._link.update_framework()
+                if callable(filled):
+                    yield call, filled()
                 elif (left := without_question(filled, self._doubted)) is not None:
                     sent.append(call)
                     messages.append(message_of(left))
-            if not is_own:
+            if messages:
                 yield from zip(sent, self._call_all(messages), strict=True)
 
     def _note(self, results: _Results) -> None:
@@ -175,10 +219,6 @@ class Sender:
                 self.patience.reset()
                 if isinstance(call, ef.Teardown):
                     self.failed.append(ev.FrameworkRemoved())
-
-
-_OF_THE_LINK = (ef.Teardown, ef.UpdateFramework)
-"""The link makes their messages."""
 
 
 def _has_failed(call: Outgoing, result: CallResult) -> bool:

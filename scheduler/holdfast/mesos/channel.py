@@ -101,6 +101,11 @@ class CallChannel:
         except requests.RequestException as error:
             return unknown(connection_problem(error))
 
+    @property
+    def is_busy(self) -> bool:
+        """Whether `send_all` has its connection still. Then it is faster even for one call."""
+        return self._pipeline.is_in_use
+
     def send_all(
         self, url: str, stream_id: str, messages: Sequence[Mapping[str, Any]]
     ) -> list[CallResult]:

@@ -31,7 +31,8 @@ MASTER_HEARTBEAT_SECONDS = 15.0
 """The default of Mesos masters; used until SUBSCRIBED reports the interval."""
 
 LEAST_AT_ONCE = 8
-"""Fewer calls are sent one by one: a lost connection then leaves only one of them in doubt."""
+"""Fewer calls are sent one by one, unless they follow many: a lost connection then leaves only one
+of them in doubt."""
 
 LAST_EVENTS_SECONDS = 30.0
 LAST_SILENCE_SECONDS = 1.0
@@ -191,7 +192,9 @@ class SchedulerConnection:
         """Send calls in their order, many of them without waiting for each answer. For one thread
         at a time."""
         results: list[CallResult] = []
-        while len(messages) - len(results) >= LEAST_AT_ONCE and (known := self._subscription):
+        while known := self._subscription:
+            if len(messages) - len(results) < (1 if self._channel.is_busy else LEAST_AT_ONCE):
+                break
             first, *others = messages[len(results) : len(results) + MOST_CALLS]
             # A master before 1.10 would set the filter of an ACCEPT after a REVIVE just behind it.
             together = takewhile(lambda each: each["type"] != "REVIVE", others)
@@ -227,10 +230,17 @@ class SchedulerConnection:
 
         Masters before Mesos 1.9 do not support that: subscribe to them again instead.
         """
-        subscription, info = self._subscription, self._info()
+        return self.framework_update()()
+
+    def framework_update(self) -> Callable[[], CallResult]:
+        """Return what does the same later, with what is current now."""
+        return partial(self._update_framework, self._info(), self._suppressed_roles())
+
+    def _update_framework(self, info: Mapping[str, Any], suppressed: Sequence[str]) -> CallResult:
+        subscription = self._subscription
         if subscription is None or info == self._told:
             return SENT if subscription else rejected("not subscribed to a master")
-        message = calls.update_framework(info, subscription.framework_id, self._suppressed_roles())
+        message = calls.update_framework(info, subscription.framework_id, suppressed)
         result = self._channel.send(
             subscription.url, subscription.stream_id, subscription.addressed(message)
         )

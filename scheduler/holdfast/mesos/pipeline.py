@@ -60,6 +60,11 @@ class Pipeline:
         self._connection: HTTPConnection | None = None
         self._url, self._used, self._not_before = "", 0.0, 0.0
 
+    @property
+    def is_in_use(self) -> bool:
+        """Whether it has a connection that was used a moment ago."""
+        return self._connection is not None and time.monotonic() - self._used < IDLE_SECONDS
+
     def post(self, url: str, headers: dict[str, str], bodies: Sequence[bytes]) -> Answers:
         """Send at most MOST_CALLS requests. Raises NotConnected.
 
@@ -114,7 +119,7 @@ class Pipeline:
 
     def _connected(self, url: str) -> HTTPConnection:
         known = self._connection
-        is_fresh = url == self._url and time.monotonic() - self._used < IDLE_SECONDS
+        is_fresh = url == self._url and self.is_in_use
         if known is not None and is_fresh and known.is_connected:
             return known
         self.close()

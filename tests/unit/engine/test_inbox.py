@@ -44,3 +44,10 @@ def test_many_reports_begin_a_step():
     assert len(inbox.take_reports()) == MOST_FROM_MASTER
     reader.join(30)
     assert not reader.is_alive()
+
+
+def test_thousands_of_offers_have_a_step_of_their_own():
+    inbox, offers = Inbox(), ev.OffersReceived((None,) * 5_000)
+    flooding(inbox.from_master, [FLOOD[0], offers, FLOOD[1]])
+    until(lambda: inbox._is_full)
+    assert [inbox.take(30) for _ in range(3)] == [FLOOD[:1], [offers], FLOOD[1:2]]

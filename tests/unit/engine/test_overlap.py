@@ -135,6 +135,51 @@ def test_calls_without_an_answer_are_a_backlog():
     assert rig.engine.behind_since() == 0
 
 
+def test_so_are_answers_that_came_late_between_two_steps():
+    rig = Rig()
+    rig.engine.cycle([ev.Tick()])
+    rig.now = 12.0
+    rig.engine.finish()
+    rig.engine.cycle([ev.Tick()])
+    assert rig.told[1] == ["Backlog", "Tick"]
+
+
+def test_queued_calls_are_not_sent_on_the_next_subscription():
+    rig = Rig()
+    rig.engine.cycle([ev.Tick()])
+    rig.engine.from_master(ev.Disconnected("gone"))
+    rig.engine.cycle([ev.Tick()])
+    rig.engine.cycle(rig.engine._batch())
+    rig.engine.cycle([ev.Tick()])
+    rig.engine.finish()
+    assert [each for each in rig.did if "send" in each] == ["send 3", "send 4"]
+    assert rig.told[2].count("CallFailed") == 2
+
+
+def test_the_master_is_told_the_roles_of_that_step_and_not_of_a_later_one():
+    rig, sent = Rig(), []
+
+    def framework_update():
+        step = len(rig.told)
+        return lambda: sent.append(step) or SENT
+
+    engine = Engine(rig, rig, rig, str, print, framework_update=framework_update)
+    engine._threads, rig.more = SLOWEST, [ef.UpdateFramework()]
+    engine.cycle([ev.Tick()])
+    engine.cycle([ev.Tick()])
+    engine.finish()
+    assert sent == [1]
+
+
+def test_an_order_without_an_answer_gets_steps_while_the_master_owes_answers():
+    rig = Rig()
+    rig.step = lambda events, now: [ef.Kill("task", None)]
+    rig.engine.command(ev.RestartPod("db-0"))
+    for _ in range(AHEAD):
+        rig.engine.cycle(rig.engine._batch())
+    assert rig.engine._batch() == [ev.Tick()]
+
+
 def test_while_the_master_does_not_answer_commands_are_answered_and_other_work_waits():
     rig = Rig()
     rig.answers.clear()

@@ -5,6 +5,8 @@ from holdfast.core.errors import Conflict
 
 WAIT_SECONDS = 5.0
 """Less than the API waits for an answer."""
+LATE_SECONDS = 8.0
+"""After so long it is refused even if the news has come: nobody may wait for its answer."""
 
 
 class NewsWait:
@@ -15,7 +17,8 @@ class NewsWait:
 
     def waits(self, command: ev.Command, lacks_news: bool, now: float) -> bool:
         """Return whether the command is to be tried again. Raises Conflict when that was long."""
-        if not lacks_news or not _is_guarded(command):
+        is_late = now - self._since.get(command.id, now) >= LATE_SECONDS
+        if not (lacks_news or is_late) or not _is_guarded(command):
             self._since.pop(command.id, None)
             return False
         if now - self._since.setdefault(command.id, now) < WAIT_SECONDS:

@@ -67,7 +67,7 @@ class InverseOffers:
 
     def seen(self, offers: tuple[Offer, ...], now: float) -> None:
         """An agent that offers without saying that it will be away has no window any more."""
-        for offer in offers:
+        for offer in offers if self.answers or self._ledger.windows else ():
             if offer.unavailability is None and self._is_known(offer.agent_id):
                 self._listed[offer.agent_id] = now
                 self._unlisted(offer.agent_id, now)

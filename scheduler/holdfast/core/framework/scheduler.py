@@ -125,6 +125,8 @@ class FrameworkScheduler:
         self._registration = Registration()
         self._asked_for_all: float | None = None
         """When the master was last asked for all tasks in this subscription."""
+        self._yet_to_ask: set[str] = set()
+        """The services whose first question for all tasks is still to come. One asks for all."""
         self._backlog: ev.Backlog | None = None
         self._withdrawing = False
         self.may_lag = False
@@ -367,7 +369,7 @@ class FrameworkScheduler:
                 self._votes.clear()
                 self._registration.subscribed()
                 self._checks.begin(self._services)
-                self._asked_for_all = None
+                self._asked_for_all, self._yet_to_ask = None, set(self._services)
                 if event.framework_id != self.framework_id:
                     self._ids = self._ids.renewed(event.framework_id)
                     self._out.writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
@@ -479,8 +481,10 @@ class FrameworkScheduler:
             inbox = [self._backlog, *inbox]
         effects = list(service.step(inbox, now))
         self._checks.note(service.name, service.ledger.unrecorded)
-        if self._asked_for_all is not None and any(e is self._subscription for e in inbox):
-            effects = [each for each in effects if each != FOR_ALL]
+        if service.name in self._yet_to_ask and FOR_ALL in effects:
+            self._yet_to_ask.remove(service.name)
+            if self._asked_for_all is not None:
+                effects = [each for each in effects if each != FOR_ALL]
         self._carry_out(service, effects)
 
     def _asks_for_all(self, service: HostedService) -> bool:
@@ -596,6 +600,7 @@ class FrameworkScheduler:
             } | gone
             self._services.remove(name)
             self._inboxes.forget(name)
+            self._yet_to_ask.discard(name)
             self._checks.forget(name)
             self._drills.forget(name)
 

@@ -20,7 +20,7 @@ from holdfast.mesos.messages import Offer
 GROUP = 200
 """Hosts in a group. Only what must be seen together makes one larger."""
 
-MOST_RANKED = 1_000
+MOST_RANKED = 500
 """Offers that a step puts in order."""
 
 

@@ -65,7 +65,8 @@ class Unrecorded:
         return f"{self._attempt}__{ROLL_CALL}" if self._attempt else ROLL_CALL
 
     def ask_anew(self) -> None:
-        """The question for all tasks may not have arrived, so that roll call proves nothing."""
+        """The question for all tasks, or its answers, may be lost: that roll call proves
+        nothing."""
         self._attempt += 1
 
     def subscribed(self, now: float) -> None:

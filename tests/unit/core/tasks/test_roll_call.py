@@ -4,9 +4,11 @@ import pytest
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.framework import inboxes
 from holdfast.core.framework.inboxes import FEW
 from holdfast.core.framework.outbox import FOR_ALL
 from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.core.tasks import tracker
 from holdfast.core.tasks.reconciler import MAX_DELAY, Reconciler
 from holdfast.mesos.messages import TaskState, TaskStatus
 from tests.unit.core.framework.test_scheduler import MultiWorld
@@ -45,6 +47,33 @@ def test_a_roll_call_counts_only_after_a_question_for_all_that_has_arrived(servi
     assert FOR_ALL in questions[:counting]
     step(*answers(again))
     assert not any(ledger.unrecorded.asks for ledger in ledgers)
+
+
+def test_the_roll_call_of_a_broken_subscription_does_not_count():
+    world = MultiWorld()
+    assert world.host("db") == 200
+    (ledger,) = world.scheduler._services.ledgers.values()
+    ledger.unrecorded = Unrecorded(begun=True)
+    first = Process.step(world, ev.Subscribed("framework", MASTER))
+    second = Process.step(world, ev.Disconnected("cut"), ev.Subscribed("framework", MASTER))
+    Process.step(world, *answers(first))
+    assert ledger.unrecorded.asks
+    Process.step(world, *answers(second))
+    assert not ledger.unrecorded.asks
+
+
+def test_services_that_list_their_tasks_in_several_steps_ask_for_all_once(monkeypatch):
+    world = MultiWorld()
+    assert world.host("a") == world.host("b") == 200
+    world.settle()
+    monkeypatch.setattr(tracker, "MOST_LISTED", 0)
+    effects = Process.step(world, ev.Subscribed("framework", MASTER))
+    assert FOR_ALL not in effects
+    monkeypatch.setattr(tracker, "MOST_LISTED", 100)
+    monkeypatch.setattr(inboxes, "MOST_WORK", 1)  # one service in a step
+    while world.scheduler.unfinished:
+        effects += Process.step(world)
+    assert effects.count(FOR_ALL) == 1
 
 
 def test_the_first_question_is_asked_also_in_an_endless_backlog():
