@@ -310,14 +310,21 @@ def _compare_services(framework: FrameworkScheduler, now: float) -> None:
     _same("clashes", framework._clashes.by_service, fresh.by_service)
     for name, each in kept.items():
         _same("moment of the view", view.services[name].at, each.view(now).at)
-        recipients, offers = framework._inboxes._recipients, each.core._parts.offers
-        for agent_id in (*each.ledger.index.agents(), *each.core._parts.unreachable._offered_at):
-            assert name in recipients.of_agent(agent_id), f"{name} would not hear of {agent_id}"
-        for offer_id in offers._made_after:
-            _same("holder of an offer", recipients.of_offer(offer_id), name)
+        if framework._start is None:  # the only service gets all events
+            _compare_recipients(framework._inboxes._recipients, name, each)
         claims = claims_of(each.ledger.service, roles[name])
         _same("claims", kept._noted[name].claims, claims)
         assert framework.unfinished or now - each.stepped < QUIET_SECONDS, f"{name} is forgotten"
+
+
+def _compare_recipients(recipients: Any, name: str, service: Any) -> None:
+    index, parts = service.ledger.index, service.core._parts
+    for agent_id in (*index.agents(), *parts.unreachable._offered_at):
+        assert name in recipients.of_agent(agent_id), f"{name} would not hear of {agent_id}"
+    for offer_id in parts.offers._made_after:
+        _same("holder of an offer", recipients.of_offer(offer_id), name)
+    for id_ in index.volumes:
+        assert name in recipients._may_have({id_}), f"{name} would not hear of {id_}"
 
 
 def _on(pods: Any, agent_id: str) -> Sequence[str]:

@@ -32,7 +32,7 @@ class Insists:
 
     def view(self, now: float) -> Any:
         class Empty:
-            configs: Mapping[str, Any] = {}
+            definitions = 1
             hosted: Mapping[str, Any] = {}
             services: Mapping[str, Any] = {}
 

@@ -180,9 +180,9 @@ REFUSED = said(
 UNANSWERED = said(
     "The scheduler has not answered in time",
     "The scheduler accepted `pod restart hello-0` but has not answered within 10 s. While"
-    " ZooKeeper is unavailable, scheduling is paused; the command is carried out afterwards,"
-    " unless the scheduler restarts before. Tasks keep running. Check the pod, volume or plan"
-    " before you repeat the command.",
+    " ZooKeeper is unavailable, or the master takes no calls, scheduling is paused; the command is"
+    " taken up afterwards, unless the scheduler restarts before. Tasks keep running. Check the pod,"
+    " volume or plan before you repeat the command.",
 )
 UNKNOWN_CALLER = said(
     "Credentials are missing, wrong or expired",

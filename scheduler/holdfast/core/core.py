@@ -520,8 +520,8 @@ class Core:
         moving = filter(None, map(ledger.pods.get, ledger.moves))
         urgent = dict.fromkeys(needs, False) | dict.fromkeys(parts.countdown.needs, True)
         urgent |= dict.fromkeys(parts.move_offers.needs(now), any(pod.replicated for pod in moving))
-        parts.demand.expects_more = bool(parts.gate.down.names)
-        parts.demand.update(urgent, bool(ledger.retired or ledger.intents), now)
+        is_left = bool(ledger.retired or ledger.intents)
+        parts.demand.update(urgent, is_left, now, expects_more=bool(parts.gate.down.names))
         parts.quotas.ask(waits or bool(parts.headroom.waiting), now)
 
 

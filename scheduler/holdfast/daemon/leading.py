@@ -475,6 +475,7 @@ class Leader:
             follower=notifier,
             call_all=connection.call_all,
             framework_update=connection.framework_update,
+            silence=connection.silence,
             has_unread=connection.has_unread,
             seal=lambda: self.store.seal(core.confirms_records),
         )

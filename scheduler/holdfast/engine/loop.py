@@ -17,15 +17,18 @@ import structlog
 from holdfast import collector
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
+from holdfast.core.commands.news import is_guarded
 from holdfast.core.framework.overlap import MOST_LAGGING, may_pass
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, Needs, needs
 from holdfast.core.shortage import Shortage
+from holdfast.core.tasks.news import BACKLOG_SECONDS
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
 from holdfast.engine.sender import (
     RETRY_SECONDS,
+    SLOW_SECONDS,
     CallAll,
     Calls,
     Outgoing,
@@ -49,7 +52,9 @@ AHEAD = 3
 """While the master owes the answers to so many steps, only an operator's order begins another."""
 DEFERRED_SECONDS = 0.5
 """So often it does, until it is answered."""
-LAST_CALLS_SECONDS = 5.0
+PING_SECONDS = BACKLOG_SECONDS + 0.1
+"""So long a guarded command waits for a sign of the master. Without one, the core is behind."""
+LAST_CALLS_SECONDS = 1.0
 """At the end, calls that have not begun by then are left to the next leader."""
 
 _Action = ef.Reply | ef.Question | ef.RotateAuthority
@@ -142,12 +147,13 @@ class Engine:
         has_unread: Callable[[], bool] = bool,
         seal: Callable[[], bool] = bool,
         framework_update: Callable[[], Prepared] | None = None,
+        silence: Callable[[float], float] = lambda ask_seconds: 0.0,
     ) -> None:
         """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
         what `link.call` does for each message, in less time. `has_unread` tells whether events of
         the master wait on their connection. `seal` is called between a step and its commit, and
         tells whether the store needs a commit even without records. `framework_update` returns
-        `link.update_framework` for the roles of that moment.
+        `link.update_framework` for the roles of that moment. `silence` is that of the master.
 
         `clock` can be adjusted, `steady` only increases; both are in seconds. The core's time
         starts at `clock` and continues with `steady`. Otherwise a clock set back would delay
@@ -155,7 +161,7 @@ class Engine:
         """
         self._core = core
         self._store = store
-        self._has_unread = has_unread
+        self._has_unread, self._silence = has_unread, silence
         self._seal = seal
         self._threads: Threads | None = None
         self._unstored: _Unstored | None = None
@@ -289,7 +295,11 @@ class Engine:
         """Tell the core if what it hears from the master may be old, or if the master may not have
         heard it yet."""
         since = self._behind_since
-        if (asked := self._sender.take_slow(self._now)) is not None:
+        asked = self._sender.take_slow(self._now)
+        silence = PING_SECONDS if self._sender.has_untold_end else self._silence(0.0)
+        if silence >= SLOW_SECONDS:
+            asked = min(self._now - silence, self._now if asked is None else asked)
+        if asked is not None:
             since, self._behind_at = asked if since is None else min(asked, since), self._now
         elif self._inbox.was_full or self._has_unread():
             since, self._behind_at = self._now if since is None else since, self._now
@@ -317,6 +327,8 @@ class Engine:
         with times.waiting():
             if not may_pass(taken, self._sender.asks_for_all):
                 self.finish()
+            if any(map(is_guarded, taken)):
+                self._silence(PING_SECONDS)
             self._sender.collect(leave=MOST_LAGGING - 1)
         failed = self._sender.take_failed()
         taken[:0] = failed
@@ -331,7 +343,8 @@ class Engine:
             self._await_store()
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
         threads = self._threads
-        may_lag = threads is not None and not writes and not failed and self._core.may_lag
+        repeats = failed and not any(isinstance(event, ev.Subscribed) for event in taken)
+        may_lag = not writes and not repeats and self._core.may_lag
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)

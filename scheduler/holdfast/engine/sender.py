@@ -113,6 +113,11 @@ class Sender:
         """What was decided for it is not sent on the next one. For the thread that reads events."""
         self._ended += 1
 
+    @property
+    def has_untold_end(self) -> bool:
+        """Whether the core still believes in a subscription that has ended."""
+        return self._ended > self._ends_told
+
     def told(self, events: Iterable[ev.Event]) -> None:
         """The core gets these events."""
         self._ends_told += sum(isinstance(event, ev.Disconnected) for event in events)
@@ -163,9 +168,9 @@ class Sender:
         futures.wait([each.results for each in self._queue], seconds)
 
     def abandon(self) -> None:
-        """Drop the calls that have not begun, and wait for the others."""
-        # The last first, or the thread could skip one and send a later one.
-        futures.wait([each.results for each in reversed(self._queue) if not each.results.cancel()])
+        """Drop the calls that have not begun."""
+        for each in reversed(self._queue):  # or the thread could skip one, and send a later one
+            each.results.cancel()
 
     def _filled(self, calls: Sequence[Outgoing]) -> _Filled:
         """Return the calls that can be sent. The others have failed."""

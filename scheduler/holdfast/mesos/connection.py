@@ -19,6 +19,7 @@ from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import SENT, CallChannel, CallOutcome, CallResult, rejected
 from holdfast.mesos.large_event import parse_event
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
+from holdfast.mesos.liveness import Liveness
 from holdfast.mesos.messages import Json, MasterInfo
 from holdfast.mesos.parse import ParseError, parse_master
 from holdfast.mesos.pipeline import MOST_CALLS
@@ -33,6 +34,8 @@ MASTER_HEARTBEAT_SECONDS = 15.0
 LEAST_AT_ONCE = 8
 """Fewer calls are sent one by one, unless they follow many: a lost connection then leaves only one
 of them in doubt."""
+
+_HANGS = rejected("not sent: the master has not answered an earlier call")
 
 LAST_EVENTS_SECONDS = 30.0
 LAST_SILENCE_SECONDS = 1.0
@@ -125,6 +128,8 @@ class SchedulerConnection:
         self._steady_after = steady_after
         self._channel = CallChannel(self._access)
         self._subscription: _Subscription | None = None
+        self._liveness = Liveness(lambda: True, MASTER_HEARTBEAT_SECONDS)
+        """That of the last subscription."""
         self._stream: EventStream | None = None
         self._parses = self._delivers = False
         self._ending: tuple[str, float] | None = None
@@ -161,6 +166,15 @@ class SchedulerConnection:
         stream = self._stream
         return self._parses or (stream is not None and stream.has_unread())
 
+    def silence(self, ask_seconds: float = 0.0) -> float:
+        """Return for how long the master has owed an answer or a heartbeat. With `ask_seconds` it
+        is pinged first, which takes at most so long."""
+        if self._subscription is None:
+            return 0.0
+        if ask_seconds:
+            self._liveness.ask(ask_seconds)
+        return self._liveness.silence()
+
     def start(self) -> None:
         """Start to subscribe, in a separate thread."""
         self._detector.watch(self._leader_changed)
@@ -180,30 +194,49 @@ class SchedulerConnection:
 
         Without a subscription nothing is sent, and the result is REJECTED.
         """
-        subscription = self._subscription
-        if subscription is None:
+        return self._call(self._subscription, message)
+
+    def _call(self, subscription: _Subscription | None, message: Mapping[str, Any]) -> CallResult:
+        if subscription is None or subscription is not self._subscription:
             return rejected(self._final or "not subscribed to a master")
-        result = self._channel.send(
-            subscription.url, subscription.stream_id, subscription.addressed(message)
-        )
-        return self._noted(subscription, result)
+        return self._noted(subscription, self._send(subscription, message))
+
+    def _send(self, to: _Subscription, message: Mapping[str, Any]) -> CallResult:
+        liveness, began = self._liveness, time.monotonic()
+        if liveness.hangs:
+            return _HANGS
+        result = self._channel.send(to.url, to.stream_id, to.addressed(message))
+        liveness.called(time.monotonic() - began, result.outcome is CallOutcome.SENT)
+        return result
+
+    def _ping(self, to: _Subscription) -> bool:
+        """Decline no offer. Return whether the master has taken that, or the subscription is
+        over."""
+        if to is not self._subscription:
+            return True
+        result = self._channel.send(to.url, to.stream_id, to.addressed(calls.decline((), 0.0)))
+        return self._noted(to, result).outcome is CallOutcome.SENT or result.malformed
 
     def call_all(self, messages: Sequence[Mapping[str, Any]]) -> list[CallResult]:
         """Send calls in their order, many of them without waiting for each answer. For one thread
         at a time."""
         results: list[CallResult] = []
-        while known := self._subscription:
+        known, liveness = self._subscription, self._liveness
+        while known is not None and known is self._subscription and not liveness.hangs:
             if len(messages) - len(results) < (1 if self._channel.is_busy else LEAST_AT_ONCE):
                 break
             first, *others = messages[len(results) : len(results) + MOST_CALLS]
             # A master before 1.10 would set the filter of an ACCEPT after a REVIVE just behind it.
             together = takewhile(lambda each: each["type"] != "REVIVE", others)
             some = [known.addressed(each) for each in (first, *together)]
+            began = time.monotonic()
             sent = self._channel.send_all(known.url, known.stream_id, some)
+            is_answered = any(each.outcome is CallOutcome.SENT for each in sent)
+            liveness.called(time.monotonic() - began, is_answered)
             results += [self._noted(known, result) for result in sent]
             if not sent or sent[-1].outcome is not CallOutcome.SENT:
                 break
-        return [*results, *map(self.call, messages[len(results) :])]
+        return [*results, *(self._call(known, each) for each in messages[len(results) :])]
 
     def _noted(self, subscription: _Subscription, result: CallResult) -> CallResult:
         if result.stale and self._subscription is subscription:
@@ -241,9 +274,8 @@ class SchedulerConnection:
         if subscription is None or info == self._told:
             return SENT if subscription else rejected("not subscribed to a master")
         message = calls.update_framework(info, subscription.framework_id, suppressed)
-        result = self._channel.send(
-            subscription.url, subscription.stream_id, subscription.addressed(message)
-        )
+        if (result := self._send(subscription, message)) is _HANGS:
+            return result
         if result.outcome is CallOutcome.UNKNOWN:
             self._told = None  # It may still arrive after later calls, so the roles are unknown.
         elif result.outcome is CallOutcome.SENT:
@@ -352,6 +384,7 @@ class SchedulerConnection:
         records, self._ending, self._delivers = self._stream.records(), None, False
         for record in records:
             self._parses = self._delivers = True
+            self._liveness.heard()
             try:
                 event = parse_event(record, self._give_way)
                 deliver = self._understand(event, url, answer)
@@ -367,6 +400,7 @@ class SchedulerConnection:
             deliver()
             del deliver  # or thousands of offers are freed at once, when the next event comes
             self._delivers = False
+            self._liveness.listening()
             if self._ending is not None:
                 self._read_last(records, *self._ending)
             if self._stopped.is_set():
@@ -409,6 +443,7 @@ class SchedulerConnection:
         if self._stream is not None:
             self._stream.limit_silence(MISSED_HEARTBEATS * beat)
         self._framework_id = subscription.framework_id
+        self._liveness = Liveness(partial(self._ping, subscription), beat)
         self._subscription = subscription
         self._listener.subscribed(subscription.framework_id, master)
 

@@ -144,6 +144,14 @@ def test_so_are_answers_that_came_late_between_two_steps():
     assert rig.told[1] == ["Backlog", "Tick"]
 
 
+@pytest.mark.parametrize("force", [False, True])
+def test_the_master_is_pinged_before_a_guarded_command(force):
+    rig, waited = Rig(), [0.0]
+    rig.engine._silence = lambda seconds: waited.append(seconds) or max(waited)
+    rig.engine.cycle([ev.RestartPod("db-0", force=force)])
+    assert rig.told == [["RestartPod"] if force else ["Backlog", "RestartPod"]]
+
+
 def test_queued_calls_are_not_sent_on_the_next_subscription():
     rig = Rig()
     rig.engine.cycle([ev.Tick()])
@@ -153,6 +161,7 @@ def test_queued_calls_are_not_sent_on_the_next_subscription():
     rig.engine.cycle([ev.Tick()])
     rig.engine.finish()
     assert [each for each in rig.did if "send" in each] == ["send 3", "send 4"]
+    assert rig.told[1] == ["Backlog", "Tick"]
     assert rig.told[2].count("CallFailed") == 2
 
 

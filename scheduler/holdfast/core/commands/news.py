@@ -18,7 +18,7 @@ class NewsWait:
     def waits(self, command: ev.Command, lacks_news: bool, now: float) -> bool:
         """Return whether the command is to be tried again. Raises Conflict when that was long."""
         is_late = now - self._since.get(command.id, now) >= LATE_SECONDS
-        if not (lacks_news or is_late) or not _is_guarded(command):
+        if not (lacks_news or is_late) or not is_guarded(command):
             self._since.pop(command.id, None)
             return False
         if now - self._since.setdefault(command.id, now) < WAIT_SECONDS:
@@ -27,11 +27,12 @@ class NewsWait:
         raise Conflict(
             "the scheduler has not heard all that Mesos has to tell, so it does not know which"
             " instances serve. Nothing was changed. Repeat the command in a minute; `holdfast"
-            " health` says whether it is cut off from the master"
+            " health` or the log says whether it is cut off from the master"
         )
 
 
-def _is_guarded(command: ev.Command) -> bool:
+def is_guarded(command: ev.Event) -> bool:
+    """Return whether it is a command that depends on which instances serve."""
     match command:
         case ev.RestartPod() | ev.PausePod() | ev.FailOverPod():
             return not command.force

@@ -120,7 +120,7 @@ class Inboxes:
         """The launches of a deployment can fill a step by themselves."""
         service = self._services[name]
         has_offers = name in self._offered or service.core.has_offers
-        return work >= MOST_WORK // 2 and len(self._services) > FEW and has_offers and service.grows
+        return work > MOST_WORK // 2 and len(self._services) > FEW and has_offers and service.grows
 
     def take(self, name: str) -> list[ev.Event]:
         """Return the events for a step of that service, and forget them."""

@@ -37,11 +37,13 @@ class _Tokens:
         self._seconds, self._left, self._filled = seconds, float(TOKENS), 0.0
 
     def has_one(self, now: float) -> bool:
-        return self._left + max(0.0, now - self._filled) / self._seconds >= 1.0
+        return self._left_at(now) >= 1.0
+
+    def _left_at(self, now: float) -> float:
+        return min(float(TOKENS), self._left + max(0.0, now - self._filled) / self._seconds)
 
     def take(self, now: float) -> bool:
-        elapsed = max(0.0, now - self._filled)
-        self._left = min(float(TOKENS), self._left + elapsed / self._seconds)
+        self._left = self._left_at(now)
         self._filled = now
         if self._left < 1.0:
             return False
@@ -57,8 +59,6 @@ class Demand:
         self._out = out
         self._suppresses = suppresses
         self.suppressed = False
-        self.expects_more = False
-        """Whether instances may need offers in a moment, as between the batches of an update."""
         self._needs: dict[str, str] = {}
         self._known: dict[str, str] = {}
         self._changed: dict[str, None] = {}
@@ -119,12 +119,16 @@ class Demand:
         else:
             self._fresh.discard(who)
 
-    def update(self, others: Mapping[str, bool], left: bool, now: float) -> None:
+    def update(
+        self, others: Mapping[str, bool], left: bool, now: float, expects_more: bool = False
+    ) -> None:
         """Tell the master whether offers are wanted, if it does not know.
 
         `others` are the keys of everything besides pod instances that needs an offer, each with
         whether that is urgent. `left` is whether anything was left behind. A new key revives even
         when not suppressed: offers declined earlier are filtered, and it may need one of them.
+        It `expects_more` if instances may need offers in a moment, as between the batches of an
+        update.
         """
         if left and now >= self._next_sweep:
             self.sweep(now)
@@ -136,7 +140,7 @@ class Demand:
         self._others = wanted
         if not self._needs:
             self._accept()
-            if self.expects_more and not self._tokens.has_one(now):
+            if expects_more and not self._tokens.has_one(now):
                 return  # they would stay down until the next REVIVE is allowed
             unheard = self._offered > self._told and now - self._told > UNHEARD_SECONDS
             if self._suppresses and (unheard or not self.suppressed):

@@ -73,7 +73,7 @@ class PendingKills:
     def due(self, now: float) -> Iterator[tuple[str, str | None]]:
         """Yield the tasks to kill with their agents; first those of former instances."""
         ledger, index = self._ledger, self._ledger.index
-        changed = take(self._changes, 40 * SLICE)
+        changed = take(self._changes, 20 * SLICE)
         self._due.update(dict.fromkeys(filter(index.has_to_kill, changed)))
         self._due.update(dict.fromkeys(self._alarms.due(now)))
         if not self._due:
