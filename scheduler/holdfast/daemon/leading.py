@@ -53,6 +53,7 @@ from holdfast.drills.faults import FaultCommands
 from holdfast.drills.playground import Playground
 from holdfast.drills.site import SiteWatch
 from holdfast.engine.agent_inspector import AgentInspector
+from holdfast.engine.background import DaemonThread
 from holdfast.engine.deactivated_agents import DeactivatedAgents
 from holdfast.engine.disruption_checks import DisruptionAsker
 from holdfast.engine.exit import (
@@ -480,6 +481,7 @@ class Leader:
             seal=lambda: self.store.seal(core.confirms_records),
         )
         self.monitor.clock, self.monitor.behind_since = engine.now, engine.behind_since
+        self.monitor.master_silence = connection.silence
         self.prepared.awaited.came(engine, connection)
         first_events = self._serve_drills(engine, faults)
 
@@ -553,7 +555,7 @@ class Leader:
                 engine.cycle(first_events)
                 connection.start()
             if not ending.stop.is_set():
-                engine.run(Threads(ThreadPoolExecutor(1, "store"), ThreadPoolExecutor(1, "send")))
+                engine.run(Threads(ThreadPoolExecutor(1, "store"), DaemonThread("send")))
                 self._end_seal()
         finally:
             if reporter:

@@ -35,6 +35,7 @@ class Monitor:
     standbys: int = 0
     clock: Callable[[], float] = time.time
     behind_since: Callable[[], float | None] = lambda: None
+    master_silence: Callable[[], float] = float
     _store_lost: float | None = None
     _invalid: float | None = None
     _login_fails: float | None = None
@@ -72,6 +73,7 @@ class Monitor:
             login=self._login(now),
             standbys=self._standbys(now),
             behind_since=self.behind_since(),
+            master_silence=self.master_silence(),
         )
 
     def _standbys(self, now: float) -> TooFewStandbys | None:

@@ -1,10 +1,12 @@
-"""Runs queries in background threads, a few at a time."""
+"""Runs work in background threads: queries a few at a time, and calls in their order."""
 
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from typing import Generic, TypeVar
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from functools import partial
+from queue import SimpleQueue
+from typing import Any, Generic, TypeVar
 
 import structlog
 
@@ -15,6 +17,31 @@ log = structlog.get_logger("holdfast.engine.background")
 
 Question = TypeVar("Question")
 Answer = TypeVar("Answer")
+
+
+class DaemonThread(Executor):
+    """One thread, which does not hold up the end of the process as Python's own executor does."""
+
+    def __init__(self, name: str) -> None:
+        self._queue: SimpleQueue[tuple[Future[Any], Callable[[], Any]]] = SimpleQueue()
+        threading.Thread(target=self._run, name=name, daemon=True).start()
+
+    def submit(self, fn: Callable[..., Answer], /, *args: Any, **kwargs: Any) -> "Future[Answer]":
+        future: Future[Answer] = Future()
+        self._queue.put((future, partial(fn, *args, **kwargs)))
+        return future
+
+    def _run(self) -> None:
+        while True:
+            self._do(*self._queue.get())
+
+    @staticmethod
+    def _do(future: "Future[Any]", work: Callable[[], Any]) -> None:
+        if future.set_running_or_notify_cancel():
+            try:
+                future.set_result(work())
+            except BaseException as error:  # noqa: BLE001 - whoever waits for the result gets it
+                future.set_exception(error)
 
 
 class Asker(ABC, Generic[Question, Answer]):

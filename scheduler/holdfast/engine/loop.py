@@ -288,7 +288,8 @@ class Engine:
         wait = min(wait, max(0.0, self._core.wakes_at(self._now) - self.now()))
         if sender.failed:
             self.finish()
-        batch = self._inbox.take(sender.patience.next() if sender.failed else wait)
+            wait = sender.patience.next()
+        batch = self._inbox.take(min(wait, TICK_SECONDS) if self._deferred else wait)
         return None if self._inbox.closed else batch or [ev.Tick()]
 
     def _backlog(self) -> Iterable[ev.Event]:

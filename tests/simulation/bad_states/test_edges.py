@@ -49,6 +49,11 @@ def around(view, code, moment, vitals=UNKNOWN):
     return tuple(each and each.severity for each in found)
 
 
+def test_a_master_that_owes_an_answer_for_long_counts_as_disconnected(healthy):
+    assert conditions(healthy, Vitals(master_silence=scheduler.SILENCE_SECONDS - 1)) == []
+    assert one(healthy, Code.MESOS_DISCONNECTED, Vitals(master_silence=scheduler.SILENCE_SECONDS))
+
+
 def test_the_verdict_is_that_of_the_worst_condition(healthy):
     assert conditions(healthy) == []
     some = one(replace(healthy, connected=False), Code.MESOS_DISCONNECTED)

@@ -9,6 +9,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.errors import Outcome
 from holdfast.core.framework.overlap import MOST_LAGGING, doubted_by, may_lag, without_question
+from holdfast.engine.background import DaemonThread
 from holdfast.engine.loop import AHEAD, Engine, Threads
 from holdfast.engine.sender import SLOW_SECONDS
 from holdfast.mesos.channel import SENT, unknown
@@ -65,8 +66,8 @@ class Rig:
         return self.result
 
     def run(self):
-        with ThreadPoolExecutor(1) as storing, ThreadPoolExecutor(1) as sending:
-            self.engine.run(Threads(storing, sending))
+        with ThreadPoolExecutor(1) as storing:
+            self.engine.run(Threads(storing, DaemonThread("send")))
 
 
 def test_the_next_step_is_decided_meanwhile_and_nothing_is_shown_before_it_is_stored():

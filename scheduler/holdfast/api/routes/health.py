@@ -82,7 +82,7 @@ def state_of(view: View, found: Sequence[Condition]) -> State:
         return 500, "error", refused
     if view.uninstalling is not None and view.uninstalling.done:
         return 200, "uninstalled", f"{what_is_left(view)}; this scheduler can be stopped"
-    if not view.connected:
+    if not view.connected or text(Code.MESOS_DISCONNECTED):
         return 503, "disconnected", text(Code.MESOS_DISCONNECTED)
     if view.uninstalling is not None:
         return 202, "uninstalling", "the deploy plan shows the progress"

@@ -13,6 +13,9 @@ from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.instances.data_loss import duration
 from holdfast.core.view import View
 
+SILENCE_SECONDS = 15.0
+"""As long as a call waits for its answer."""
+
 STALLED_SECONDS = 30.0
 """The scheduler looks at each service once a second."""
 
@@ -52,6 +55,12 @@ def _of_process(
         yield condition(
             Code.MESOS_DISCONNECTED, SCHEDULER, since, NOT_SUBSCRIBED, "holdfast events"
         )
+    elif (silence := vitals.master_silence) >= SILENCE_SECONDS:
+        text = (
+            "the Mesos master does not answer: tasks keep running, but their states may be"
+            " outdated, and no failed one restarts. Check the master, and the network to it"
+        )
+        yield condition(Code.MESOS_DISCONNECTED, SCHEDULER, now - silence, text, "holdfast events")
     if vitals.store_lost is not None:
         text = (
             "the scheduler does not reach ZooKeeper: tasks keep running, but nothing starts or"

@@ -62,6 +62,8 @@ class Vitals:
     standbys: TooFewStandbys | None = None
     behind_since: float | None = None
     """Since when the views may lack what the master has told."""
+    master_silence: float = 0.0
+    """For so many seconds the master has owed an answer or a heartbeat."""
 
     def is_behind(self, seconds: float) -> bool:
         """Return whether that has been so for this long."""
