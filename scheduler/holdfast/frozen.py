@@ -46,8 +46,14 @@ def _is_plain(cls: type) -> bool:
         cls.__bases__ == (object,)
         and "__post_init__" not in own
         and not any(isinstance(value, Field) for value in own.values())
-        and not any(kind in (KW_ONLY, "KW_ONLY") or isinstance(kind, InitVar) for kind in kinds)
+        and not any(map(_is_marker, kinds))
     )
+
+
+def _is_marker(kind: object) -> bool:
+    if isinstance(kind, str):
+        return "KW_ONLY" in kind or "InitVar" in kind
+    return kind is KW_ONLY or kind is InitVar or isinstance(kind, InitVar)
 
 
 def _plain_init(cls: Any) -> FunctionType:

@@ -123,3 +123,4 @@ class BusyScheduler(Scheduler):
             self._cycle_soon(0.0, 0.01)
         if self.alive and self.engine._behind_since is not None:
             self.seen.add("a backlog")
+            self._cycle_soon(0.0, 0.01)  # as the engine ticks then

@@ -481,7 +481,7 @@ class Leader:
             seal=lambda: self.store.seal(core.confirms_records),
         )
         self.monitor.clock, self.monitor.behind_since = engine.now, engine.behind_since
-        self.monitor.master_silence = connection.silence
+        self.monitor.master_silence = connection.owed
         self.prepared.awaited.came(engine, connection)
         first_events = self._serve_drills(engine, faults)
 

@@ -10,6 +10,7 @@ from concurrent import futures
 from concurrent.futures import Executor, Future
 from dataclasses import dataclass
 from functools import partial
+from math import inf
 from typing import Any, Protocol
 
 import structlog
@@ -232,7 +233,7 @@ class Engine:
         """Return since when `view` may lack what the master has told: in a backlog, while a step is
         not stored yet, or while its calls have no answer. Thread-safe."""
         times = (self._behind_since, self._unshown_since, *self._sender.unanswered())
-        return min((at for at in times if at is not None), default=None)
+        return min((at for at in times if at is not None and at < inf), default=None)
 
     def stop(self) -> None:
         """Let `run` return after the current cycle; tasks keep running."""
@@ -292,12 +293,18 @@ class Engine:
         batch = self._inbox.take(min(wait, TICK_SECONDS) if self._deferred else wait)
         return None if self._inbox.closed else batch or [ev.Tick()]
 
-    def _backlog(self) -> Iterable[ev.Event]:
+    def _ping(self) -> bool:
+        """Return whether the master was slow to answer: a stall may just have ended."""
+        began = self.now()
+        self._silence(PING_SECONDS)
+        return self.now() - began >= SLOW_SECONDS
+
+    def _backlog(self, in_doubt: bool) -> Iterable[ev.Event]:
         """Tell the core if what it hears from the master may be old, or if the master may not have
         heard it yet."""
         since = self._behind_since
         asked = self._sender.take_slow(self._now)
-        silence = PING_SECONDS if self._sender.has_untold_end else self._silence(0.0)
+        silence = max(self._silence(0.0), PING_SECONDS if in_doubt else 0.0)
         if silence >= SLOW_SECONDS:
             asked = min(self._now - silence, self._now if asked is None else asked)
         if asked is not None:
@@ -322,14 +329,17 @@ class Engine:
         Within `run` it may return before that is done: see `finish`.
         """
         times = StepTimes()
+        events, was_slow = list(events), False
+        if self._threads is not None and any(map(is_guarded, events)):
+            with times.waiting():
+                was_slow = self._ping()
+            events += self._inbox.take_more()
         taken = list(self._look_for_secrets())
         told = (*self._take_reports(), *events)
         taken += (without_secrets(event, self._delivery.masked) for event in told)
         with times.waiting():
             if not may_pass(taken, self._sender.asks_for_all):
                 self.finish()
-            if any(map(is_guarded, taken)):
-                self._silence(PING_SECONDS)
             self._sender.collect(leave=MOST_LAGGING - 1)
         failed = self._sender.take_failed()
         taken[:0] = failed
@@ -338,14 +348,14 @@ class Engine:
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
         self._unshown_since = self._unshown_since or self._now
-        taken[:0] = self._backlog()
+        taken[:0] = self._backlog(in_doubt=was_slow or self._sender.has_untold_end)
         effects = self._core.step(taken, self._now)
         with times.waiting():
             self._await_store()
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
         threads = self._threads
         repeats = failed and not any(isinstance(event, ev.Subscribed) for event in taken)
-        may_lag = not writes and not repeats and self._core.may_lag
+        may_lag = threads is not None and not writes and not repeats and self._core.may_lag
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)
@@ -385,12 +395,12 @@ class Engine:
         if step.commits and step.effects and not others and self._has_more():
             commit = threads.storing.submit(self._commit, step.writes)
             self._unstored = _Unstored(step, commit)
-            self._sender.queue(threads.sending, calls, step.at, stored=commit.result)
+            self._sender.queue(threads.sending, calls, commit)
             return
         if step.commits:
             self._commit(step.writes)
         self._show(step)
-        self._sender.queue(threads.sending, calls, step.at, stored=bool)
+        self._sender.queue(threads.sending, calls)
         for effect in others:
             self._carry_out(effect)
 

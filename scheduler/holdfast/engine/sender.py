@@ -8,8 +8,10 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
 from concurrent.futures import Executor, Future
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import groupby
+from math import inf
 from typing import Any, Protocol
 
 import structlog
@@ -18,7 +20,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.overlap import asks_for_all, doubted_by, without_question
 from holdfast.engine.messages import message_of
-from holdfast.frozen import frozen, replace
+from holdfast.frozen import replace
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import CallOutcome, CallResult, rejected
 from holdfast.secrets.delivery import Delivery
@@ -54,13 +56,13 @@ class Calls(Protocol):
         ...
 
 
-@frozen
+@dataclass(slots=True)
 class _Queued:
-    """The calls of the step `at` that time."""
+    """The calls of a step, which wait for the master `since` it is stored."""
 
-    at: float
+    since: float
     asks_for_all: bool
-    results: "Future[_Results]"
+    results: "Future[_Results]" = field(init=False)
 
 
 class Sender:
@@ -99,8 +101,8 @@ class Sender:
         return any(each.asks_for_all for each in self._queue)
 
     def unanswered(self) -> list[float]:
-        """Return the times of the steps that wait for the master. Thread-safe."""
-        return [each.at for each in self._queue.copy() if not each.results.done()]
+        """Return since when each step waits for the master; `inf` if unstored. Thread-safe."""
+        return [each.since for each in self._queue.copy() if not each.results.done()]
 
     def take_slow(self, now: float) -> float | None:
         """Return since when the master is slow, if it has been since the last call."""
@@ -125,28 +127,29 @@ class Sender:
     def send(self, calls: Sequence[Outgoing]) -> None:
         """Send the calls of a stored step after all others, and wait for their answers."""
         self.collect(leave=0)
-        self._note(self._send(self._filled(calls)))
+        self._note(self._send(self._filled(calls), self._ends_told))
 
     def queue(
-        self, thread: Executor, calls: Sequence[Outgoing], at: float, stored: Callable[[], object]
+        self, thread: Executor, calls: Sequence[Outgoing], commit: "Future[None] | None" = None
     ) -> None:
-        """Have the only `thread` of that executor send them, once `stored` has returned."""
+        """Have the only `thread` of that executor send them, once the `commit` has succeeded."""
         if not (filled := self._filled(calls)):
             return
         ends_told = self._ends_told
+        queued = _Queued(inf if commit else self._now(), any(map(asks_for_all, calls)))
 
         def send() -> _Results:
-            stored()
-            if self._ended > ends_told:
-                return [(call, rejected("its subscription has ended")) for call, _ in filled]
-            answers = self._send(filled)
-            if self._now() - at >= SLOW_SECONDS:
-                self._late.append(at)
+            if commit is not None:
+                commit.result()
+                queued.since = self._now()
+            answers = self._send(filled, ends_told)
+            if self._now() - queued.since >= SLOW_SECONDS:
+                self._late.append(queued.since)
             return answers
 
-        results = thread.submit(send)
-        self._queue.append(_Queued(at, any(map(asks_for_all, calls)), results))
-        results.add_done_callback(lambda done: self._answered(_went_well(done)))
+        queued.results = thread.submit(send)
+        self._queue.append(queued)
+        queued.results.add_done_callback(lambda done: self._answered(_went_well(done)))
 
     def collect(self, leave: int) -> None:
         """Take in the answers that have come, and wait until at most so many steps are left; after
@@ -193,19 +196,21 @@ class Sender:
                 return self._framework_update()  # later the core may have what is not stored yet
         return call
 
-    def _send(self, calls: _Filled) -> _Results:
+    def _send(self, calls: _Filled, ends_told: int) -> _Results:
         began = time.perf_counter()
-        results = list(self._results(calls))
+        results = list(self._results(calls, ends_told))
         self._doubted |= doubted_by(call for call, result in results if _has_failed(call, result))
         if (seconds := time.perf_counter() - began) >= SLOW_SECONDS:
             log.info("the master is slow", calls=len(results), answer_ms=round(seconds * 1000))
         return results
 
-    def _results(self, calls: _Filled) -> Iterator[tuple[Outgoing, CallResult]]:
+    def _results(self, calls: _Filled, ends_told: int) -> Iterator[tuple[Outgoing, CallResult]]:
         for _, some in groupby(calls, lambda each: callable(each[1])):
             sent, messages = [], []
             for call, filled in some:
-                if callable(filled):
+                if self._ended > ends_told:
+                    yield call, rejected("its subscription has ended")
+                elif callable(filled):
                     yield call, filled()
                 elif (left := without_question(filled, self._doubted)) is not None:
                     sent.append(call)

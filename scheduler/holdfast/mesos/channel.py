@@ -17,6 +17,7 @@ from holdfast.mesos.stream import connection_problem, read_reason
 
 ANSWER_TIMEOUT_SECONDS = 15.0
 
+_NOT_SENT = "not sent: "
 _REPEATABLE = frozenset(
     {
         "ACKNOWLEDGE",
@@ -57,6 +58,11 @@ class CallResult:
     stale: bool = False
     malformed: bool = False
 
+    @property
+    def is_answered(self) -> bool:
+        """Whether the master has taken the call, or refused it."""
+        return self.outcome is not CallOutcome.UNKNOWN and not self.reason.startswith(_NOT_SENT)
+
 
 SENT = CallResult(CallOutcome.SENT)
 
@@ -88,10 +94,10 @@ class CallChannel:
         try:
             return self._post(url, stream_id, body)
         except LoginFailed as error:
-            return rejected(f"not sent: {error}")
+            return rejected(f"{_NOT_SENT}{error}")
         except requests.ConnectionError as error:
             if _never_connected(error):
-                return rejected(f"not sent: {connection_problem(error)}")
+                return rejected(f"{_NOT_SENT}{connection_problem(error)}")
             if isinstance(error, requests.Timeout) or message["type"] not in _REPEATABLE:
                 return unknown(connection_problem(error))
         except requests.RequestException as error:

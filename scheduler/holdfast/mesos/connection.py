@@ -19,7 +19,7 @@ from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import SENT, CallChannel, CallOutcome, CallResult, rejected
 from holdfast.mesos.large_event import parse_event
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
-from holdfast.mesos.liveness import Liveness
+from holdfast.mesos.liveness import Liveness, echo_in
 from holdfast.mesos.messages import Json, MasterInfo
 from holdfast.mesos.parse import ParseError, parse_master
 from holdfast.mesos.pipeline import MOST_CALLS
@@ -128,7 +128,7 @@ class SchedulerConnection:
         self._steady_after = steady_after
         self._channel = CallChannel(self._access)
         self._subscription: _Subscription | None = None
-        self._liveness = Liveness(lambda: True, MASTER_HEARTBEAT_SECONDS)
+        self._liveness = Liveness(bool, MASTER_HEARTBEAT_SECONDS)
         """That of the last subscription."""
         self._stream: EventStream | None = None
         self._parses = self._delivers = False
@@ -166,9 +166,13 @@ class SchedulerConnection:
         stream = self._stream
         return self._parses or (stream is not None and stream.has_unread())
 
+    def owed(self) -> float:
+        """Return for how long the master has owed an answer or a heartbeat."""
+        return self._liveness.owed() if self._subscription else 0.0
+
     def silence(self, ask_seconds: float = 0.0) -> float:
-        """Return for how long the master has owed an answer or a heartbeat. With `ask_seconds` it
-        is pinged first, which takes at most so long."""
+        """Return for how long the master may have kept news back. With `ask_seconds` it is
+        pinged first, which takes at most so long."""
         if self._subscription is None:
             return 0.0
         if ask_seconds:
@@ -206,15 +210,13 @@ class SchedulerConnection:
         if liveness.hangs:
             return _HANGS
         result = self._channel.send(to.url, to.stream_id, to.addressed(message))
-        liveness.called(time.monotonic() - began, result.outcome is CallOutcome.SENT)
+        liveness.called(time.monotonic() - began, result.is_answered)
         return result
 
-    def _ping(self, to: _Subscription) -> bool:
-        """Decline no offer. Return whether the master has taken that, or the subscription is
-        over."""
-        if to is not self._subscription:
-            return True
-        result = self._channel.send(to.url, to.stream_id, to.addressed(calls.decline((), 0.0)))
+    def _ping(self, to: _Subscription, message: Json) -> bool:
+        result = self._channel.send(to.url, to.stream_id, to.addressed(message))
+        if result.outcome is not CallOutcome.SENT:
+            _log.info("a ping of the master failed: %s", result.reason)
         return self._noted(to, result).outcome is CallOutcome.SENT or result.malformed
 
     def call_all(self, messages: Sequence[Mapping[str, Any]]) -> list[CallResult]:
@@ -231,7 +233,7 @@ class SchedulerConnection:
             some = [known.addressed(each) for each in (first, *together)]
             began = time.monotonic()
             sent = self._channel.send_all(known.url, known.stream_id, some)
-            is_answered = any(each.outcome is CallOutcome.SENT for each in sent)
+            is_answered = any(each.is_answered for each in sent)
             liveness.called(time.monotonic() - began, is_answered)
             results += [self._noted(known, result) for result in sent]
             if not sent or sent[-1].outcome is not CallOutcome.SENT:
@@ -335,6 +337,7 @@ class SchedulerConnection:
             reason = str(error)
             self._deny(reason)
         finally:
+            self._liveness.end()
             stream, self._stream = self._stream, None
             if stream is not None:
                 stream.close()
@@ -429,6 +432,10 @@ class SchedulerConnection:
         kind = event["type"]
         if kind == "ERROR":
             return partial(self._refused, event["error"].get("message", ""))
+        if task_id := echo_in(event):
+            return partial(self._liveness.echo, task_id)
+        if kind == "HEARTBEAT":
+            return self._liveness.heartbeat
         if kind == "SUBSCRIBED":
             body = event["subscribed"]
             master = parse_master(body.get("master_info", {}), url=url)

@@ -129,6 +129,7 @@ def test_a_step_without_effects_leaves_nothing_to_hurry_for():
 
 def test_calls_without_an_answer_are_a_backlog():
     rig = Rig()
+    rig.unfinished = False
     rig.engine.cycle([ev.Tick()])
     rig.now = SLOW_SECONDS
     rig.engine.cycle([ev.Tick()])
@@ -138,6 +139,7 @@ def test_calls_without_an_answer_are_a_backlog():
 
 def test_so_are_answers_that_came_late_between_two_steps():
     rig = Rig()
+    rig.unfinished = False
     rig.engine.cycle([ev.Tick()])
     rig.now = 12.0
     rig.engine.finish()
@@ -151,6 +153,39 @@ def test_the_master_is_pinged_before_a_guarded_command(force):
     rig.engine._silence = lambda seconds: waited.append(seconds) or max(waited)
     rig.engine.cycle([ev.RestartPod("db-0", force=force)])
     assert rig.told == [["RestartPod"] if force else ["Backlog", "RestartPod"]]
+
+
+@pytest.mark.parametrize("unfinished", [False, True])
+def test_a_slow_store_is_no_slow_master(unfinished):
+    rig = Rig()
+    rig.unfinished, rig.commit = unfinished, lambda writes: setattr(rig, "now", rig.now + 1)
+    for _ in range(2):
+        rig.engine.cycle([ev.Tick()])
+        rig.engine.finish()
+    assert rig.told == [["Tick"]] * 2
+
+
+@pytest.mark.parametrize(("seconds", "before"), [(0.01, []), (0.4, ["Backlog"])])
+def test_what_comes_during_the_ping_is_in_the_step_of_the_command(seconds, before):
+    rig = Rig()
+
+    def silence(ask_seconds):
+        if ask_seconds:
+            rig.engine.from_master(ev.StatusReceived(TaskStatus("other", TaskState.FAILED)))
+            rig.now += seconds
+        return 0.0
+
+    rig.engine._silence = silence
+    rig.engine.cycle([ev.RestartPod("db-0")])
+    assert rig.told == [[*before, "RestartPod", "StatusReceived"]]
+
+
+def test_the_engine_itself_sends_nothing_for_a_subscription_that_has_ended():
+    rig = Rig()
+    rig.may_lag = False
+    rig.engine.from_master(ev.Disconnected("gone"))
+    rig.engine.cycle([ev.Tick()])
+    assert rig.did == ["decide 1", "store 1"]
 
 
 def test_queued_calls_are_not_sent_on_the_next_subscription():

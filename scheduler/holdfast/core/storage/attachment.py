@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
+from dataclasses import dataclass, fields
 from typing import Any, Mapping
 
 from holdfast.core.storage.faults import Fault, StorageError
-from holdfast.frozen import frozen
 from holdfast_executor.contract.replicated import mount_name, parse_mount_name
 
 FORMAT = "1"
 _IN_THE_NAME = ("volume_id", "epoch")
 
 
-@frozen
+@dataclass(frozen=True)
 class Attachment:
     """The executor `launch` is to get the volume with that `epoch`. Nothing of it is secret.
 

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from typing import Any
-
-from holdfast.frozen import frozen
 
 FORMAT = 1
 
@@ -21,7 +19,7 @@ FORGOTTEN = ".forgotten"
 It is no key of its own, because installed drivers refuse a claim with a key more."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Owner:
     """What a volume was made for. `pod` is the instance, and `path` its place in the sandbox."""
 
@@ -31,7 +29,7 @@ class Owner:
     path: str
 
 
-@frozen
+@dataclass(frozen=True)
 class KeyName:
     """The key that was made for the volume `origin`, or derived for it from that `secret`. A clone
     has the key of its original. Nothing of this is secret."""
@@ -40,7 +38,7 @@ class KeyName:
     secret: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Claim:
     """It changes only by compare-and-set, and its `epoch` never goes down.
 

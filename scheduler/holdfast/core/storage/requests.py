@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Union
 
 from holdfast.core.storage.claim import KeyName, Owner
-from holdfast.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class Source:
     """The data that a new volume begins with: a `snapshot` of a volume of `service`.
 
@@ -21,14 +21,14 @@ class Source:
     snapshot: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Inspect:
     """Return the state of the pool, and of the service's images. `known` are looked for by name."""
 
     known: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Create:
     """The first launch on the volume has a higher epoch than `epoch`.
 
@@ -45,7 +45,7 @@ class Create:
     keys: tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Adopt:
     """The volume belongs to this framework from now on, and is not forgotten."""
 
@@ -53,7 +53,7 @@ class Adopt:
     framework_id: str
 
 
-@frozen
+@dataclass(frozen=True)
 class Forget:
     """Mark the claim as forgotten, unless it has another epoch than `epoch` by now."""
 
@@ -61,24 +61,24 @@ class Forget:
     epoch: int
 
 
-@frozen
+@dataclass(frozen=True)
 class Grow:
     volume_id: str
     size_mb: int
 
 
-@frozen
+@dataclass(frozen=True)
 class Flatten:
     volume_id: str
 
 
-@frozen
+@dataclass(frozen=True)
 class TakeSnapshot:
     volume_id: str
     name: str
 
 
-@frozen
+@dataclass(frozen=True)
 class RemoveSnapshot:
     """Remove it, unless it was taken after `at`: then it is another one of that name."""
 
@@ -87,7 +87,7 @@ class RemoveSnapshot:
     at: float = 1e18
 
 
-@frozen
+@dataclass(frozen=True)
 class Remove:
     """Destroy the volume, unless a launch with a higher epoch than `epoch` has got it."""
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Mapping
 
 from holdfast.core.storage.claim import Claim
-from holdfast.frozen import frozen
 
 LEAST_COPIES = 3
 LEAST_FOR_WRITES = 2
@@ -18,7 +17,7 @@ OVERHEAD_MB, OVERHEAD = 96, 0.06
 """A file system is smaller than its image by at most its journal and this share."""
 
 
-@frozen
+@dataclass(frozen=True)
 class HostCopy:
     """A host of the storage, by its names there. `share` is the part of the pool, from 0 to 1, of
     which it has a current copy; `addresses` are the IP addresses of its daemons."""
@@ -29,7 +28,7 @@ class HostCopy:
     share: float
 
 
-@frozen
+@dataclass(frozen=True)
 class PoolState:
     """`cluster` is the id of the cluster, and `user` the one that agents use.
 
@@ -64,7 +63,7 @@ class PoolState:
     inconsistent: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class Snapshot:
     """`at` is in seconds since the epoch."""
 
@@ -73,7 +72,7 @@ class Snapshot:
     size_mb: int
 
 
-@frozen
+@dataclass(frozen=True)
 class ImageState:
     """`size_mb` is None if the image does not exist. `claim` is None without a claim, or with the
     reason why it is `unreadable`. A clone `has_parent` until it has its own copy of all data.
@@ -97,7 +96,7 @@ class ImageState:
         return is_there and bool(claim and claim.complete and not claim.removed)
 
 
-@frozen
+@dataclass(frozen=True)
 class StorageState:
     """A pool, and the images of one service by their volume ids. `images` is None if the pool does
     not answer, though its cluster does."""
