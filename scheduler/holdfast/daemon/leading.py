@@ -426,6 +426,7 @@ class Leader:
             framework_id=core.framework_id,
             ignored=options.mesos.ignore_framework,
             suppressed_roles=lambda: core.suppressed_roles,
+            pings=True,
             give_way=lambda: engine.precedence.give_way(),
             access=self.access,
         )

@@ -113,10 +113,12 @@ class SchedulerConnection:
         access: Access | None = None,
         backoff: Backoff | None = None,
         steady_after: float = 15.0,
-        give_way: Callable[[], object] = bool,
+        give_way: Callable[[], object] | None = None,
+        pings: bool = False,
     ) -> None:
-        """`give_way` is called every few milliseconds while a large event is parsed."""
-        self._give_way = give_way
+        """With `give_way`, very many offers reach the listener as an iterator, which calls it every
+        few milliseconds. Only with `pings` does it send calls of its own, or hold any back."""
+        self._give_way, self._pings = give_way, pings
         self._info = info
         self._detector = detector
         self._listener = listener
@@ -210,13 +212,13 @@ class SchedulerConnection:
         if liveness.hangs:
             return _HANGS
         result = self._channel.send(to.url, to.stream_id, to.addressed(message))
-        liveness.called(time.monotonic() - began, result.is_answered)
+        liveness.called(time.monotonic() - began, result.is_answered or not self._pings)
         return result
 
     def _ping(self, to: _Subscription, message: Json) -> bool:
         result = self._channel.send(to.url, to.stream_id, to.addressed(message))
         if result.outcome is not CallOutcome.SENT:
-            _log.info("a ping of the master failed: %s", result.reason)
+            _log.warning("a ping of the master failed: %s", result.reason)
         return self._noted(to, result).outcome is CallOutcome.SENT or result.malformed
 
     def call_all(self, messages: Sequence[Mapping[str, Any]]) -> list[CallResult]:
@@ -234,7 +236,7 @@ class SchedulerConnection:
             began = time.monotonic()
             sent = self._channel.send_all(known.url, known.stream_id, some)
             is_answered = any(each.is_answered for each in sent)
-            liveness.called(time.monotonic() - began, is_answered)
+            liveness.called(time.monotonic() - began, is_answered or not self._pings)
             results += [self._noted(known, result) for result in sent]
             if not sent or sent[-1].outcome is not CallOutcome.SENT:
                 break
@@ -432,10 +434,10 @@ class SchedulerConnection:
         kind = event["type"]
         if kind == "ERROR":
             return partial(self._refused, event["error"].get("message", ""))
-        if task_id := echo_in(event):
+        if self._pings and (task_id := echo_in(event)):
             return partial(self._liveness.echo, task_id)
-        if kind == "HEARTBEAT":
-            return self._liveness.heartbeat
+        if self._pings and kind == "HEARTBEAT":
+            self._liveness.heartbeat()
         if kind == "SUBSCRIBED":
             body = event["subscribed"]
             master = parse_master(body.get("master_info", {}), url=url)

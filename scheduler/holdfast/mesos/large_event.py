@@ -16,10 +16,11 @@ _OFFERS = re.compile(rb'\{(?:"type":"OFFERS",)?"offers":\{"offers":\[(\{"\w+":)'
 """The group is how the first offer begins, and likely each one."""
 
 
-def parse_event(text: bytes, give_way: Callable[[], object] = bool) -> Any:
-    """Return the same as `orjson.loads`, but very many offers as an iterator, which calls
-    `give_way` between two pieces. Both raise ValueError."""
-    if len(text) <= PIECE_BYTES or not (found := _OFFERS.match(text, 0, _HEAD_BYTES)):
+def parse_event(text: bytes, give_way: Callable[[], object] | None = None) -> Any:
+    """Return the same as `orjson.loads`. With `give_way`, very many offers are an iterator, which
+    calls it between two pieces. Both raise ValueError."""
+    found = _OFFERS.match(text, 0, _HEAD_BYTES) if len(text) > PIECE_BYTES else None
+    if found is None or give_way is None:
         return orjson.loads(text)
     return {"type": "OFFERS", "offers": {"offers": _offers(text, found, give_way)}}
 

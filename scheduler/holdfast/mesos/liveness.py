@@ -24,7 +24,7 @@ AFTERMATH_SECONDS = 2.0
 """For so long after a stall, it may not have heard its agents yet."""
 AGAIN_SECONDS, MOST_AGAIN_SECONDS = 0.5, 4.0
 QUIET_SECONDS = 10.0
-"""After so long without a call, a heartbeat leads to a ping."""
+"""After so long without a ping, a heartbeat leads to one."""
 
 
 class _Asking:
@@ -38,24 +38,27 @@ class _Asking:
         self.answered = threading.Event()
 
     def begin(self, since: float) -> None:
+        """From now on, the answer to an earlier question does not count."""
         with self.lock:
+            self.number += 1
             is_new, self.since = self.since == inf, min(self.since, since)
             if is_new:
-                self.number += 1
                 self.answered.clear()
                 threading.Thread(target=self._run, name="mesos-ping", daemon=True).start()
 
     def _run(self) -> None:
         pause = AGAIN_SECONDS
-        try:
-            while not self._ask(self.number):
+        while True:
+            if not self._ask(number := self.number):
                 time.sleep(pause)
                 pause = min(MOST_AGAIN_SECONDS, 2 * pause)
-        finally:
+                continue
             with self.lock:
-                self._done(self.since)
-                self.since = inf
-                self.answered.set()
+                if number == self.number:
+                    self._done(self.since)
+                    self.since = inf
+                    self.answered.set()
+                    return
 
 
 class Liveness:
@@ -71,7 +74,7 @@ class Liveness:
         """`call` sends a message, and returns whether the master has taken it."""
         self._call, self._clock = call, clock
         self._patience = heartbeat_seconds + HEARTBEAT_SLACK_SECONDS
-        self._event_due, self._last_call = inf, clock()
+        self._event_due, self._last_ping = inf, clock()
         self._ping = _Asking(self._pinged, self._ping_answered)
         self._echo = _Asking(self._echoed, self._answered)
         self._last_echo, self._has_echo = "", threading.Condition()
@@ -92,10 +95,10 @@ class Liveness:
         return max(owed, now - since, now - began if now < ended + AFTERMATH_SECONDS else 0.0)
 
     def ask(self, seconds: float) -> None:
-        """Wait for an echo, until the silence has lasted so long."""
+        """Wait for an echo, until one has been missing for so long."""
         self._ping.begin(self._clock())
         self._echo.begin(self._clock())
-        self._echo.answered.wait(max(0.0, seconds - self.silence()))
+        self._echo.answered.wait(max(0.0, min(seconds, self._echo.since + seconds - self._clock())))
 
     def called(self, seconds: float, is_answered: bool) -> None:
         """A call has ended after so long."""
@@ -120,7 +123,8 @@ class Liveness:
 
     def heartbeat(self) -> None:
         """It proves little: another actor of the master sends it (heartbeater.hpp)."""
-        if (now := self._clock()) - self._last_call >= QUIET_SECONDS:
+        if (now := self._clock()) - self._last_ping >= QUIET_SECONDS and self._ping.since == inf:
+            self._last_ping = now
             self._ping.begin(now)
 
     def echo(self, task_id: str) -> None:
@@ -151,7 +155,7 @@ class Liveness:
         self.hangs = False
 
     def _answered(self, since: float) -> None:
-        self._last_call = now = self._clock()
+        now = self._clock()
         if now - since >= STALL_SECONDS:
             self._stall = since, now
 

@@ -15,8 +15,8 @@ NESTED = st.lists(st.fixed_dictionaries({"id": TEXTS}), max_size=3)
 OFFERS = st.lists(st.fixed_dictionaries({"id": TEXTS}, optional={"parts": NESTED}), max_size=20)
 
 
-def offers_of(*arguments):
-    event = parse_event(*arguments)
+def offers_of(text, give_way=bool):
+    event = parse_event(text, give_way)
     assert event["type"] == "OFFERS"
     return list(event["offers"]["offers"])
 
@@ -26,6 +26,7 @@ def test_whatever_is_in_the_offers_or_follows_them(offers, others, piece):
     event = {"type": "OFFERS", "offers": {"offers": offers, "inverse_offers": others}}
     with patch.object(large_event, "PIECE_BYTES", piece):
         assert offers_of(orjson.dumps(event)) == offers
+        assert parse_event(orjson.dumps(event)) == event, "programs of pymesos get all, as lists"
 
 
 def test_no_piece_is_large():

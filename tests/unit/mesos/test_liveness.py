@@ -63,6 +63,20 @@ def test_a_stream_that_is_stuck_is_silence_although_calls_are_taken(master):
     until(lambda: master.liveness.silence() == 0)
 
 
+def test_the_echo_for_an_earlier_command_does_not_let_a_later_one_pass(master):
+    held = []
+    master.stream = held.append
+    master.answers.set()
+    master.liveness.ask(0)
+    until(lambda: held)
+    master.liveness.ask(0)
+    master.liveness.echo(held[0])
+    until(lambda: held[-1] != held[0] and master.liveness._ping.answered.is_set())
+    assert master.silence_after(1) == 1
+    master.liveness.echo(held[-1])
+    until(lambda: master.liveness.silence() == 0)
+
+
 def test_a_task_of_a_service_with_such_a_name_is_no_echo():
     status = {"task_id": {"value": "holdfast-ping-1__node-0-server__1"}}
     assert echo_in({"type": "UPDATE", "update": {"status": status}}) is None
@@ -77,6 +91,7 @@ def test_a_ping_without_an_answer_is_silence(master):
 def test_a_master_that_only_sends_heartbeats_is_found_out(master):
     master.liveness.heartbeat()
     assert master.silence_after(15) == 0
+    master.liveness.called(0.01, is_answered=True)  # with a refusal, perhaps
     master.liveness.heartbeat()
     assert master.silence_after(15) == 15
 
