@@ -42,6 +42,7 @@ RELEASES = (
     Release("0.15.0", "39da44857fcbc6727bf46a7af136f2922863598e", 11),
     Release("0.16.0", "eb3051f0d5863fbc13ba994466c9c8fcda9be8e5", 11),
     Release("0.16.1", "5ccad844ec209dbec13b2791d6662d34fac9213d", 11),
+    Release("0.16.2", "f21646f36198601552d02883bd2b89c62d03e4e5", 11),
 )
 """Oldest first."""
 
