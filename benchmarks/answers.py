@@ -62,6 +62,9 @@ class _Shown:
     def events_of(self, service: str) -> EventLog:
         return self.events
 
+    def post(self, event: ev.Event) -> None:
+        raise AssertionError("this only reads")
+
     def command(self, command: ev.Command) -> "Future[ef.Reply]":
         raise AssertionError("this only reads")
 

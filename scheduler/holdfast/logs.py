@@ -48,7 +48,11 @@ def log_to_stderr() -> None:
         ],
         logger_factory=structlog.PrintLoggerFactory(sys.stderr),
     )
-    logging.basicConfig(level=logging.WARNING, stream=sys.stderr)
+    lines = logging.Formatter(f"%(asctime)s {logging.BASIC_FORMAT}", "%Y-%m-%dT%H:%M:%SZ")
+    lines.converter = time.gmtime
+    handler = logging.StreamHandler(sys.stderr)
+    handler.setFormatter(lines)
+    logging.basicConfig(level=logging.WARNING, handlers=[handler])
 
 
 def _one_line(_logger: Any, _level: str, event: MutableMapping[str, Any]) -> Any:

@@ -76,7 +76,9 @@ class BusyScheduler(Scheduler):
 
         def after_some_answers(events):
             if self._clock.between(0, 1) < 0.2:
-                engine._sender.collect(leave=int(self._clock.between(0, len(engine._sender) / 2)))
+                engine._sender.collect(
+                    leave=int(self._clock.between(0, len(engine._sender._queue) / 2))
+                )
             cycle(events)
 
         engine.cycle = after_some_answers
@@ -118,9 +120,9 @@ class BusyScheduler(Scheduler):
         super()._cycle()
         if self.alive and waits and self._replaced() - before:
             self.seen.add("NEWS: a policy has replaced an instance while events waited unread")
-        if self.alive and (self.engine._unstored or self.engine._sender):
+        if self.alive and (self.engine._unstored or self.engine._sender._queue):
             self.seen.add("a lag")
             self._cycle_soon(0.0, 0.01)
-        if self.alive and self.engine._behind_since is not None:
+        if self.alive and self.engine._backlog.since is not None:
             self.seen.add("a backlog")
             self._cycle_soon(0.0, 0.01)  # as the engine ticks then

@@ -1,5 +1,6 @@
 """A scheduler process of the simulation: the real core and engine on a simulated wire and store."""
 
+import dataclasses
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import Future
@@ -13,6 +14,7 @@ from holdfast.core.launch.task_info import LaunchSettings
 from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.pods import DEAD
 from holdfast.core.records.starts import SchedulerStart
+from holdfast.core.settings import USUAL
 from holdfast.core.view import View
 from holdfast.engine.loop import Engine
 from holdfast.mesos.channel import SENT, CallOutcome, CallResult, rejected, unknown
@@ -215,6 +217,9 @@ class TracedFramework(FrameworkScheduler):
     """The decisions of a process, told to the trace."""
 
     log: Callable[[str], None]
+
+    def __init__(self, *arguments, conduct=USUAL, **more):
+        super().__init__(*arguments, conduct=dataclasses.replace(conduct, echoes=True), **more)
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         effects = super().step(events, now)

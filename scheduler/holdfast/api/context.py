@@ -20,7 +20,7 @@ from holdfast.backup.store import BackupStore
 from holdfast.core.conditions.vitals import Vitals
 from holdfast.core.effects import Reply
 from holdfast.core.errors import Outcome
-from holdfast.core.events import Command, Order
+from holdfast.core.events import Command, Event, Order
 from holdfast.core.framework.config import Framework
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.records.catalog import Found
@@ -73,6 +73,8 @@ class FrameworkSource(Protocol):
     def offers_timer(self) -> Timer: ...
 
     def events_of(self, service: str) -> EventLog: ...
+
+    def post(self, event: Event) -> None: ...
 
     def command(self, command: Command) -> "Future[Reply]": ...
 

@@ -7,7 +7,7 @@ A leader comes last.
 
 from datetime import UTC, datetime
 
-from holdfast.core.disruption.gate import Action, Gate, StopRequest
+from holdfast.core.disruption.gate import Action, Gate, Rule, StopRequest
 from holdfast.core.errors import Conflict
 from holdfast.core.instances.replace import restart_pod
 from holdfast.core.launch.secrets import VALIDITY_SECONDS
@@ -55,7 +55,10 @@ class CertificateRenewal:
             # A follower that cannot be renewed must not let the leader's certificate expire.
             if name in leaders.known.weights and not _ends_within(pod, self._before / 2, now):
                 request.ahead = [other for other in names if type_of(other) == pod.type]
-            if self._gate.denial(request, now):
+            if denial := self._gate.denial(request, now):
+                if denial.rule is Rule.ECHO:
+                    self._next = now
+                    return
                 continue
             restart_pod(ledger, name, RENEWED)
             self._gate.checks.done(name)

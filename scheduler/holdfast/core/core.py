@@ -33,6 +33,7 @@ from holdfast.core.records.ledger import Ledger
 from holdfast.core.records.policy import PolicyInForce
 from holdfast.core.roles.role import Role
 from holdfast.core.settings import USUAL, CoreSettings
+from holdfast.core.tasks.echo import Echo
 from holdfast.core.tasks.reports import note_checks, note_status, note_volumes
 from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.core.tasks.unsettled import live_tasks_on, unsettled_on
@@ -50,10 +51,12 @@ class Core:
         new_id: Callable[[], str],
         errors: Sequence[str] = (),
         conduct: CoreSettings = USUAL,
+        echo: Echo | None = None,
     ) -> None:
         """`errors` say why a changed svc.yml was refused; the plan shows them."""
         self.ledger = ledger
-        self._parts, self._session = Parts(ledger, settings, new_id, errors, conduct), Session()
+        self._parts = Parts(ledger, settings, new_id, errors, conduct, echo or Echo())
+        self._session = Session()
         self.drills = self._parts.drills
         self._deferred: list[ev.Command] = []
         """The commands to be tried again: somebody is asked first."""

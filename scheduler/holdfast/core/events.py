@@ -294,6 +294,11 @@ class Backlog:
     until: float
 
 
+@frozen
+class EchoWanted:
+    """Somebody waits for `FrameworkView.heard_until` to reach the present."""
+
+
 class Verb(StrEnum):
     """What an operator can ask for."""
 
@@ -757,6 +762,7 @@ Event = (
     | FrameworkRemoved
     | Tick
     | Backlog
+    | EchoWanted
     | Command
     | DefineService
     | SchedulerStarted

@@ -40,6 +40,7 @@ from holdfast.core.recovery.countdown import Countdown
 from holdfast.core.recovery.policy import RecoveryPolicy
 from holdfast.core.replicated.runner import StorageRunner
 from holdfast.core.settings import CoreSettings
+from holdfast.core.tasks.echo import Echo
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.news import News
 from holdfast.core.tasks.progress import Reports
@@ -77,6 +78,7 @@ class Parts:
         new_id: Callable[[], str],
         errors: Sequence[str],
         conduct: CoreSettings,
+        echo: Echo,
     ) -> None:
         self.ledger = ledger
         self.out = Outbox()
@@ -90,7 +92,7 @@ class Parts:
         self.has_repositories = bool(conduct.repositories)
         self.waits = Waits(ledger, self.demand)
         self.readiness = Readiness(ledger)
-        self.news = News(self.reconciler, ledger.unrecorded)
+        self.news = News(self.reconciler, ledger.unrecorded, echo, ledger.service.name)
         checks = DisruptionChecks(ledger, self.out, settings.domains, new_id)
         self.backup_checks = BackupChecks(ledger, self.out, new_id)
         self.inspections = Inspections(self.out)

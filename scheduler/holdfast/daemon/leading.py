@@ -253,6 +253,7 @@ class Leader:
                     renew_before=self.options.secrets.renew_before,
                     repositories=(self.prepared.repositories or NONE).allowed(start is None),
                     storages=self.storage.allowed(),
+                    echoes=True,
                 ),
                 removal_timeout=self.settings.removal_timeout,
                 uninstall=self.options.uninstall,

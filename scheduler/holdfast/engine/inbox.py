@@ -78,13 +78,6 @@ class Inbox:
             self._emptied.notify_all()
             return events
 
-    def take_more(self) -> list[ev.Event]:
-        """Return what has come since `take`, for the same step."""
-        with self._lock:
-            was_full, events = self.was_full, self.take(0.0)
-            self.was_full |= was_full
-            return events
-
     def await_order(self, seconds: float | None, unless: Callable[[], bool]) -> None:
         """Wait for an operator's order, or until `unless` is true after a `wake` or an event."""
         with self._lock:

@@ -18,12 +18,12 @@ import structlog
 from holdfast import collector
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.commands.news import is_guarded
 from holdfast.core.framework.overlap import MOST_LAGGING, may_pass
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, Needs, needs
 from holdfast.core.shortage import Shortage
 from holdfast.core.tasks.news import BACKLOG_SECONDS
+from holdfast.engine.backlog import Backlog
 from holdfast.engine.event_log import EventLog, Kind
 from holdfast.engine.inbox import Inbox
 from holdfast.engine.masked import HostedSecrets, without_secrets
@@ -47,14 +47,10 @@ from holdfast_executor.contract.report import Report
 TICK_SECONDS = 1.0
 BEHIND_TICK_SECONDS = 0.05
 """So soon after a backlog the core is to know that it is over."""
-BACKLOG_GAP_SECONDS = 0.5
-"""A long backlog is over only after so long without one: the master sends it with gaps."""
 AHEAD = 3
 """While the master owes the answers to so many steps, only an operator's order begins another."""
 DEFERRED_SECONDS = 0.5
 """So often it does, until it is answered."""
-PING_SECONDS = BACKLOG_SECONDS + 0.1
-"""So long a guarded command waits for a sign of the master. Without one, the core is behind."""
 LAST_CALLS_SECONDS = 1.0
 """At the end, calls that have not begun by then are left to the next leader."""
 
@@ -148,7 +144,7 @@ class Engine:
         has_unread: Callable[[], bool] = bool,
         seal: Callable[[], bool] = bool,
         framework_update: Callable[[], Prepared] | None = None,
-        silence: Callable[[float], float] = lambda ask_seconds: 0.0,
+        silence: Callable[[], float] = float,
     ) -> None:
         """`ask` sends a question without waiting; its answer is posted as an event. `call_all` does
         what `link.call` does for each message, in less time. `has_unread` tells whether events of
@@ -183,8 +179,7 @@ class Engine:
         self._stepping: set[str] = set()
         self._deferred: set[str] = set()
         self._now = clock()
-        self._behind_since: float | None = None
-        self._behind_at = 0.0
+        self._backlog = Backlog()
         self._unshown_since: float | None = None
         self.precedence = Precedence()
         self.offers_timer = Timer()
@@ -232,7 +227,7 @@ class Engine:
     def behind_since(self) -> float | None:
         """Return since when `view` may lack what the master has told: in a backlog, while a step is
         not stored yet, or while its calls have no answer. Thread-safe."""
-        times = (self._behind_since, self._unshown_since, *self._sender.unanswered())
+        times = (self._backlog.since, self._unshown_since, *self._sender.unanswered())
         return min((at for at in times if at is not None and at < inf), default=None)
 
     def stop(self) -> None:
@@ -284,7 +279,7 @@ class Engine:
             self._await_store()
             seconds = DEFERRED_SECONDS if self._deferred else None
             self._inbox.await_order(seconds, unless=lambda: len(sender.unanswered()) < AHEAD)
-        wait = TICK_SECONDS if self._behind_since is None else BEHIND_TICK_SECONDS
+        wait = TICK_SECONDS if self._backlog.since is None else BEHIND_TICK_SECONDS
         wait = 0.0 if self._core.unfinished or self._unstored else wait
         wait = min(wait, max(0.0, self._core.wakes_at(self._now) - self.now()))
         if sender.failed:
@@ -293,30 +288,16 @@ class Engine:
         batch = self._inbox.take(min(wait, TICK_SECONDS) if self._deferred else wait)
         return None if self._inbox.closed else batch or [ev.Tick()]
 
-    def _ping(self) -> bool:
-        """Return whether the master was slow to answer: a stall may just have ended."""
-        began = self.now()
-        self._silence(PING_SECONDS)
-        return self.now() - began >= SLOW_SECONDS
-
-    def _backlog(self, in_doubt: bool) -> Iterable[ev.Event]:
-        """Tell the core if what it hears from the master may be old, or if the master may not have
-        heard it yet."""
-        since = self._behind_since
-        asked = self._sender.take_slow(self._now)
-        silence = max(self._silence(0.0), PING_SECONDS if in_doubt else 0.0)
-        if silence >= SLOW_SECONDS:
-            asked = min(self._now - silence, self._now if asked is None else asked)
-        if asked is not None:
-            since, self._behind_at = asked if since is None else min(asked, since), self._now
-        elif self._inbox.was_full or self._has_unread():
-            since, self._behind_at = self._now if since is None else since, self._now
-        elif since is not None:
-            gap = min(BACKLOG_GAP_SECONDS, (self._behind_at - since) / 2)
-            since = since if self._now - self._behind_at < gap else None
-        self._behind_since = since
-        if since is not None:
-            yield ev.Backlog(since, self._now)
+    def _delayed_since(self) -> float | None:
+        """Return since when events of the master, or calls to it, seem to be waiting."""
+        now, silence = self._now, self._silence()
+        times = (
+            self._sender.take_slow(now),
+            now - silence if silence >= SLOW_SECONDS else None,
+            now - 2 * BACKLOG_SECONDS if self._sender.has_untold_end else None,
+            now if self._inbox.was_full or self._has_unread() else None,
+        )
+        return min((at for at in times if at is not None), default=None)
 
     def _viewed(self) -> FrameworkView:
         view = self._core.view(self._now)
@@ -329,11 +310,6 @@ class Engine:
         Within `run` it may return before that is done: see `finish`.
         """
         times = StepTimes()
-        events, was_slow = list(events), False
-        if self._threads is not None and any(map(is_guarded, events)):
-            with times.waiting():
-                was_slow = self._ping()
-            events += self._inbox.take_more()
         taken = list(self._look_for_secrets())
         told = (*self._take_reports(), *events)
         taken += (without_secrets(event, self._delivery.masked) for event in told)
@@ -348,22 +324,21 @@ class Engine:
         self._stepping |= self._deferred  # each step can complete orders
         self._now = self.now()
         self._unshown_since = self._unshown_since or self._now
-        taken[:0] = self._backlog(in_doubt=was_slow or self._sender.has_untold_end)
+        taken[:0] = self._backlog.step(self._delayed_since(), self._now)
         effects = self._core.step(taken, self._now)
         with times.waiting():
             self._await_store()
         writes = [*self._delivery.keyring.take(effects)]  # first, should there be many
-        threads = self._threads
         repeats = failed and not any(isinstance(event, ev.Subscribed) for event in taken)
-        may_lag = threads is not None and not writes and not repeats and self._core.may_lag
+        is_plain = not writes and not repeats
         writes += [(e.path, e.data) for e in effects if isinstance(e, ef.Write)]
         if self._follower:
             writes += self._follower.step(effects, self.view, self._now)
         commits = self._seal() or bool(writes)
         step = _Step(self._now, taken, effects, writes, commits, self._viewed(), times)
         with times.waiting():
-            if threads is not None and may_lag:
-                self._hand_over(step, threads)
+            if self._threads is not None and is_plain and self._core.may_lag:
+                self._hand_over(step, self._threads)
             else:
                 self._store_and_send(step)
         times.stop()

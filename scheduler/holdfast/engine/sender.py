@@ -18,7 +18,8 @@ import structlog
 
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.framework.overlap import asks_for_all, doubted_by, without_question
+from holdfast.core.framework.outbox import FOR_ALL
+from holdfast.core.framework.overlap import doubted_by, without_question
 from holdfast.engine.messages import message_of
 from holdfast.frozen import replace
 from holdfast.mesos.backoff import Backoff
@@ -66,7 +67,7 @@ class _Queued:
 
 
 class Sender:
-    """Used by the engine's thread. Its length is the number of steps whose calls are queued."""
+    """Used by the engine's thread."""
 
     def __init__(
         self,
@@ -91,9 +92,6 @@ class Sender:
         self.failed: list[ev.Event] = []
         """What the core has yet to hear."""
         self.patience = Backoff(RETRY_SECONDS, MOST_RETRY_SECONDS)
-
-    def __len__(self) -> int:
-        return len(self._queue)
 
     @property
     def asks_for_all(self) -> bool:
@@ -136,7 +134,7 @@ class Sender:
         if not (filled := self._filled(calls)):
             return
         ends_told = self._ends_told
-        queued = _Queued(inf if commit else self._now(), any(map(asks_for_all, calls)))
+        queued = _Queued(inf if commit else self._now(), FOR_ALL in calls)
 
         def send() -> _Results:
             if commit is not None:

@@ -17,7 +17,6 @@ from holdfast.mesos.stream import connection_problem, read_reason
 
 ANSWER_TIMEOUT_SECONDS = 15.0
 
-_NOT_SENT = "not sent: "
 _REPEATABLE = frozenset(
     {
         "ACKNOWLEDGE",
@@ -57,11 +56,8 @@ class CallResult:
     reason: str = ""
     stale: bool = False
     malformed: bool = False
-
-    @property
-    def is_answered(self) -> bool:
-        """Whether the master has taken the call, or refused it."""
-        return self.outcome is not CallOutcome.UNKNOWN and not self.reason.startswith(_NOT_SENT)
+    is_answered: bool = True
+    """Whether the master has taken the call, or refused it."""
 
 
 SENT = CallResult(CallOutcome.SENT)
@@ -72,7 +68,11 @@ def rejected(reason: str, *, stale: bool = False, malformed: bool = False) -> Ca
 
 
 def unknown(reason: str) -> CallResult:
-    return CallResult(CallOutcome.UNKNOWN, reason)
+    return CallResult(CallOutcome.UNKNOWN, reason, is_answered=False)
+
+
+def not_sent(why: str) -> CallResult:
+    return CallResult(CallOutcome.REJECTED, f"not sent: {why}", is_answered=False)
 
 
 class CallChannel:
@@ -94,10 +94,10 @@ class CallChannel:
         try:
             return self._post(url, stream_id, body)
         except LoginFailed as error:
-            return rejected(f"{_NOT_SENT}{error}")
+            return not_sent(str(error))
         except requests.ConnectionError as error:
             if _never_connected(error):
-                return rejected(f"{_NOT_SENT}{connection_problem(error)}")
+                return not_sent(connection_problem(error))
             if isinstance(error, requests.Timeout) or message["type"] not in _REPEATABLE:
                 return unknown(connection_problem(error))
         except requests.RequestException as error:

@@ -8,34 +8,26 @@ import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
-from itertools import takewhile
 from typing import Any, NoReturn, Protocol
 from urllib.parse import urlsplit
 
-from holdfast.frozen import frozen
 from holdfast.mesos import calls
 from holdfast.mesos.access import Access
 from holdfast.mesos.backoff import Backoff
 from holdfast.mesos.channel import SENT, CallChannel, CallOutcome, CallResult, rejected
 from holdfast.mesos.large_event import parse_event
 from holdfast.mesos.leader import LeaderDetector, MasterAddressError
-from holdfast.mesos.liveness import Liveness, echo_in
+from holdfast.mesos.liveness import Liveness
 from holdfast.mesos.messages import Json, MasterInfo
 from holdfast.mesos.parse import ParseError, parse_master
-from holdfast.mesos.pipeline import MOST_CALLS
 from holdfast.mesos.service_account import LoginRefused
 from holdfast.mesos.stream import Answer, EventStream, StreamEnded
+from holdfast.mesos.subscription import HANGS, Subscription
 
 SCHEDULER_PATH = "/api/v1/scheduler"
 MISSED_HEARTBEATS = 5
 MASTER_HEARTBEAT_SECONDS = 15.0
 """The default of Mesos masters; used until SUBSCRIBED reports the interval."""
-
-LEAST_AT_ONCE = 8
-"""Fewer calls are sent one by one, unless they follow many: a lost connection then leaves only one
-of them in doubt."""
-
-_HANGS = rejected("not sent: the master has not answered an earlier call")
 
 LAST_EVENTS_SECONDS = 30.0
 LAST_SILENCE_SECONDS = 1.0
@@ -82,16 +74,6 @@ class SubscriptionListener(Protocol):
         ...
 
 
-@frozen
-class _Subscription:
-    url: str
-    stream_id: str
-    framework_id: str
-
-    def addressed(self, message: Mapping[str, Any]) -> Json:
-        return {**message, "framework_id": {"value": self.framework_id}}
-
-
 class SchedulerConnection:
     """Keeps one subscription to the leading master and sends calls to it.
 
@@ -129,9 +111,10 @@ class SchedulerConnection:
         self._backoff = backoff or Backoff()
         self._steady_after = steady_after
         self._channel = CallChannel(self._access)
-        self._subscription: _Subscription | None = None
-        self._liveness = Liveness(bool, MASTER_HEARTBEAT_SECONDS)
-        """That of the last subscription."""
+        self._subscription: Subscription | None = None
+        self._answer_seconds = MASTER_HEARTBEAT_SECONDS
+        """The wait for the answer to SUBSCRIBE. It grows, in case the master is only busy."""
+        self._liveness: Liveness | None = None
         self._stream: EventStream | None = None
         self._parses = self._delivers = False
         self._ending: tuple[str, float] | None = None
@@ -170,16 +153,11 @@ class SchedulerConnection:
 
     def owed(self) -> float:
         """Return for how long the master has owed an answer or a heartbeat."""
-        return self._liveness.owed() if self._subscription else 0.0
+        return liveness.owed() if (liveness := self._liveness) else 0.0
 
-    def silence(self, ask_seconds: float = 0.0) -> float:
-        """Return for how long the master may have kept news back. With `ask_seconds` it is
-        pinged first, which takes at most so long."""
-        if self._subscription is None:
-            return 0.0
-        if ask_seconds:
-            self._liveness.ask(ask_seconds)
-        return self._liveness.silence()
+    def silence(self) -> float:
+        """Return for how long the master may have kept news back."""
+        return liveness.silence() if (liveness := self._liveness) else 0.0
 
     def start(self) -> None:
         """Start to subscribe, in a separate thread."""
@@ -202,53 +180,28 @@ class SchedulerConnection:
         """
         return self._call(self._subscription, message)
 
-    def _call(self, subscription: _Subscription | None, message: Mapping[str, Any]) -> CallResult:
+    def _call(self, subscription: Subscription | None, message: Mapping[str, Any]) -> CallResult:
         if subscription is None or subscription is not self._subscription:
             return rejected(self._final or "not subscribed to a master")
-        return self._noted(subscription, self._send(subscription, message))
-
-    def _send(self, to: _Subscription, message: Mapping[str, Any]) -> CallResult:
-        liveness, began = self._liveness, time.monotonic()
-        if liveness.hangs:
-            return _HANGS
-        result = self._channel.send(to.url, to.stream_id, to.addressed(message))
-        liveness.called(time.monotonic() - began, result.is_answered or not self._pings)
-        return result
-
-    def _ping(self, to: _Subscription, message: Json) -> bool:
-        result = self._channel.send(to.url, to.stream_id, to.addressed(message))
-        if result.outcome is not CallOutcome.SENT:
-            _log.warning("a ping of the master failed: %s", result.reason)
-        return self._noted(to, result).outcome is CallOutcome.SENT or result.malformed
+        return subscription.send(message)
 
     def call_all(self, messages: Sequence[Mapping[str, Any]]) -> list[CallResult]:
         """Send calls in their order, many of them without waiting for each answer. For one thread
         at a time."""
         results: list[CallResult] = []
-        known, liveness = self._subscription, self._liveness
-        while known is not None and known is self._subscription and not liveness.hangs:
-            if len(messages) - len(results) < (1 if self._channel.is_busy else LEAST_AT_ONCE):
-                break
-            first, *others = messages[len(results) : len(results) + MOST_CALLS]
-            # A master before 1.10 would set the filter of an ACCEPT after a REVIVE just behind it.
-            together = takewhile(lambda each: each["type"] != "REVIVE", others)
-            some = [known.addressed(each) for each in (first, *together)]
-            began = time.monotonic()
-            sent = self._channel.send_all(known.url, known.stream_id, some)
-            is_answered = any(each.is_answered for each in sent)
-            liveness.called(time.monotonic() - began, is_answered or not self._pings)
-            results += [self._noted(known, result) for result in sent]
+        known = self._subscription
+        while known is not None and known is self._subscription:
+            results += (sent := known.send_first(messages[len(results) :]))
             if not sent or sent[-1].outcome is not CallOutcome.SENT:
                 break
         return [*results, *(self._call(known, each) for each in messages[len(results) :])]
 
-    def _noted(self, subscription: _Subscription, result: CallResult) -> CallResult:
-        if result.stale and self._subscription is subscription:
-            reason = f"the master no longer knows the subscription ({result.reason})"
+    def _stale(self, subscription: Subscription, why: str) -> None:
+        if self._subscription is subscription:
+            reason = f"the master no longer knows the subscription ({why})"
             self._ending = self._ending or (reason, time.monotonic() + LAST_EVENTS_SECONDS)
             if not (self._delivers or self.has_unread()):
                 self._interrupt(reason)
-        return result
 
     def teardown(self) -> CallResult:
         """End the framework: the master kills all its tasks. Only for the last step of an
@@ -278,7 +231,7 @@ class SchedulerConnection:
         if subscription is None or info == self._told:
             return SENT if subscription else rejected("not subscribed to a master")
         message = calls.update_framework(info, subscription.framework_id, suppressed)
-        if (result := self._send(subscription, message)) is _HANGS:
+        if (result := subscription.send(message)) is HANGS:
             return result
         if result.outcome is CallOutcome.UNKNOWN:
             self._told = None  # It may still arrive after later calls, so the roles are unknown.
@@ -339,7 +292,9 @@ class SchedulerConnection:
             reason = str(error)
             self._deny(reason)
         finally:
-            self._liveness.end()
+            if self._liveness is not None:
+                self._liveness.end()
+            self._liveness = None
             stream, self._stream = self._stream, None
             if stream is not None:
                 stream.close()
@@ -363,10 +318,16 @@ class SchedulerConnection:
             stream = self._stream = EventStream(self._access)
             if self._stopped.is_set():
                 raise StreamEnded("the scheduler is stopping")
-            answer = stream.open(
-                url + SCHEDULER_PATH, message, MISSED_HEARTBEATS * MASTER_HEARTBEAT_SECONDS
-            )
+            patience, seconds = MISSED_HEARTBEATS * MASTER_HEARTBEAT_SECONDS, self._answer_seconds
+            began = time.monotonic()
+            try:
+                answer = stream.open(url + SCHEDULER_PATH, message, seconds)
+            finally:
+                if time.monotonic() - began >= seconds:
+                    self._answer_seconds = min(patience, 2 * seconds)
             if answer.status == 200:
+                self._answer_seconds = MASTER_HEARTBEAT_SECONDS
+                stream.limit_silence(patience)
                 return url, answer
             if answer.status == 401:
                 self._deny(
@@ -389,7 +350,8 @@ class SchedulerConnection:
         records, self._ending, self._delivers = self._stream.records(), None, False
         for record in records:
             self._parses = self._delivers = True
-            self._liveness.heard()
+            if self._liveness is not None:
+                self._liveness.heard()
             try:
                 event = parse_event(record, self._give_way)
                 deliver = self._understand(event, url, answer)
@@ -405,7 +367,8 @@ class SchedulerConnection:
             deliver()
             del deliver  # or thousands of offers are freed at once, when the next event comes
             self._delivers = False
-            self._liveness.listening()
+            if self._liveness is not None:
+                self._liveness.listening()
             if self._ending is not None:
                 self._read_last(records, *self._ending)
             if self._stopped.is_set():
@@ -434,25 +397,28 @@ class SchedulerConnection:
         kind = event["type"]
         if kind == "ERROR":
             return partial(self._refused, event["error"].get("message", ""))
-        if self._pings and (task_id := echo_in(event)):
-            return partial(self._liveness.echo, task_id)
-        if self._pings and kind == "HEARTBEAT":
+        if self._liveness is not None and kind == "HEARTBEAT":
             self._liveness.heartbeat()
         if kind == "SUBSCRIBED":
             body = event["subscribed"]
             master = parse_master(body.get("master_info", {}), url=url)
             interval = float(body.get("heartbeat_interval_seconds", MASTER_HEARTBEAT_SECONDS))
-            subscription = _Subscription(
-                url + SCHEDULER_PATH, answer.stream_id, body["framework_id"]["value"]
+            subscription = Subscription(
+                self._channel,
+                url + SCHEDULER_PATH,
+                answer.stream_id,
+                body["framework_id"]["value"],
+                self._stale,
+                interval if self._pings else None,
             )
             return partial(self._subscribed, subscription, master, interval)
         return self._listener.understand(event)
 
-    def _subscribed(self, subscription: _Subscription, master: MasterInfo, beat: float) -> None:
+    def _subscribed(self, subscription: Subscription, master: MasterInfo, beat: float) -> None:
         if self._stream is not None:
             self._stream.limit_silence(MISSED_HEARTBEATS * beat)
         self._framework_id = subscription.framework_id
-        self._liveness = Liveness(partial(self._ping, subscription), beat)
+        self._liveness = subscription.liveness
         self._subscription = subscription
         self._listener.subscribed(subscription.framework_id, master)
 

@@ -8,14 +8,9 @@ from math import inf
 
 import structlog
 
-from holdfast.mesos import calls
-from holdfast.mesos.messages import Json
+from holdfast.mesos.backoff import Backoff
 
 log = structlog.get_logger("holdfast.mesos")
-
-ECHO = "holdfast-ping-"
-"""How the ids begin of the made-up tasks that the master is asked for."""
-ECHO_SECONDS = 2.0
 
 HEARTBEAT_SLACK_SECONDS = 5.0
 STALL_SECONDS = 3.0
@@ -27,57 +22,21 @@ QUIET_SECONDS = 10.0
 """After so long without a ping, a heartbeat leads to one."""
 
 
-class _Asking:
-    """Repeats a question in another thread until it has an answer."""
-
-    def __init__(self, ask: Callable[[int], bool], done: Callable[[float], None]) -> None:
-        """`ask` gets the `number` of the question, and `done` since when it was open."""
-        self._ask, self._done = ask, done
-        self.lock = threading.RLock()
-        self.since, self.number = inf, 0
-        self.answered = threading.Event()
-
-    def begin(self, since: float) -> None:
-        """From now on, the answer to an earlier question does not count."""
-        with self.lock:
-            self.number += 1
-            is_new, self.since = self.since == inf, min(self.since, since)
-            if is_new:
-                self.answered.clear()
-                threading.Thread(target=self._run, name="mesos-ping", daemon=True).start()
-
-    def _run(self) -> None:
-        pause = AGAIN_SECONDS
-        while True:
-            if not self._ask(number := self.number):
-                time.sleep(pause)
-                pause = min(MOST_AGAIN_SECONDS, 2 * pause)
-                continue
-            with self.lock:
-                if number == self.number:
-                    self._done(self.since)
-                    self.since = inf
-                    self.answered.set()
-                    return
-
-
 class Liveness:
-    """A ping proves that the master takes calls. An echo comes on the stream of events, and so
-    proves that all earlier ones are read. Thread-safe."""
+    """A ping proves that the master takes calls. Thread-safe."""
 
     def __init__(
         self,
-        call: Callable[[Json], bool],
+        ping: Callable[[], bool],
         heartbeat_seconds: float,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`call` sends a message, and returns whether the master has taken it."""
-        self._call, self._clock = call, clock
+        """`ping` sends one, and returns whether the master has taken it."""
+        self._ping, self._clock = ping, clock
         self._patience = heartbeat_seconds + HEARTBEAT_SLACK_SECONDS
         self._event_due, self._last_ping = inf, clock()
-        self._ping = _Asking(self._pinged, self._ping_answered)
-        self._echo = _Asking(self._echoed, self._answered)
-        self._last_echo, self._has_echo = "", threading.Condition()
+        self._lock = threading.RLock()
+        self._pings_since = inf
         self._stall = -inf, -inf
         """When the last one began and ended."""
         self._is_over = False
@@ -85,29 +44,22 @@ class Liveness:
         """Whether a call has timed out, and no ping was answered since. So would further calls."""
 
     def owed(self) -> float:
-        """Return for how many seconds the master has owed the answer to a ping, or a heartbeat.
-        An echo does not count: it may wait behind many other events."""
-        return max(0.0, self._clock() - min(self._event_due, self._ping.since))
+        """Return for how many seconds the master has owed the answer to a ping, or a heartbeat."""
+        return max(0.0, self._clock() - min(self._event_due, self._pings_since))
 
     def silence(self) -> float:
         """Return for how many seconds news may have been kept back; 0 if nothing says so."""
-        owed, since, now, (began, ended) = self.owed(), self._echo.since, self._clock(), self._stall
-        return max(owed, now - since, now - began if now < ended + AFTERMATH_SECONDS else 0.0)
-
-    def ask(self, seconds: float) -> None:
-        """Wait for an echo, until one has been missing for so long."""
-        self._ping.begin(self._clock())
-        self._echo.begin(self._clock())
-        self._echo.answered.wait(max(0.0, min(seconds, self._echo.since + seconds - self._clock())))
+        owed, now, (began, ended) = self.owed(), self._clock(), self._stall
+        return max(owed, now - began if now < ended + AFTERMATH_SECONDS else 0.0)
 
     def called(self, seconds: float, is_answered: bool) -> None:
         """A call has ended after so long."""
         self._answered(since := self._clock() - seconds)
         if seconds >= STALL_SECONDS and not is_answered:
             log.warning("the master does not answer: until it does, no calls are sent")
-            with self._ping.lock:
+            with self._lock:
                 self.hangs = True
-                self._ping.begin(since)
+                self._begin_pings(since)
 
     # -- from the thread that reads the events ------------------------------------------------
 
@@ -123,44 +75,33 @@ class Liveness:
 
     def heartbeat(self) -> None:
         """It proves little: another actor of the master sends it (heartbeater.hpp)."""
-        if (now := self._clock()) - self._last_ping >= QUIET_SECONDS and self._ping.since == inf:
+        if (now := self._clock()) - self._last_ping >= QUIET_SECONDS:
             self._last_ping = now
-            self._ping.begin(now)
-
-    def echo(self, task_id: str) -> None:
-        with self._has_echo:
-            self._last_echo = task_id
-            self._has_echo.notify()
+            self._begin_pings(now)
 
     def end(self) -> None:
         """The subscription is over."""
         self._is_over = True
 
-    # -- the questions ------------------------------------------------------------------------
+    # -- pings --------------------------------------------------------------------------------
 
-    def _pinged(self, number: int) -> bool:
-        return self._is_over or self._call(calls.decline((), 0.0))
+    def _begin_pings(self, since: float) -> None:
+        with self._lock:
+            if self._pings_since == inf:
+                threading.Thread(target=self._keep_pinging, name="mesos-ping", daemon=True).start()
+            self._pings_since = min(self._pings_since, since)
 
-    def _echoed(self, number: int) -> bool:
-        task_id = f"{ECHO}{number}"
-        if self._is_over or self._last_echo == task_id:
-            return True
-        # For an agent that it does not know, even a new master answers at once.
-        self._call(calls.reconcile([(task_id, "nowhere")]))
-        with self._has_echo:
-            return self._has_echo.wait_for(lambda: self._last_echo == task_id, ECHO_SECONDS)
-
-    def _ping_answered(self, since: float) -> None:
-        self._answered(since)
-        self.hangs = False
+    def _keep_pinging(self) -> None:
+        backoff = Backoff(AGAIN_SECONDS, MOST_AGAIN_SECONDS)
+        try:
+            while not (self._is_over or self._ping()):
+                time.sleep(backoff.next())
+        finally:  # an error here must not hold calls back for good
+            with self._lock:
+                self._answered(self._pings_since)
+                self._pings_since, self.hangs = inf, False
 
     def _answered(self, since: float) -> None:
         now = self._clock()
         if now - since >= STALL_SECONDS:
             self._stall = since, now
-
-
-def echo_in(event: Json) -> str | None:
-    """Return the id of the made-up task, if the event is an echo. Ids of real ones have `__`."""
-    id_ = str(event["update"]["status"]["task_id"]["value"]) if event["type"] == "UPDATE" else ""
-    return id_ if id_.startswith(ECHO) and id_.removeprefix(ECHO).isdigit() else None

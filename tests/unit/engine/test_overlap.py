@@ -147,12 +147,11 @@ def test_so_are_answers_that_came_late_between_two_steps():
     assert rig.told[1] == ["Backlog", "Tick"]
 
 
-@pytest.mark.parametrize("force", [False, True])
-def test_the_master_is_pinged_before_a_guarded_command(force):
-    rig, waited = Rig(), [0.0]
-    rig.engine._silence = lambda seconds: waited.append(seconds) or max(waited)
-    rig.engine.cycle([ev.RestartPod("db-0", force=force)])
-    assert rig.told == [["RestartPod"] if force else ["Backlog", "RestartPod"]]
+def test_a_silent_master_is_a_backlog():
+    rig = Rig()
+    rig.engine._silence = lambda: 1.0
+    rig.engine.cycle([ev.Tick()])
+    assert rig.told == [["Backlog", "Tick"]]
 
 
 @pytest.mark.parametrize("unfinished", [False, True])
@@ -163,21 +162,6 @@ def test_a_slow_store_is_no_slow_master(unfinished):
         rig.engine.cycle([ev.Tick()])
         rig.engine.finish()
     assert rig.told == [["Tick"]] * 2
-
-
-@pytest.mark.parametrize(("seconds", "before"), [(0.01, []), (0.4, ["Backlog"])])
-def test_what_comes_during_the_ping_is_in_the_step_of_the_command(seconds, before):
-    rig = Rig()
-
-    def silence(ask_seconds):
-        if ask_seconds:
-            rig.engine.from_master(ev.StatusReceived(TaskStatus("other", TaskState.FAILED)))
-            rig.now += seconds
-        return 0.0
-
-    rig.engine._silence = silence
-    rig.engine.cycle([ev.RestartPod("db-0")])
-    assert rig.told == [[*before, "RestartPod", "StatusReceived"]]
 
 
 def test_the_engine_itself_sends_nothing_for_a_subscription_that_has_ended():

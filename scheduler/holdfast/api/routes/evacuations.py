@@ -82,17 +82,17 @@ async def empty_host(
 @router.get("/maintenance/{host}/move", responses=documented(ok(EmptiedBody), 404))
 async def show_emptying(context: Current, host: HostName) -> Response:
     """Show how far the host is emptied, and whether it may be switched off."""
-    body = _by_records(context, host)
+    body = _by_records(context, host, confirmed=True)
     if not body["safe"]:
         return as_json(body)
     running, error = await _running_there(context, host)
-    body = _by_records(context, host)  # the master's answer took a while
+    body = _by_records(context, host, await is_confirmed(context))  # these answers took a while
     body["waits_for"] += running
     body["safe"], body["master_error"] = body["safe"] and not running, error
     return as_json(body)
 
 
-def _by_records(context: Context, host: str) -> EmptiedBody:
+def _by_records(context: Context, host: str, confirmed: bool) -> EmptiedBody:
     views = context.views
     staying = {name: view for name, view in views.items() if view.uninstalling is None}
     if not any(host in view.evacuations for view in views.values()):
@@ -113,7 +113,7 @@ def _by_records(context: Context, host: str) -> EmptiedBody:
         if host not in view.evacuations
     )
     waits = [told_of(name, text) for name, its in found.items() for text in its.waits]
-    if why := why_blind(context):
+    if why := why_blind(context, confirmed):
         waits.append(f"it is not known which instances serve ({why}): `holdfast status`")
     waits += (told_of(n, why) for n, view in views.items() for why in stopped_writes(view, [host]))
     body: EmptiedBody = {

@@ -9,6 +9,7 @@ from fastapi import HTTPException
 
 from holdfast.api.answers import Unknown, out_of_reach
 from holdfast.api.context import Context
+from holdfast.core.events import EchoWanted
 from holdfast.core.records.pods import Reservation
 from holdfast.core.tasks.news import BACKLOG_SECONDS
 from holdfast.core.view import View
@@ -62,6 +63,17 @@ async def checked_views(context: Context) -> Mapping[str, View]:
     while _catches_up(context) and time.monotonic() < deadline:
         await asyncio.sleep(0.05)
     return with_disconnected(context.views, machines)
+
+
+async def is_confirmed(context: Context) -> bool:
+    """Wait a little for the proof that the views have all that the master has told by now."""
+    source, since = context.source, context.vitals().now or 0.0
+    if source.view.heard_until < since:
+        source.post(EchoWanted())
+    deadline = time.monotonic() + CATCH_UP_SECONDS
+    while source.view.heard_until < since and source.view.connected and time.monotonic() < deadline:
+        await asyncio.sleep(0.01)
+    return source.view.heard_until >= since
 
 
 def _catches_up(context: Context) -> bool:

@@ -11,7 +11,13 @@ from holdfast.api.answers import Example, as_json, commanded, documented, new_ro
 from holdfast.api.context import Context, Current, answered
 from holdfast.api.routes import drain_order
 from holdfast.api.routes.drain_order import told_of
-from holdfast.api.routes.hosts import CATCH_UP_SECONDS, checked_views, misspelt, need_host
+from holdfast.api.routes.hosts import (
+    CATCH_UP_SECONDS,
+    checked_views,
+    is_confirmed,
+    misspelt,
+    need_host,
+)
 from holdfast.api.server.parameters import in_path
 from holdfast.core import events as ev
 from holdfast.core.conditions.blocked_stops import waiting_for_maintenance
@@ -174,8 +180,9 @@ async def show_maintenance(context: Current) -> Response:
 async def check_maintenance(context: Current, hosts: Hosts = None) -> Response:
     """Check whether these hosts can be taken down together now. Changes nothing."""
     names = host_names(hosts)
+    confirmed = await is_confirmed(context)
     body = check_body(await checked_views(context), names)
-    if why := why_blind(context):
+    if why := why_blind(context, confirmed):
         body["safe"] = False
         body["problems"].append(f"it is not known which instances serve ({why}): `holdfast status`")
     if wrong := await misspelt(context, names):
@@ -325,7 +332,7 @@ def _evacuations(views: Mapping[str, View]) -> list[EvacuationBody]:
     return bodies
 
 
-def why_blind(context: Context) -> str:
+def why_blind(context: Context, confirmed: bool) -> str:
     """Return why the records may be out of date, mostly the code of a condition; otherwise ""."""
     views = list(context.views.values())
     vitals = context.vitals()
@@ -334,7 +341,9 @@ def why_blind(context: Context) -> str:
     codes += (Code.TASKS_UNCONFIRMED for view in views if view.link.awaits_master)
     if codes:
         return str(codes[0])
-    return "the scheduler is behind" if vitals.is_behind(CATCH_UP_SECONDS) else ""
+    if vitals.is_behind(CATCH_UP_SECONDS):
+        return "the scheduler is behind"
+    return "" if confirmed else "the Mesos master does not answer"
 
 
 def check_body(views: Mapping[str, View], hosts: list[str]) -> MaintenanceCheckBody:

@@ -139,7 +139,7 @@ class CommandHandler:
             ledger, unreachable, storage, new_id, weakly(self._pass_gate), weakly(self._has_left)
         )
         self._errors = errors
-        self._news = NewsWait()
+        self._news = NewsWait(gate.news)
 
     def _table(self) -> Iterable[tuple[type[ev.Command], Handler]]:
         """Return the handler of each command. `HostedService` carries out `SetLeader` itself."""
@@ -212,6 +212,7 @@ class CommandHandler:
                 body["switchover"] = next((s.id for s in begun if s.endpoint == target), "")
             elif target in self._ledger.pods:
                 body["pod"] = target
+        self._news.answered(command)
         reply = Reply(command.id, outcome, body)
         # Stored with the changes of the command.
         return [
@@ -224,8 +225,7 @@ class CommandHandler:
         if self._uninstall.begun and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
             name = self._ledger.service.name
             raise Conflict(f"{name} is being uninstalled and accepts no other commands")
-        counts_instances = not self._uninstall.begun
-        if self._news.waits(command, counts_instances and self._gate.news.is_missing(now), now):
+        if not self._uninstall.begun and self._news.waits(command, now):
             raise _Deferred
         result = dict(self._table())[type(command)](command, now)
         return (Outcome.DONE, result) if isinstance(result, str) else result
@@ -287,7 +287,7 @@ class CommandHandler:
         orders = deploy_orders(self._coordinator.situation(now))
         held = any(canary.held for canary in orders.canaries.values())
         updates = not (orders.interrupted or orders.phases or held or self._gate.failing)
-        return self._gate.leaders.order(command, self._gate.reconciled, updates, now)
+        return self._gate.leaders.order(command, self._knows_tasks(now), updates, now)
 
     def _rotate(self, command: ev.RotateCertificates, now: float) -> str:
         return rotate(self._ledger, self._gate.shortage.signer, command.force)
@@ -379,7 +379,7 @@ class CommandHandler:
     def _may_restore(self, command: ev.RestorePod, restore: Restore, now: float) -> list[str]:
         """Return remarks if nothing forbids the restore. Raises CommandRefused or Waits."""
         action = Action.RESTORE_ALL if restore.together else Action.RESTORE
-        if not command.force and not self._gate.reconciled:
+        if not command.force and not self._knows_tasks(now):
             raise Waits("Mesos has not reported the state of all tasks yet")
         # One whose restore is under way serves nobody: it needs nobody's consent to begin anew.
         pods = self._ledger.pods
@@ -411,6 +411,10 @@ class CommandHandler:
         others = self._gate.down.current(type_of(name)).items()
         down = [other for other, serves in others if other != name and not serves]
         return carry_out(self._ledger, change, down)
+
+    def _knows_tasks(self, now: float) -> bool:
+        """The plans have not seen the events of this step yet."""
+        return self._gate.reconciled and not self._gate.news.is_missing(now)
 
     def _pass_gate(
         self,

@@ -2,6 +2,7 @@
 
 from holdfast.core import events as ev
 from holdfast.core.errors import Conflict
+from holdfast.core.tasks.news import News
 
 WAIT_SECONDS = 5.0
 """Less than the API waits for an answer."""
@@ -12,26 +13,46 @@ LATE_SECONDS = 8.0
 class NewsWait:
     """Knows since when each such command waits."""
 
-    def __init__(self) -> None:
+    def __init__(self, news: News) -> None:
+        self._news = news
+        self._arrived: dict[str, float] = {}
         self._since: dict[str, float] = {}
 
-    def waits(self, command: ev.Command, lacks_news: bool, now: float) -> bool:
+    def waits(self, command: ev.Command, now: float) -> bool:
         """Return whether the command is to be tried again. Raises Conflict when that was long."""
         is_late = now - self._since.get(command.id, now) >= LATE_SECONDS
-        if not (lacks_news or is_late) or not is_guarded(command):
+        if not (is_late or self._lacks_news(command, now)):
             self._since.pop(command.id, None)
             return False
         if now - self._since.setdefault(command.id, now) < WAIT_SECONDS:
             return True
-        del self._since[command.id]
         raise Conflict(
             "the scheduler has not heard all that Mesos has to tell, so it does not know which"
             " instances serve. Nothing was changed. Repeat the command in a minute; `holdfast"
             " health` or the log says whether it is cut off from the master"
         )
 
+    def answered(self, command: ev.Command) -> None:
+        self._arrived.pop(command.id, None)
+        self._since.pop(command.id, None)
 
-def is_guarded(command: ev.Event) -> bool:
+    def _lacks_news(self, command: ev.Command, now: float) -> bool:
+        is_guarded = _is_guarded(command)
+        if not (is_guarded or _refuses_by_itself(command)):
+            return False
+        arrived = self._arrived.setdefault(command.id, now)
+        if self._news.is_missing(now):
+            return is_guarded
+        return not self._news.is_confirmed(now, since=arrived)
+
+
+def _refuses_by_itself(command: ev.Command) -> bool:
+    """Return whether it has an answer of its own for missing news, and waits only for the echo."""
+    restores = isinstance(command, ev.RestorePod) and not command.force
+    return restores or isinstance(command, ev.SwitchOver)
+
+
+def _is_guarded(command: ev.Command) -> bool:
     """Return whether it is a command that depends on which instances serve."""
     match command:
         case ev.RestartPod() | ev.PausePod() | ev.FailOverPod():

@@ -27,6 +27,7 @@ from holdfast.core.replicated.guardrails import forbidden_volumes
 from holdfast.core.replicated.hanging import why_unstoppable
 from holdfast.core.replicated.supply import why_unusable
 from holdfast.core.shortage import Shortage
+from holdfast.core.tasks.echo import NO_ECHO
 from holdfast.core.tasks.news import News
 from holdfast.core.weakly import weakly
 from holdfast.frozen import frozen
@@ -56,6 +57,7 @@ class Rule(Enum):
     SWITCHOVER = auto()  # no instance of its type is handing the lead over
     ROLE = auto()  # it is known who leads, or that has been unknown for long
     CHECK = auto()  # its disruption check says yes; comes late, because it sends a request
+    ECHO = auto()  # the master has just proven that it keeps no news back
     HAND_OVER = auto()  # if it leads, it has tried to hand over; comes last, because it begins that
 
 
@@ -66,7 +68,8 @@ IN_TURN = (Rule.QUEUE, Rule.READY, Rule.RECONCILED)
 CAN_RESTART = (*CAN_START, Rule.STORAGE, Rule.ACTIVE)
 PLANNED = (Rule.SECRETS, Rule.STORAGE, Rule.ACTIVE, *IN_TURN)
 ORDERED = (Rule.SWITCHOVER, Rule.CHECK)
-GENTLY = (Rule.SWITCHOVER, Rule.ROLE, Rule.CHECK, Rule.HAND_OVER)
+GENTLY = (Rule.SWITCHOVER, Rule.ROLE, Rule.CHECK, Rule.ECHO, Rule.HAND_OVER)
+DRILLED = (*AT_ONCE, Rule.RECONCILED, *ORDERED, Rule.ECHO)
 OF_LEADERS = (Rule.LAST, Rule.SWITCHOVER, Rule.ROLE, Rule.HAND_OVER)
 FORCE_SKIPS = frozenset({Rule.STORAGE, Rule.STOPPABLE, Rule.ACTIVE, *AT_ONCE, *ORDERED})
 
@@ -113,8 +116,8 @@ class Action(Enum):
     RESTORE_ALL = Row(Kind.REPLACE, *ANEW)
     RECOVER = Row(Kind.REPLACE, *ANEW)
     # The fault of a drill; the second one ends in a replacement.
-    DRILL = Row(Kind.RESTART, *CAN_RESTART, *AT_ONCE, Rule.RECONCILED, *ORDERED, urgent=True)
-    DRILL_REPLACE = Row(Kind.REPLACE, *ANEW, *AT_ONCE, Rule.RECONCILED, *ORDERED, urgent=True)
+    DRILL = Row(Kind.RESTART, *CAN_RESTART, *DRILLED, urgent=True)
+    DRILL_REPLACE = Row(Kind.REPLACE, *ANEW, *DRILLED, urgent=True)
     # By a timer or a command. The instance is down, and loses nothing.
     FAILOVER = Row(Kind.RESTART, *ANEW, Rule.STORAGE)
 
@@ -268,6 +271,8 @@ class Gate:
             case Rule.RECONCILED:
                 text = "Mesos has not reported the state of the other instances yet"
                 return None if self.reconciled else text
+            case Rule.ECHO:
+                return None if self.news.is_confirmed(now) else NO_ECHO
             case Rule.WRITERS:
                 return blocked_by(ledger, pod.name, possible_writers(ledger, pod.name, config_id))
             case Rule.UPDATE:

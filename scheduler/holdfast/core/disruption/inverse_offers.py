@@ -147,7 +147,7 @@ class InverseOffers:
     ) -> str | None:
         """Return why the agent must stay, given the `others` windows; "" if it may go.
 
-        None before disruption checks answer. All are asked at once, so that no answer gets old.
+        None before checks and master answer. All are asked at once, so that no answer gets old.
         Also None while a leader hands over, which it does when the window is about to begin.
         """
         agent_id = window.agent_id
@@ -165,7 +165,7 @@ class InverseOffers:
             if denial := self._gate.denial(ask, now):
                 if denial.rule in OF_LEADERS:
                     return None
-                if denial.rule is not Rule.CHECK:
+                if denial.rule not in (Rule.CHECK, Rule.ECHO):
                     return f"{denial.reason.text}{self._late(others, now)}"
                 refusals[name] = denial.reason
         for name, refused in refusals.items():

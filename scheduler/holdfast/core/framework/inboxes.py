@@ -51,6 +51,11 @@ class Inboxes:
         """Whether a service wants a step at once."""
         return bool(self._left or self._woken)
 
+    @property
+    def has_left(self) -> bool:
+        """Whether the last `turns` has left services for the next step."""
+        return bool(self._left)
+
     def put(self, name: str, event: ev.Event, at_once: bool = False) -> None:
         """Give the event to that service; `at_once` in this step, however long that gets."""
         self._events.setdefault(name, []).append(event)

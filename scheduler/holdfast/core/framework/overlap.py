@@ -28,7 +28,7 @@ _PASSING = (
     *(ev.OffersReceived, ev.OfferRescinded, ev.AgentFailed, ev.AgentsDeactivated),
     *(ev.VolumesMeasured, ev.ChecksReported, ev.ProgressReported, ev.RoleAnswered, ev.Tick),
     *(ev.AgentInspected, ev.QuotasTold, ev.FetchErrorRead, ev.RepositoriesChecked),
-    *(ev.Command, ev.DefineService),
+    *(ev.Command, ev.DefineService, ev.EchoWanted),
 )
 
 
@@ -55,10 +55,6 @@ def may_pass(events: Iterable[ev.Event], one_asks_for_all: bool) -> bool:
         else isinstance(event, _PASSING)
         for event in events
     )
-
-
-def asks_for_all(call: ef.Call | ef.Ack) -> bool:
-    return isinstance(call, ef.Reconcile) and not call.tasks
 
 
 def _depends_on_call(status: TaskStatus, one_asks_for_all: bool) -> bool:

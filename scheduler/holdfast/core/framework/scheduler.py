@@ -53,6 +53,7 @@ from holdfast.core.records.policy import WITHOUT_POLICY, PolicyInForce
 from holdfast.core.records.starts import SchedulerStart
 from holdfast.core.records.uninstall import Uninstalling
 from holdfast.core.settings import USUAL, CoreSettings
+from holdfast.core.tasks.echo import Echo, asks_for_echo, is_echo
 from holdfast.core.tasks.failed_calls import FailedCalls
 from holdfast.core.tasks.status import operation_acknowledged
 from holdfast.mesos.messages import Offer, TaskStatus
@@ -128,6 +129,9 @@ class FrameworkScheduler:
         self._yet_to_ask: set[str] = set()
         """The services whose first question for all tasks is still to come. One asks for all."""
         self._backlog: ev.Backlog | None = None
+        self._echo = Echo(conduct.echoes)
+        self._heard_until = self._echo.heard_until
+        """That of the echo, once all services have taken their events in."""
         self._withdrawing = False
         self.may_lag = False
         """Whether the next step need not wait until the last one is stored and sent."""
@@ -185,7 +189,7 @@ class FrameworkScheduler:
         ledger.policy = self._policy.in_force
 
         def new_core(ledger: Ledger, refused: Sequence[str]) -> Core:
-            return Core(ledger, self._settings, self._new_id, refused, self._conduct)
+            return Core(ledger, self._settings, self._new_id, refused, self._conduct, self._echo)
 
         def known() -> list[ev.Event]:
             last = (self._backlog, self._shortage, self._deactivated, self._subscription)
@@ -217,12 +221,15 @@ class FrameworkScheduler:
         self._tell_of_each_other()
         for service, inbox in self._inboxes.turns(now):
             self._step(service, inbox, now)
+        if not self._inboxes.has_left:
+            self._heard_until = self._echo.heard_until
         self._define(now)
         self._run_drills(now)
         self._take_turns()
         self._take_down(now)
         if self._subscription is not None:
             self._out.effects.extend(self._failed_calls.step(now)[0])
+            self._out.effects += self._echo.questions(now)
         self._out.effects += self._note_definitions()
         only = self._start.definition.name if self._start else None
         stored, calls = self._out.take(only)
@@ -245,6 +252,7 @@ class FrameworkScheduler:
             removed=self._removed_services,
             policy=self._admission,
             definitions=self._views.definitions,
+            heard_until=self._heard_until,
         )
 
     @property
@@ -321,6 +329,13 @@ class FrameworkScheduler:
             case ev.OffersReceived(offers):
                 self._offers(offers, now)
                 return
+            case ev.StatusReceived(status) if is_echo(status.task_id):
+                for name in filter(self._services.__contains__, self._echo.came(status.task_id)):
+                    self._inboxes.put(name, ev.Tick())
+                return
+            case ev.EchoWanted():
+                self._echo.want(now)
+                return
             case ev.StatusReceived(status):
                 owner = self._services.owner_of(status.task_id)
                 if owner is None:
@@ -374,6 +389,7 @@ class FrameworkScheduler:
                     self._ids = self._ids.renewed(event.framework_id)
                     self._out.writes[FRAMEWORK_PATH] = FRAMEWORK_IDS.to_json(self._ids)
             case ev.Disconnected():
+                self._echo.disconnected()
                 self._subscription = None
                 self._failed_calls.clear()
                 self._votes.clear()
@@ -439,8 +455,8 @@ class FrameworkScheduler:
         self._out.effects += effects
 
     def _call_failed(self, event: ev.CallFailed, now: float) -> None:
-        if isinstance(event.call, ef.TellExecutor):
-            return  # it is repeated until a report shows it
+        if isinstance(event.call, ef.TellExecutor) or asks_for_echo(event.call):
+            return  # it is repeated until it has an effect
         if isinstance(event.call, ef.AcceptInverse | ef.DeclineInverse):
             self._votes.ask(event.call.offer_ids, self._services.staying())  # each answers anew
             self._inboxes.put_all(event)

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import field
+from math import inf
 
 from holdfast.core.framework.guardrails import classes_in
 from holdfast.core.records.plan import Plan
@@ -35,6 +36,8 @@ class FrameworkView:
     """What the definition of a new service may do."""
     definitions: object = field(default_factory=object, compare=False)
     """Two views that share it have the same `configs`."""
+    heard_until: float = inf
+    """It is proven to have all that the master had told by then."""
 
     @property
     def classes(self) -> dict[str, str]:

@@ -235,6 +235,7 @@ class PlanCoordinator:
         was_reconciled, gate.reconciled = gate.reconciled, gate.news.is_complete(now)
         if gate.reconciled and not was_reconciled:
             queue.enqueue(self._waiters.for_others)
+        queue.enqueue(self._waiters.confirmed(now))
         queue.look_again(self._alarms.due(now))
         queue.look_again(self._headroom.due(now))
         queue.look_again(gate.checks.due(now))

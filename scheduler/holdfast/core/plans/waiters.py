@@ -1,6 +1,6 @@
 """Remembers which instances wait for others, and enqueues them when they may be able to go on."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from holdfast.core.disruption.doubts import Doubts
 from holdfast.core.disruption.gate import OF_LEADERS, Denial, Gate, Rule
@@ -11,6 +11,8 @@ from holdfast.core.records.pods import Pod
 FEW = 20
 """So many wait for Mesos, or for doubted instances, with that as their reason. The others wait in
 line: to decide on thousands again at each change would take seconds."""
+
+_OF_MANY = (Rule.READY, Rule.RECONCILED, Rule.ECHO)
 
 ReadinessBasis = tuple[Doubts, Mapping[str, bool], frozenset[str]]
 """Who may not serve, who is down, and which agents are being serviced."""
@@ -26,6 +28,7 @@ class Waiters:
         """Those that wait until another task has left their external volumes."""
         self.for_others: set[str] = set()
         """Those that must not be stopped before Mesos has told all, or while an update fails."""
+        self._for_echo: set[str] = set()
         self._for_ready: set[str] = set()
         """Those that wait for instances that may not serve any more, as judged by `_ready_by`."""
         self._ready_by: ReadinessBasis | None = None
@@ -40,12 +43,14 @@ class Waiters:
         if self._depends_on_lead(pod, denial.rule):
             self._for_leaders.add(pod.name)  # the lead may change meanwhile
         reason, serves = denial.reason, self._surely_serves(pod, now)
-        if denial.rule in (Rule.READY, Rule.RECONCILED) and self._is_crowded(pod.type, serves, now):
+        if denial.rule in _OF_MANY and self._is_crowded(pod.type, serves, now):
             reason = self._gate.in_line(pod.type)
         if reason.most is not None:
             self._queue.held.add(rank, pod.name, reason.most, self._gate.down.by_type, serves)
             if serves:
                 self._serving_in_line.add(pod.name)
+        elif denial.rule is Rule.ECHO:
+            self._for_echo.add(pod.name)
         elif denial.rule is Rule.WRITERS:
             self.for_writers.add(pod.name)
         elif denial.rule in (Rule.STORAGE, Rule.STOPPABLE):
@@ -67,6 +72,8 @@ class Waiters:
         """Return whether the gate denies the stop, and enough instances wait to tell why."""
         if len(self.for_others) >= FEW and not self._gate.reconciled:
             return True
+        if len(self._for_echo) >= FEW and not self._gate.news.is_confirmed(now):
+            return True
         return serves and len(self._for_ready) >= FEW and self._gate.is_full(pod_type, now)
 
     def _surely_serves(self, pod: Pod, now: float) -> bool:
@@ -76,10 +83,15 @@ class Waiters:
     def forget(self, name: str) -> None:
         """The instance is decided on anew, or nobody asks for it any more."""
         self.for_others.discard(name)
+        self._for_echo.discard(name)
         self.for_writers.discard(name)
         self._for_ready.discard(name)
         self._for_leaders.discard(name)
         self._serving_in_line.discard(name)
+
+    def confirmed(self, now: float) -> Iterable[str]:
+        """Return those whose echo has come."""
+        return self._for_echo if self._for_echo and self._gate.news.is_confirmed(now) else ()
 
     def poll(self, outcomes: Mapping[str, WorkResult], now: float) -> None:
         """Enqueue those that depend on who leads, or on who is ready."""
@@ -114,5 +126,5 @@ class Waiters:
 
 
 def _may_be_better(before: ReadinessBasis, now: ReadinessBasis) -> bool:
-    is_one_back = any(name not in now[1] for name in before[1])
-    return before[0] is not now[0] or is_one_back or before[2] != now[2]
+    has_changed = before[0] is not now[0] or before[2] != now[2]
+    return has_changed or any(name not in now[1] for name in before[1])

@@ -156,7 +156,10 @@ class RecoveryPolicy:
         tasks = [task.name for task in pod.tasks if not task.dead]
         if denial := self._gate.denial(StopRequest(action, pod, tasks, reason), now):
             self._held_up[name] = denial.reason
-        return denial is None
+            return False
+        if not (is_confirmed := self._gate.news.is_confirmed(now)):
+            self._held_up[name] = Reason("the Mesos master has yet to confirm that it is not back")
+        return is_confirmed
 
     def _replace(self, due: RecoveryDecision, now: float) -> None:
         self._gate.checks.done(due.pod)

@@ -7,6 +7,7 @@ wait unread, without a subscription, and until the master has answered a new one
 from math import inf
 
 from holdfast.core.records.unrecorded import Unrecorded
+from holdfast.core.tasks.echo import Echo
 from holdfast.core.tasks.reconciler import Reconciler
 
 BACKLOG_SECONDS = 0.5
@@ -16,7 +17,10 @@ BACKLOG_SECONDS = 0.5
 class News:
     """Each question is stricter than the one before: `is_behind`, `is_missing`, `is_complete`."""
 
-    def __init__(self, reconciler: Reconciler, unrecorded: Unrecorded) -> None:
+    def __init__(
+        self, reconciler: Reconciler, unrecorded: Unrecorded, echo: Echo, service: str
+    ) -> None:
+        self._echo, self._service = echo, service
         self._reconciler, self._unrecorded = reconciler, unrecorded
         self._connected = False
         self._awaits_answers = False
@@ -63,6 +67,10 @@ class News:
     def awaits_master(self) -> bool:
         """Whether the master has yet to tell what happened while there was no subscription."""
         return self._awaits_answers or self._unrecorded.asks
+
+    def is_confirmed(self, now: float, since: float = -inf) -> bool:
+        """Return whether an `Echo` proves that nothing is kept back. If not, one is asked for."""
+        return self._echo.proves(self._service, now, since)
 
     def is_behind(self, now: float) -> bool:
         """Return whether news of a failure may have waited unread for more than a moment."""
