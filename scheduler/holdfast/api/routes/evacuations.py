@@ -10,7 +10,7 @@ from typing_extensions import TypedDict
 from holdfast.api.answers import Example, as_json, commanded, documented, new_router, ok
 from holdfast.api.context import Context, Current
 from holdfast.api.routes.drain_order import told_of
-from holdfast.api.routes.hosts import need_host
+from holdfast.api.routes.hosts import is_confirmed, need_host
 from holdfast.api.routes.maintenance import AnyHost, HostName, run_in_all, storage_notes, why_blind
 from holdfast.api.routes.move_bodies import MoveBody, move_bodies
 from holdfast.api.routes.move_parameters import Settings
