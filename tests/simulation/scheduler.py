@@ -217,9 +217,12 @@ class TracedFramework(FrameworkScheduler):
     """The decisions of a process, told to the trace."""
 
     log: Callable[[str], None]
+    echoes = False
 
     def __init__(self, *arguments, conduct=USUAL, **more):
-        super().__init__(*arguments, conduct=dataclasses.replace(conduct, echoes=True), **more)
+        super().__init__(
+            *arguments, conduct=dataclasses.replace(conduct, echoes=self.echoes), **more
+        )
 
     def step(self, events: Iterable[ev.Event], now: float) -> list[ef.Effect]:
         effects = super().step(events, now)

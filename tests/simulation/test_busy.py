@@ -28,6 +28,7 @@ def broken(seed):
 @pytest.mark.parametrize(
     "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.long) for n in range(6, 300))]
 )
+@pytest.mark.usefixtures("echoes")
 def test_seeds(seed):
     outcome = run(seed)
     assert not outcome.violations, "\n".join((*outcome.trace[-60:], *outcome.violations))

@@ -25,6 +25,7 @@ def test_the_seeds_that_show_planted_bugs_show_none(seed: int, service: str) -> 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", SEEDS[::SHARE])
+@pytest.mark.usefixtures("echoes")
 def test_no_invariant_breaks_and_the_service_becomes_whole(first: int) -> None:
     for seed in range(first, first + SHARE):
         outcome = run(seed)

@@ -41,6 +41,7 @@ MORE_SEEDS = [*(seed for seed in range(100) if seed not in SEEDS), 112, 117]
     ("seeds", "expected"),
     [(SEEDS, SITUATIONS), pytest.param(MORE_SEEDS, SITUATIONS | RARER, marks=pytest.mark.slow)],
 )
+@pytest.mark.usefixtures("echoes")
 def test_no_invariant_breaks_in_the_situations_that_matter(seeds, expected):
     seen = set()
     for seed in seeds:

@@ -92,6 +92,7 @@ def test_a_conversion_that_waits_in_old_records_does_not_copy_the_source_again()
     assert_ends_well(story(faults, "pair"), "db-0 is cancelled: it has used volume")
 
 
+@pytest.mark.usefixtures("echoes")
 def test_no_invariant_breaks_in_some_seeds():
     seen = set()
     for seed in range(6):

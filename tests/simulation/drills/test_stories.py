@@ -237,6 +237,7 @@ RARE = (
 
 @long
 @pytest.mark.parametrize("seed", [*range(26), *RARE])
+@pytest.mark.usefixtures("echoes")
 def test_a_seed_breaks_no_rule(seed):
     outcome = run(seed, service="drills")
     assert not outcome.violations, report(outcome)

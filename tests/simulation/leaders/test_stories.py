@@ -195,6 +195,7 @@ def test_each_step_is_as_from_nothing(monkeypatch):
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 16))]
 )
+@pytest.mark.usefixtures("echoes")
 def test_a_seed(seed):
     outcome = run(seed, service=LEADERS)
     assert not outcome.violations, report(outcome)

@@ -55,6 +55,7 @@ MENDED = {
 }
 
 
+@pytest.mark.usefixtures("echoes")
 def test_no_invariant_breaks_in_the_situations_that_matter():
     seen = set()
     for seed in SEEDS:

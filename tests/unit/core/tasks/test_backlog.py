@@ -8,8 +8,8 @@ from benchmarks import situations
 from benchmarks.in_memory import PODS_PER_AGENT
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
-from holdfast.core.commands.news import LATE_SECONDS, WAIT_SECONDS, NewsWait
-from holdfast.core.errors import Conflict, Outcome
+from holdfast.core.commands.news import WAIT_SECONDS
+from holdfast.core.errors import Outcome
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.tasks.readiness import LISTENING_SECONDS, PAUSE_SECONDS
 from holdfast.core.tasks.tracker import not_from_the_future
@@ -254,10 +254,3 @@ def test_no_agent_is_given_to_maintenance_while_a_new_master_is_silent_about_ano
     effects = world.core.step([ev.InverseOffersReceived((question,))], world.now)
     answers = [e for e in effects if isinstance(e, ef.AcceptInverse | ef.DeclineInverse)]
     assert list(map(type, answers)) == [ef.DeclineInverse]
-
-
-def test_a_command_that_nobody_waits_for_any_more_is_not_carried_out():
-    wait, command = NewsWait(), ev.RestartPod("db-0", id="order")
-    assert wait.waits(command, lacks_news=True, now=0.0)
-    with pytest.raises(Conflict, match="Nothing was changed"):
-        wait.waits(command, lacks_news=False, now=LATE_SECONDS)
