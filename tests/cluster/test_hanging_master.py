@@ -21,9 +21,15 @@ def test_guards_refuse_health_fails_and_the_scheduler_still_answers_and_stops(tm
         def health():
             return service.session.get(f"{service.url}/v1/health", timeout=30)
 
+        def is_safe():
+            url = f"{service.url}/v1/maintenance/check?hosts=unused"
+            return service.session.get(url, timeout=30).json()["safe"]
+
         service.wait_well()
+        assert is_safe()
         cluster.master_pause()
         try:
+            assert not is_safe()
             assert "has not heard all" in holdfast(
                 service.url, "pod", "restart", "node-0", fails=True
             )

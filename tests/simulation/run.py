@@ -29,6 +29,7 @@ from tests.simulation.faults import KINDS, OF_DATA, Fault, plan, with_restores
 from tests.simulation.handover import HANDOVER, OF_HANDOVER, HandoverWorld, with_handover
 from tests.simulation.many import ManyWorld
 from tests.simulation.operator_orders import ORDERS
+from tests.simulation.scheduler import TracedFramework
 from tests.simulation.services import (
     BACKED_UP,
     DATABASES,
@@ -266,7 +267,8 @@ def report(outcome: Outcome, lines: int = 60) -> str:
             f"  with {len(outcome.faults)} faults:",
             *(f"    {fault.at:9.2f}  {fault.kind} ({fault.pick})" for fault in outcome.faults),
             f"  again: python -m tests.simulation.run --start {outcome.seed} --seeds 1"
-            f" --service '{outcome.service}' --trace --faults '{faults}'",
+            f" --service '{outcome.service}' --trace --faults '{faults}'"
+            + ("" if TracedFramework.echoes else " --no-echoes"),
             f"  the last {min(lines, len(outcome.trace))} lines of the trace, in virtual seconds:",
             *(f"    {line}" for line in outcome.trace[-lines:]),
         ]
@@ -289,7 +291,9 @@ def main() -> int:
     parser.add_argument("--trace", action="store_true", help="print the whole trace of a failure")
     parser.add_argument("--minutes", type=float, default=1e6, help="to end after, if not done")
     parser.add_argument("--shrink", type=float, default=30.0, help="seconds to spend on each")
+    parser.add_argument("--no-echoes", action="store_true", help="as tests of known races run")
     arguments = parser.parse_args()
+    TracedFramework.echoes = not arguments.no_echoes
     began = time.monotonic()
     if arguments.faults is not None:
         given = [Fault.parse(text) for text in arguments.faults.split(",") if text]

@@ -178,6 +178,13 @@ class Core:
         commands, self._deferred = self._deferred, []
         return [*self._parts.offers.take_all(), *commands]
 
+    def refuse_deferred(self, why: Callable[[ev.Command], str | None]) -> None:
+        """Refuse each waiting command against which there is a reason by now."""
+        for command in tuple(self._deferred):
+            if (text := why(command)) is not None:
+                self._deferred.remove(command)
+                self._parts.out.send(self._parts.commands.refuse(command, text))
+
     @property
     def withdrawing(self) -> bool:
         """Whether a launch may still arrive that was given up."""

@@ -112,8 +112,6 @@ class SchedulerConnection:
         self._steady_after = steady_after
         self._channel = CallChannel(self._access)
         self._subscription: Subscription | None = None
-        self._answer_seconds = MASTER_HEARTBEAT_SECONDS
-        """The wait for the answer to SUBSCRIBE. It grows, in case the master is only busy."""
         self._liveness: Liveness | None = None
         self._stream: EventStream | None = None
         self._parses = self._delivers = False
@@ -318,16 +316,11 @@ class SchedulerConnection:
             stream = self._stream = EventStream(self._access)
             if self._stopped.is_set():
                 raise StreamEnded("the scheduler is stopping")
-            patience, seconds = MISSED_HEARTBEATS * MASTER_HEARTBEAT_SECONDS, self._answer_seconds
-            began = time.monotonic()
-            try:
-                answer = stream.open(url + SCHEDULER_PATH, message, seconds)
-            finally:
-                if time.monotonic() - began >= seconds:
-                    self._answer_seconds = min(patience, 2 * seconds)
+            # No shorter: an abandoned request that arrives late ends the next subscription.
+            answer = stream.open(
+                url + SCHEDULER_PATH, message, MISSED_HEARTBEATS * MASTER_HEARTBEAT_SECONDS
+            )
             if answer.status == 200:
-                self._answer_seconds = MASTER_HEARTBEAT_SECONDS
-                stream.limit_silence(patience)
                 return url, answer
             if answer.status == 401:
                 self._deny(

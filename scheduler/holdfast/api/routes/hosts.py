@@ -58,11 +58,23 @@ async def checked_views(context: Context) -> Mapping[str, View]:
 
     Waits a little for a scheduler that is behind, or has just subscribed.
     """
+    machines = await _machines_when_caught_up(context)
+    return with_disconnected(context.views, machines)
+
+
+async def confirmed_views(context: Context) -> tuple[Mapping[str, View], bool]:
+    """Return the same, and whether that `is_confirmed`."""
+    machines = await _machines_when_caught_up(context)
+    confirmed = not _catches_up(context) and await is_confirmed(context)
+    return with_disconnected(context.views, machines), confirmed
+
+
+async def _machines_when_caught_up(context: Context) -> Sequence[Machine] | None:
     machines, _ = await ask_for_machines(context)
     deadline = time.monotonic() + CATCH_UP_SECONDS
     while _catches_up(context) and time.monotonic() < deadline:
         await asyncio.sleep(0.05)
-    return with_disconnected(context.views, machines)
+    return machines
 
 
 async def is_confirmed(context: Context) -> bool:

@@ -14,7 +14,7 @@ from holdfast.api.routes.drain_order import told_of
 from holdfast.api.routes.hosts import (
     CATCH_UP_SECONDS,
     checked_views,
-    is_confirmed,
+    confirmed_views,
     misspelt,
     need_host,
 )
@@ -180,8 +180,8 @@ async def show_maintenance(context: Current) -> Response:
 async def check_maintenance(context: Current, hosts: Hosts = None) -> Response:
     """Check whether these hosts can be taken down together now. Changes nothing."""
     names = host_names(hosts)
-    confirmed = await is_confirmed(context)
-    body = check_body(await checked_views(context), names)
+    views, confirmed = await confirmed_views(context)
+    body = check_body(views, names)
     if why := why_blind(context, confirmed):
         body["safe"] = False
         body["problems"].append(f"it is not known which instances serve ({why}): `holdfast status`")
@@ -343,7 +343,7 @@ def why_blind(context: Context, confirmed: bool) -> str:
         return str(codes[0])
     if vitals.is_behind(CATCH_UP_SECONDS):
         return "the scheduler is behind"
-    return "" if confirmed else "the Mesos master does not answer"
+    return "" if confirmed else "the Mesos master has not confirmed it"
 
 
 def check_body(views: Mapping[str, View], hosts: list[str]) -> MaintenanceCheckBody:

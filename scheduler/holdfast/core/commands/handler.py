@@ -221,6 +221,11 @@ class CommandHandler:
             self._ledger.journal_command(command.by, command.words(), reply, now),
         ]
 
+    def refuse(self, command: ev.Command, why: str) -> Reply:
+        """Return the answer to a deferred command that is not tried again."""
+        self._news.answered(command)
+        return Reply(command.id, Outcome.CONFLICT, {"message": why})
+
     def _do(self, command: ev.Command, now: float) -> tuple[Outcome, str]:
         if self._uninstall.begun and not isinstance(command, ALLOWED_WHILE_UNINSTALLING):
             name = self._ledger.service.name

@@ -107,5 +107,5 @@ class Scene:
     def order(self, command: ev.Command) -> Reply | None:
         """Give the service a command. Return None while somebody is asked first."""
         self.touched.add(self.name)
-        command = replace(command, by=f"drill {self.run.name}")
+        command = replace(command, id=self.run.id, by=f"drill {self.run.name}")
         return self.services[self.name].core.drills.order(command, self.now)

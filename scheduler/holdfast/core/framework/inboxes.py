@@ -52,9 +52,9 @@ class Inboxes:
         return bool(self._left or self._woken)
 
     @property
-    def has_left(self) -> bool:
-        """Whether the last `turns` has left services for the next step."""
-        return bool(self._left)
+    def due(self) -> Iterable[str]:
+        """The services that want a step at once."""
+        return (*self._left, *self._woken)
 
     def put(self, name: str, event: ev.Event, at_once: bool = False) -> None:
         """Give the event to that service; `at_once` in this step, however long that gets."""

@@ -130,8 +130,6 @@ class FrameworkScheduler:
         """The services whose first question for all tasks is still to come. One asks for all."""
         self._backlog: ev.Backlog | None = None
         self._echo = Echo(conduct.echoes)
-        self._heard_until = self._echo.heard_until
-        """That of the echo, once all services have taken their events in."""
         self._withdrawing = False
         self.may_lag = False
         """Whether the next step need not wait until the last one is stored and sent."""
@@ -221,15 +219,13 @@ class FrameworkScheduler:
         self._tell_of_each_other()
         for service, inbox in self._inboxes.turns(now):
             self._step(service, inbox, now)
-        if not self._inboxes.has_left:
-            self._heard_until = self._echo.heard_until
         self._define(now)
         self._run_drills(now)
         self._take_turns()
         self._take_down(now)
         if self._subscription is not None:
             self._out.effects.extend(self._failed_calls.step(now)[0])
-            self._out.effects += self._echo.questions(now)
+            self._out.effects += self._echo.end_step(now)
         self._out.effects += self._note_definitions()
         only = self._start.definition.name if self._start else None
         stored, calls = self._out.take(only)
@@ -252,7 +248,7 @@ class FrameworkScheduler:
             removed=self._removed_services,
             policy=self._admission,
             definitions=self._views.definitions,
-            heard_until=self._heard_until,
+            heard_until=self._echo.heard_until,
         )
 
     @property
@@ -330,7 +326,8 @@ class FrameworkScheduler:
                 self._offers(offers, now)
                 return
             case ev.StatusReceived(status) if is_echo(status.task_id):
-                for name in filter(self._services.__contains__, self._echo.came(status.task_id)):
+                waited = self._echo.came(status.task_id, self._inboxes.due, now)
+                for name in filter(self._services.__contains__, waited):
                     self._inboxes.put(name, ev.Tick())
                 return
             case ev.EchoWanted():
@@ -413,10 +410,13 @@ class FrameworkScheduler:
                 pass
         self._inboxes.put_all(event)
 
-    def _command(self, command: ev.Command, now: float) -> None:
+    def _kept_for_others(self, command: ev.Command) -> str | None:
         signer = self._shortage.shortage.signer if self._shortage else None
+        return kept_for_others(self._services.ledgers, command, signer)
+
+    def _command(self, command: ev.Command, now: float) -> None:
         service = self._services.get(command.service)
-        refused = kept_for_others(self._services.ledgers, command, signer)
+        refused = self._kept_for_others(command)
         if refused is None and service is not None:
             refused = service.refusal(command) or self._drills.refusal(command)
         if refused is not None:
@@ -455,8 +455,11 @@ class FrameworkScheduler:
         self._out.effects += effects
 
     def _call_failed(self, event: ev.CallFailed, now: float) -> None:
-        if isinstance(event.call, ef.TellExecutor) or asks_for_echo(event.call):
-            return  # it is repeated until it has an effect
+        if isinstance(event.call, ef.TellExecutor):
+            return  # it is repeated until a report shows it
+        if asks_for_echo(event.call):
+            self._echo.failed(now)
+            return
         if isinstance(event.call, ef.AcceptInverse | ef.DeclineInverse):
             self._votes.ask(event.call.offer_ids, self._services.staying())  # each answers anew
             self._inboxes.put_all(event)
@@ -495,6 +498,8 @@ class FrameworkScheduler:
     def _step(self, service: HostedService, inbox: Sequence[ev.Event], now: float) -> None:
         if self._backlog is not None and self._backlog.until > service.stepped:
             inbox = [self._backlog, *inbox]
+        self._echo.caught_up(service.name)
+        service.core.refuse_deferred(self._kept_for_others)
         effects = list(service.step(inbox, now))
         self._checks.note(service.name, service.ledger.unrecorded)
         if service.name in self._yet_to_ask and FOR_ALL in effects:
@@ -616,6 +621,7 @@ class FrameworkScheduler:
             } | gone
             self._services.remove(name)
             self._inboxes.forget(name)
+            self._echo.caught_up(name)
             self._yet_to_ask.discard(name)
             self._checks.forget(name)
             self._drills.forget(name)

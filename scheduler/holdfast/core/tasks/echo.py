@@ -5,6 +5,7 @@ before an instance stops, the master is asked for a made-up task. Its status, th
 all earlier events.
 """
 
+from collections.abc import Iterable
 from math import inf
 
 from holdfast.core.effects import Call, Reconcile
@@ -14,9 +15,11 @@ PREFIX = "holdfast-ping-"
 """Then follows a number. The ids of real tasks have `__`."""
 
 VALID_SECONDS = 2.0
-"""For so long after its question, an echo lets instances stop."""
+"""For so long after its question, an echo lets instances stop. If echoes are always slow, their
+delay is added: nothing could ever stop otherwise."""
 AGAIN_SECONDS = 5.0
 """A question without an answer is replaced after so long."""
+RETRY_SECONDS = 0.5
 
 NO_ECHO = "the Mesos master has yet to confirm that no other instance has failed"
 
@@ -25,20 +28,26 @@ class Echo:
     """One for all services of a framework. It asks only while somebody needs the proof."""
 
     def __init__(self, is_required: bool = False) -> None:
-        self.heard_until = -inf if is_required else inf
-        """All that the master had told by then is taken in."""
         self._is_required = is_required
-        self._number, self._asked = 0, -inf
-        self._wanted = -inf
+        self._proven = self.heard_until = -inf if is_required else inf
+        """Each service has taken in all that the master had told by then."""
+        self._number = 0
+        self._asked: float | None = None
+        self._not_before = self._wanted = -inf
+        self._delays = 0.0, 0.0
+        """Those of the last two echoes."""
         self._waiting: set[str] = set()
+        self._behind: dict[str, float] = {}
+        """The services with events from before an echo, and until when they have heard all."""
 
     def proves(self, service: str, now: float, since: float = -inf) -> bool:
         """Return whether there is a valid echo, asked for `since` then. If not, the service gets a
         step when the next one comes."""
-        if self.heard_until < max(since, now - VALID_SECONDS):
+        oldest = max(since, now - VALID_SECONDS - min(self._delays))
+        if self._behind.get(service, self._proven) < oldest:
             self._waiting.add(service)
             return False
-        if self.heard_until < now - VALID_SECONDS / 2 and self._asked == -inf:
+        if self._proven < now - VALID_SECONDS / 2 and self._asked is None:
             self.want(now)  # so that a large update need not pause
         return True
 
@@ -46,26 +55,38 @@ class Echo:
         """Have `heard_until` reach this time."""
         self._wanted = now
 
-    def questions(self, now: float) -> list[Reconcile]:
-        """Return the call that is due, at the end of a step with a subscription."""
-        is_needed = self._waiting or self._wanted > self.heard_until
-        if not is_needed or now < self._asked + AGAIN_SECONDS:
+    def caught_up(self, service: str) -> None:
+        """The service takes in all events that have waited for it, or is gone."""
+        self._behind.pop(service, None)
+
+    def end_step(self, now: float) -> list[Reconcile]:
+        """Return the question that is due. Only for steps with a subscription."""
+        self.heard_until = min(self._behind.values(), default=self._proven)
+        if not (self._waiting or self._wanted > self._proven) or now < self._not_before:
             return []
-        self._number, self._asked = self._number + 1, now
+        self._number, self._asked, self._not_before = self._number + 1, now, now + AGAIN_SECONDS
         # For an agent that it does not know, even a new master answers at once.
         return [Reconcile(((f"{PREFIX}{self._number}", NOWHERE),))]
 
-    def came(self, task_id: str) -> list[str]:
-        """Take in an echo, and return the services that have waited."""
-        if task_id != f"{PREFIX}{self._number}" or self._asked == -inf:
+    def came(self, task_id: str, behind: Iterable[str], now: float) -> list[str]:
+        """Take in an echo, and return the services that have waited for one. Those that are
+        `behind` have earlier events still to take in."""
+        if task_id != f"{PREFIX}{self._number}" or self._asked is None:
             return []
-        self.heard_until, self._asked = self._asked, -inf
+        self._behind = dict.fromkeys(behind, self._proven) | self._behind
+        self._delays = self._delays[1], min(AGAIN_SECONDS, now - self._asked)
+        self._proven, self._asked, self._not_before = self._asked, None, -inf
         waiting, self._waiting = self._waiting, set()
         return sorted(waiting)
 
+    def failed(self, now: float) -> None:
+        """A question may not have arrived."""
+        self._not_before = min(self._not_before, now + RETRY_SECONDS)
+
     def disconnected(self) -> None:
         if self._is_required:
-            self.heard_until = self._asked = -inf
+            self._proven = self.heard_until = self._not_before = -inf
+            self._asked, self._behind = None, {}
 
 
 def is_echo(task_id: str) -> bool:

@@ -5,6 +5,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.commands.news import LATE_SECONDS, WAIT_SECONDS
 from holdfast.core.errors import Outcome
+from holdfast.core.framework import scheduler
 from holdfast.core.settings import CoreSettings
 from holdfast.core.tasks.echo import AGAIN_SECONDS, VALID_SECONDS, Echo, asks_for_echo, is_echo
 from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
@@ -19,11 +20,11 @@ def answer(task_id):
 class Stuck(World):
     """An echo comes only when the test says so."""
 
-    conduct = CoreSettings(echoes=True)
-
     def __init__(self):
         self.asked = []
         super().__init__(version("old", 0), 3)
+        self.conduct = CoreSettings(echoes=True)
+        self.start(version("old", 0))
         self.settle(20)
 
     def _call_the_roll(self, task_ids):
@@ -49,7 +50,8 @@ def test_an_update_waits_for_an_echo_that_is_not_old():
     assert world.killed == []
     world.echo()
     assert world.killed == ["db-0-node"]
-    assert world.settle(30).killed == ["db-0-node"]
+    world.now += 2 * VALID_SECONDS
+    assert set(world.settle(30).killed) == {"db-0-node"}
     assert 3 < len(world.asked) <= 3 + 30 / AGAIN_SECONDS
 
 
@@ -78,13 +80,13 @@ def test_without_an_echo_only_a_forced_command_passes():
     world.step(ev.RestartPod("db-0", id="order"), ev.RestartPod("db-1", force=True, id="forced"))
     world.step(after=WAIT_SECONDS)
     assert world.replied["order"].outcome is Outcome.CONFLICT
-    assert world.killed == ["db-1-node"]
+    assert set(world.killed) == {"db-1-node"}
 
 
 def test_a_command_that_nobody_waits_for_any_more_is_not_carried_out():
     world = Stuck()
     world.step(ev.RestartPod("db-0", id="order"))
-    world.scheduler._echo.heard_until = world.now + LATE_SECONDS
+    world.scheduler._echo._proven = world.now + LATE_SECONDS
     world.step(after=LATE_SECONDS)
     assert "Nothing was changed" in world.replied["order"].body["message"]
 
@@ -110,14 +112,59 @@ def test_one_echo_lets_a_wide_update_stop_all_that_it_may():
     assert [pod.index for pod in stepper.pods() if pod.stopping] == list(range(100))
 
 
-def test_an_echo_does_not_outlast_its_subscription():
+def asked():
     echo = Echo(is_required=True)
     echo.want(1.0)
-    (question,) = echo.questions(1.0)
+    (question,) = echo.end_step(1.0)
+    return echo, question.tasks[0][0]
+
+
+def test_an_echo_does_not_outlast_its_subscription():
+    echo, task_id = asked()
     echo.disconnected()
-    echo.came(question.tasks[0][0])
+    echo.came(task_id, (), 1.1)
     assert not echo.proves("db", 1.1)
-    assert echo.questions(1.1)
+    assert echo.end_step(1.1)
+
+
+def test_it_proves_nothing_to_a_service_that_has_not_read_what_came_before():
+    echo, task_id = asked()
+    echo.came(task_id, ["db"], 1.1)
+    echo.end_step(1.1)
+    assert echo.proves("web", 1.1)
+    assert not echo.proves("db", 1.1)
+    assert echo.heard_until < 1.0
+    echo.caught_up("db")
+    echo.end_step(1.2)
+    assert echo.proves("db", 1.2)
+    assert echo.heard_until == 1.0
+
+
+def test_a_failed_question_is_repeated_in_time_for_the_command():
+    world = Stuck()
+    (question,) = filter(asks_for_echo, world.step(ev.RestartPod("db-0", id="order")))
+    world.step(ev.CallFailed(question, "reset", sent=False))
+    world.step(after=1.0)
+    assert len(world.asked) == 2
+    world.echo()
+    assert world.killed == ["db-0-node"]
+
+
+def test_echoes_that_are_always_slow_let_an_update_go_on():
+    world = Stuck()
+    world.start(version("new", 0))
+    world.until(lambda: bool(world.asked))
+    world.echo(after=VALID_SECONDS + 1)
+    world.echo(after=VALID_SECONDS + 1)
+    assert world.killed == ["db-0-node"]
+
+
+def test_a_command_that_has_waited_is_checked_against_other_services_again(monkeypatch):
+    world = Stuck()
+    world.step(ev.RestoreVolume("volume", id="order"))
+    monkeypatch.setattr(scheduler, "kept_for_others", lambda *_: "another has taken it")
+    world.echo()
+    assert world.replied["order"].body["message"] == "another has taken it"
 
 
 def test_a_task_of_a_service_with_such_a_name_is_no_echo():
