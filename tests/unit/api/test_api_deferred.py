@@ -35,6 +35,7 @@ def test_the_command_imports_no_routes() -> None:
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert "holdfast.daemon.leading" in done.stdout.split()
     later = {"fastapi", "holdfast.api.app", "jwt", "rich", "wsproto", "cryptography.x509"}
+    later.add("starlette.requests")
     assert not later & set(done.stdout.split())
 
 

@@ -10,7 +10,8 @@ from holdfast.api.answers import as_json, look_up, new_router
 from holdfast.api.context import Current, Unanswered
 from holdfast.api.routes.connect import client_of, command_of
 from holdfast.api.routes.pod_bodies import need_instance
-from holdfast.api.server.sessions import NoSession, relay
+from holdfast.api.server.relay import relay
+from holdfast.api.server.sessions import NoSession
 from holdfast.core import events as ev
 from holdfast.core.records.pods import Pod, Task
 from holdfast.core.view import View

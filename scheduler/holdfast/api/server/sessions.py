@@ -5,18 +5,21 @@ such credentials to its agents would tell them to the one that is not what it se
 the instance calls back instead, with a token that is good for one command in one task.
 """
 
+from __future__ import annotations
+
 import asyncio
 import secrets
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
-from typing import Any
-
-from starlette.websockets import WebSocket, WebSocketDisconnect, WebSocketState
+from typing import TYPE_CHECKING, Any
 
 from holdfast.api.auth.credentials import digest_of
 from holdfast.mesos import calls
 from holdfast.mesos.channel import CallOutcome, CallResult, rejected
 from holdfast_executor.contract.session_order import SessionOrder
+
+if TYPE_CHECKING:
+    from starlette.websockets import WebSocket
 
 ATTEMPTS = 3
 CALL_BACK_SECONDS = 5.0
@@ -56,7 +59,7 @@ class Executors:
             over.set()
 
     async def _have_called(
-        self, message: Mapping[str, Any], came: "asyncio.Future[WebSocket]"
+        self, message: Mapping[str, Any], came: asyncio.Future[WebSocket]
     ) -> None:
         for _ in range(ATTEMPTS):
             result = await asyncio.to_thread(self._call, message)
@@ -84,28 +87,3 @@ class Executors:
 
 
 NO_EXECUTORS = Executors(lambda message: rejected("no master is connected"), "", 0, False)
-
-
-async def relay(operator: WebSocket, executor: WebSocket) -> None:
-    """Hand on what each of them says, until one has closed its connection; close the other."""
-    ways = [
-        asyncio.ensure_future(_forward(operator, executor)),
-        asyncio.ensure_future(_forward(executor, operator)),
-    ]
-    try:
-        await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for way in ways:
-            way.cancel()
-        await asyncio.gather(*ways, return_exceptions=True)
-        for each in (operator, executor):
-            if WebSocketState.DISCONNECTED not in (each.client_state, each.application_state):
-                await each.close()
-
-
-async def _forward(source: WebSocket, target: WebSocket) -> None:
-    try:
-        while (message := await source.receive())["type"] == "websocket.receive":
-            await target.send({**message, "type": "websocket.send"})
-    except WebSocketDisconnect:
-        return  # the target has gone

@@ -1,22 +1,27 @@
 """Runs the command of a switchover in the container of the leader, as `holdfast exec` does."""
 
+from __future__ import annotations
+
 import asyncio
 import json
 from collections.abc import Callable, Coroutine
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import structlog
-from starlette.websockets import WebSocket, WebSocketDisconnect
 
 from holdfast.api.server.sessions import Executors, NoSession
 from holdfast.core.effects import RunSwitchover
 from holdfast.core.events import SwitchoverEnded
 from holdfast.printable import printable
 
+if TYPE_CHECKING:
+    from starlette.websockets import WebSocket
+
 KEPT_BYTES = 4096
 """Of the end of the output."""
 MOST_SHOWN = 300
 CHUNK_BYTES = 64 * 1024
+_LOST = "has lost its connection to the scheduler"
 
 log = structlog.get_logger("holdfast.api.switchover")
 
@@ -37,6 +42,8 @@ class SwitchoverCommands:
         self._start(self._answer(order))
 
     async def _answer(self, order: RunSwitchover) -> None:
+        from starlette.websockets import WebSocketDisconnect  # it would delay the start
+
         output = bytearray()
         try:
             failure = await asyncio.wait_for(self._run(order, output), order.seconds)
@@ -45,7 +52,7 @@ class SwitchoverCommands:
         except NoSession as problem:
             failure = f"did not run: {problem}"
         except WebSocketDisconnect:
-            failure = "has lost its connection to the scheduler"
+            failure = _LOST
         except Exception as error:  # otherwise it would stay hidden in the coroutine's future
             log.exception("the command of a switchover failed")
             failure = f"has failed in the scheduler, whose log tells more: {error!r}"
@@ -75,7 +82,7 @@ async def _feed(executor: WebSocket, content: bytes) -> None:
 
 
 async def _ending(executor: WebSocket, output: bytearray) -> str:
-    """Collect the output, and return how the command has failed. Raises WebSocketDisconnect."""
+    """Collect the output, and return how the command has failed."""
     while (message := await executor.receive())["type"] == "websocket.receive":
         if message.get("bytes") is not None:
             output += message["bytes"][1:]
@@ -85,4 +92,4 @@ async def _ending(executor: WebSocket, output: bytearray) -> str:
         if "error" in said:
             return f"did not run: {printable(str(said['error']), MOST_SHOWN)}"
         return f"has ended with exit code {said['exit']}" if said["exit"] else ""
-    raise WebSocketDisconnect
+    return _LOST
