@@ -8,7 +8,7 @@ all earlier events.
 from collections.abc import Iterable
 from math import inf
 
-from holdfast.core.effects import Call, Reconcile
+from holdfast.core.effects import Call, Log, Reconcile
 from holdfast.core.records.unrecorded import NOWHERE
 
 PREFIX = "holdfast-ping-"
@@ -20,8 +20,14 @@ delay is added: nothing could ever stop otherwise."""
 AGAIN_SECONDS = 5.0
 """A question without an answer is replaced after so long."""
 RETRY_SECONDS = 0.5
+WARN_AFTER = 6
+"""Questions in a row without an answer."""
 
 NO_ECHO = "the Mesos master has yet to confirm that no other instance has failed"
+_UNANSWERED = (
+    f"the Mesos master's answers take over {AGAIN_SECONDS:.0f} s, or do not come. Updates, moves,"
+    " maintenance and replacements wait for one. Check the master's load, and the network to it"
+)
 
 
 class Echo:
@@ -31,7 +37,7 @@ class Echo:
         self._is_required = is_required
         self._proven = self.heard_until = -inf if is_required else inf
         """Each service has taken in all that the master had told by then."""
-        self._number = 0
+        self._number = self._unanswered = 0
         self._asked: float | None = None
         self._not_before = self._wanted = -inf
         self._delays = 0.0, 0.0
@@ -59,14 +65,16 @@ class Echo:
         """The service takes in all events that have waited for it, or is gone."""
         self._behind.pop(service, None)
 
-    def end_step(self, now: float) -> list[Reconcile]:
+    def end_step(self, now: float) -> list[Reconcile | Log]:
         """Return the question that is due. Only for steps with a subscription."""
         self.heard_until = min(self._behind.values(), default=self._proven)
         if not (self._waiting or self._wanted > self._proven) or now < self._not_before:
             return []
+        self._unanswered = 0 if self._asked is None else self._unanswered + 1
+        warnings = [Log(_UNANSWERED, warning=True)] if self._unanswered == WARN_AFTER else []
         self._number, self._asked, self._not_before = self._number + 1, now, now + AGAIN_SECONDS
         # For an agent that it does not know, even a new master answers at once.
-        return [Reconcile(((f"{PREFIX}{self._number}", NOWHERE),))]
+        return [*warnings, Reconcile(((f"{PREFIX}{self._number}", NOWHERE),))]
 
     def came(self, task_id: str, behind: Iterable[str], now: float) -> list[str]:
         """Take in an echo, and return the services that have waited for one. Those that are

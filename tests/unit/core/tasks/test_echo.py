@@ -53,6 +53,7 @@ def test_an_update_waits_for_an_echo_that_is_not_old():
     world.now += 2 * VALID_SECONDS
     assert set(world.settle(30).killed) == {"db-0-node"}
     assert 3 < len(world.asked) <= 3 + 30 / AGAIN_SECONDS
+    assert sum("answers take over 5 s" in each for each in world.settle(60).warnings) == 1
 
 
 def test_a_command_is_judged_by_what_came_before_the_echo():
