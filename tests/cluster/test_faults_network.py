@@ -117,12 +117,14 @@ def test_a_partition_that_heals_after_the_replacement(service: Scheduler) -> Non
 
 @pytest.mark.slow
 def test_an_order_given_while_the_master_is_out_of_reach(service: Scheduler) -> None:
-    """It is stored, and carried out once when the master is there again."""
+    """Its guards refuse. A forced one is stored, and carried out once when the master is back."""
     before, net = place(service, "node-2"), service.cluster.network
     masters = [master.ip for master in service.cluster.masters]
     net.part("client-1", masters)
     try:
-        service.post("pod/node-2/restart")
+        refused = service.session.post(f"{service.url}/v1/pod/node-2/restart", timeout=30)
+        assert "has not heard all" in refused.text
+        service.post("pod/node-2/restart?force=true")
         wait_until("it is tried", lambda: "KILL failed: not sent" in service.log)
         assert container(service.cluster, before).tasks
     finally:
