@@ -229,7 +229,7 @@ class SchedulerConnection:
         if subscription is None or info == self._told:
             return SENT if subscription else rejected("not subscribed to a master")
         message = calls.update_framework(info, subscription.framework_id, suppressed)
-        if (result := subscription.send(message)) is HANGS:
+        if (result := subscription.attempt(message)) is HANGS:
             return result
         if result.outcome is CallOutcome.UNKNOWN:
             self._told = None  # It may still arrive after later calls, so the roles are unknown.

@@ -40,6 +40,12 @@ class Subscription:
 
     def send(self, message: Mapping[str, Any]) -> CallResult:
         """Thread-safe."""
+        result = self.attempt(message)
+        self._tell_if_stale([result])
+        return result
+
+    def attempt(self, message: Mapping[str, Any]) -> CallResult:
+        """The same, but the caller judges a refusal: a forbidden role looks `stale`, too."""
         if self._hangs:
             return HANGS
         began = time.monotonic()
@@ -58,6 +64,7 @@ class Subscription:
         began = time.monotonic()
         results = self._channel.send_all(self.url, self._stream_id, some)
         self._note(began, results)
+        self._tell_if_stale(results)
         return results
 
     @property
@@ -71,6 +78,8 @@ class Subscription:
         if self.liveness is not None:
             is_answered = any(each.is_answered for each in results)
             self.liveness.called(time.monotonic() - began, is_answered)
+
+    def _tell_if_stale(self, results: Sequence[CallResult]) -> None:
         if refused := next((each for each in results if each.stale), None):
             self._stale(self, refused.reason)
 
@@ -79,6 +88,5 @@ class Subscription:
         result = self._channel.send(self.url, self._stream_id, message)
         if result.outcome is not CallOutcome.SENT:
             _log.warning("a ping of the master failed: %s", result.reason)
-        if result.stale:
-            self._stale(self, result.reason)
+        self._tell_if_stale([result])
         return result.outcome is CallOutcome.SENT or result.malformed
