@@ -1,3 +1,3 @@
 """Holdfast: a Mesos framework that runs stateful services next to their data."""
 
-__version__ = "0.16.3"
+__version__ = "0.16.4"
