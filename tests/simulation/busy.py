@@ -76,9 +76,10 @@ class BusyScheduler(Scheduler):
 
         def after_some_answers(events):
             if self._clock.between(0, 1) < 0.2:
-                engine._sender.collect(
-                    leave=int(self._clock.between(0, len(engine._sender._queue) / 2))
-                )
+                queue = engine._sender._queue
+                leave = int(self._clock.between(0, len(queue) / 2))
+                for each in list(queue)[: len(queue) - leave]:
+                    each.results.result()
             cycle(events)
 
         engine.cycle = after_some_answers

@@ -36,13 +36,16 @@ class CertificateRenewal:
         self._gate = gate
         self._before = before
         self._next = 0.0
+        self._awaits_echo = False
 
     def step(self, now: float) -> None:
         """Have one instance restarted, if one is due and may be."""
         ledger, signer = self._ledger, self._gate.shortage.signer
         if self._before is None or signer is None or now < self._next:
             return
-        self._next = now + LOOK_SECONDS
+        if self._awaits_echo and not self._gate.news.is_confirmed(now):
+            return
+        self._next, self._awaits_echo = now + LOOK_SECONDS, False
         leaders = self._gate.leaders
         is_deployed = ledger.deployed == ledger.target_id
         reasons = self._reasons(signer, self._before, now) if is_deployed else {}
@@ -57,7 +60,7 @@ class CertificateRenewal:
                 request.ahead = [other for other in names if type_of(other) == pod.type]
             if denial := self._gate.denial(request, now):
                 if denial.rule is Rule.ECHO:
-                    self._next = now
+                    self._next, self._awaits_echo = now, True
                     return
                 continue
             restart_pod(ledger, name, RENEWED)

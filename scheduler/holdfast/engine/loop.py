@@ -22,6 +22,7 @@ from holdfast.core.framework.overlap import MOST_LAGGING, may_pass
 from holdfast.core.framework.view import FrameworkView
 from holdfast.core.launch.secrets import AUTHORITY_PATH, Needs, needs
 from holdfast.core.shortage import Shortage
+from holdfast.core.tasks.echo import asks_for_echo
 from holdfast.core.tasks.news import BACKLOG_SECONDS
 from holdfast.engine.backlog import Backlog
 from holdfast.engine.event_log import EventLog, Kind
@@ -486,7 +487,11 @@ class Engine:
                 self._sender.send(waiting)
                 waiting = []
                 self._carry_out(effect)
-        self._sender.send([*waiting, *(each for each in effects if isinstance(each, ef.Ack))])
+        waiting += (each for each in effects if isinstance(each, ef.Ack))
+        if self._threads is not None and all(map(asks_for_echo, waiting)):
+            self._sender.queue(self._threads.sending, waiting)  # a master that hangs delays no step
+        else:
+            self._sender.send(waiting)
 
     def _carry_out(self, effect: _Action) -> None:
         match effect:

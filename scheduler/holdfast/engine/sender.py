@@ -20,6 +20,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.framework.outbox import FOR_ALL
 from holdfast.core.framework.overlap import doubted_by, without_question
+from holdfast.core.tasks.echo import asks_for_echo
 from holdfast.engine.messages import message_of
 from holdfast.frozen import replace
 from holdfast.mesos.backoff import Backoff
@@ -63,6 +64,8 @@ class _Queued:
 
     since: float
     asks_for_all: bool
+    is_awaited: bool
+    """No step depends on whether the question for an echo has arrived."""
     results: "Future[_Results]" = field(init=False)
 
 
@@ -124,7 +127,8 @@ class Sender:
 
     def send(self, calls: Sequence[Outgoing]) -> None:
         """Send the calls of a stored step after all others, and wait for their answers."""
-        self.collect(leave=0)
+        while calls and self._queue:
+            self._collect_one()
         self._note(self._send(self._filled(calls), self._ends_told))
 
     def queue(
@@ -134,7 +138,9 @@ class Sender:
         if not (filled := self._filled(calls)):
             return
         ends_told = self._ends_told
-        queued = _Queued(inf if commit else self._now(), FOR_ALL in calls)
+        queued = _Queued(
+            inf if commit else self._now(), FOR_ALL in calls, not all(map(asks_for_echo, calls))
+        )
 
         def send() -> _Results:
             if commit is not None:
@@ -150,12 +156,17 @@ class Sender:
         queued.results.add_done_callback(lambda done: self._answered(_went_well(done)))
 
     def collect(self, leave: int) -> None:
-        """Take in the answers that have come, and wait until at most so many steps are left; after
-        a failure none. Raises what the thread has raised."""
+        """Take in the answers that have come, and wait until at most so many steps are left that
+        are awaited; after a failure none at all. Raises what the thread has raised."""
         queue = self._queue
-        while queue and (len(queue) > leave or self.failed or queue[0].results.done()):
-            self._note(queue[0].results.result())
-            queue.popleft()
+        while queue and (
+            self.failed or queue[0].results.done() or sum(each.is_awaited for each in queue) > leave
+        ):
+            self._collect_one()
+
+    def _collect_one(self) -> None:
+        self._note(self._queue[0].results.result())
+        self._queue.popleft()
 
     def take_failed(self) -> list[ev.Event]:
         """Return the failures for the core's next step, after `collect`."""

@@ -189,7 +189,7 @@ class SchedulerConnection:
         results: list[CallResult] = []
         known = self._subscription
         while known is not None and known is self._subscription:
-            results += (sent := known.send_first(messages[len(results) :]))
+            results += (sent := known.send_first(messages, len(results)))
             if not sent or sent[-1].outcome is not CallOutcome.SENT:
                 break
         return [*results, *(self._call(known, each) for each in messages[len(results) :])]

@@ -53,11 +53,12 @@ class Subscription:
         self._note(began, [result])
         return result
 
-    def send_first(self, messages: Sequence[Mapping[str, Any]]) -> list[CallResult]:
-        """Send the first ones at once, if that is worth it. The others have no result."""
+    def send_first(self, messages: Sequence[Mapping[str, Any]], start: int) -> list[CallResult]:
+        """Send some from `start` on at once, if that is worth it. The others have no result."""
+        messages = messages[start : start + MOST_CALLS]
         if self._hangs or len(messages) < (1 if self._channel.is_busy else LEAST_AT_ONCE):
             return []
-        first, *others = messages[:MOST_CALLS]
+        first, *others = messages
         # A master before 1.10 would set the filter of an ACCEPT after a REVIVE just behind it.
         together = takewhile(lambda each: each["type"] != "REVIVE", others)
         some = [self._addressed(each) for each in (first, *together)]

@@ -9,6 +9,7 @@ from holdfast.core import effects as ef
 from holdfast.core import events as ev
 from holdfast.core.errors import Outcome
 from holdfast.core.framework.overlap import MOST_LAGGING, doubted_by, may_lag, without_question
+from holdfast.core.tasks.echo import PREFIX
 from holdfast.engine.background import DaemonThread
 from holdfast.engine.loop import AHEAD, Engine, Threads
 from holdfast.engine.sender import SLOW_SECONDS
@@ -110,6 +111,17 @@ def test_a_step_that_must_not_lag_is_stored_after_the_calls_before():
     rig.may_lag = False
     rig.engine.cycle([ev.Tick()])
     assert rig.did[2:] == ["store 1", "send 1", "store 2", "send 2"]
+
+
+def test_only_a_step_with_other_calls_waits_until_the_master_has_the_question_for_an_echo():
+    rig = Rig()
+    rig.may_lag = False
+    question = ef.Reconcile(((f"{PREFIX}1", "nowhere"),))
+    steps = iter([[question], [ef.Write("2", {})], [ef.Kill("3", None)]])
+    rig.step = lambda events, now: next(steps)
+    for _ in range(3):
+        rig.engine.cycle([ev.Tick()])
+    assert rig.did == ["store 2", "send RECONCILE", "send 3"]
 
 
 def test_a_step_is_stored_at_once_if_no_other_follows():

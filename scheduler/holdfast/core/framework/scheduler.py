@@ -300,7 +300,7 @@ class FrameworkScheduler:
 
     def wakes_at(self, now: float) -> float:
         """Return when a step is wanted although no event may come; `inf` if a tick will do."""
-        return self._checks.wakes_at(now)
+        return min(self._checks.wakes_at(now), self._echo.wakes_at(now))
 
     @property
     def confirms_records(self) -> bool:
@@ -410,16 +410,17 @@ class FrameworkScheduler:
                 pass
         self._inboxes.put_all(event)
 
-    def _kept_for_others(self, command: ev.Command) -> str | None:
+    def _refusal(self, command: ev.Command) -> str | None:
+        """Return a reason against the command that its core cannot know."""
         signer = self._shortage.shortage.signer if self._shortage else None
-        return kept_for_others(self._services.ledgers, command, signer)
+        refused = kept_for_others(self._services.ledgers, command, signer)
+        if refused is None and (service := self._services.get(command.service)) is not None:
+            return service.refusal(command) or self._drills.refusal(command)
+        return refused
 
     def _command(self, command: ev.Command, now: float) -> None:
         service = self._services.get(command.service)
-        refused = self._kept_for_others(command)
-        if refused is None and service is not None:
-            refused = service.refusal(command) or self._drills.refusal(command)
-        if refused is not None:
+        if (refused := self._refusal(command)) is not None:
             self._out.effects.append(ef.Reply(command.id, Outcome.CONFLICT, {"message": refused}))
         elif service is None:
             text = f"there is no service {command.service!r}; nothing was changed"
@@ -499,7 +500,7 @@ class FrameworkScheduler:
         if self._backlog is not None and self._backlog.until > service.stepped:
             inbox = [self._backlog, *inbox]
         self._echo.caught_up(service.name)
-        service.core.refuse_deferred(self._kept_for_others)
+        service.core.refuse_deferred(self._refusal)
         effects = list(service.step(inbox, now))
         self._checks.note(service.name, service.ledger.unrecorded)
         if service.name in self._yet_to_ask and FOR_ALL in effects:

@@ -8,7 +8,7 @@ all earlier events.
 from collections.abc import Iterable
 from math import inf
 
-from holdfast.core.effects import Call, Log, Reconcile
+from holdfast.core.effects import Effect, Log, Reconcile
 from holdfast.core.records.unrecorded import NOWHERE
 
 PREFIX = "holdfast-ping-"
@@ -19,6 +19,9 @@ VALID_SECONDS = 2.0
 delay is added: nothing could ever stop otherwise."""
 AGAIN_SECONDS = 5.0
 """A question without an answer is replaced after so long."""
+STALL_SECONDS = 0.25
+"""After a fast echo, one that takes so long shows that the master has stalled. It may not have
+heard its agents yet, so it is asked again as much later. A stall of twice that is a backlog."""
 RETRY_SECONDS = 0.5
 WARN_AFTER = 6
 """Questions in a row without an answer."""
@@ -68,7 +71,7 @@ class Echo:
     def end_step(self, now: float) -> list[Reconcile | Log]:
         """Return the question that is due. Only for steps with a subscription."""
         self.heard_until = min(self._behind.values(), default=self._proven)
-        if not (self._waiting or self._wanted > self._proven) or now < self._not_before:
+        if not self._is_needed or now < self._not_before:
             return []
         self._unanswered = 0 if self._asked is None else self._unanswered + 1
         warnings = [Log(_UNANSWERED, warning=True)] if self._unanswered == WARN_AFTER else []
@@ -76,13 +79,24 @@ class Echo:
         # For an agent that it does not know, even a new master answers at once.
         return [*warnings, Reconcile(((f"{PREFIX}{self._number}", NOWHERE),))]
 
+    def wakes_at(self, now: float) -> float:
+        """Return when the next question is due, if that is later; else `inf`."""
+        return self._not_before if self._is_needed and self._not_before > now else inf
+
+    @property
+    def _is_needed(self) -> bool:
+        return bool(self._waiting) or self._wanted > self._proven
+
     def came(self, task_id: str, behind: Iterable[str], now: float) -> list[str]:
         """Take in an echo, and return the services that have waited for one. Those that are
         `behind` have earlier events still to take in."""
         if task_id != f"{PREFIX}{self._number}" or self._asked is None:
             return []
-        self._behind = dict.fromkeys(behind, self._proven) | self._behind
         self._delays = self._delays[1], min(AGAIN_SECONDS, now - self._asked)
+        if self._delays[0] < STALL_SECONDS <= self._delays[1] <= 2 * STALL_SECONDS:
+            self._asked, self._not_before = None, now + STALL_SECONDS
+            return []
+        self._behind = dict.fromkeys(behind, self._proven) | self._behind
         self._proven, self._asked, self._not_before = self._asked, None, -inf
         waiting, self._waiting = self._waiting, set()
         return sorted(waiting)
@@ -101,5 +115,5 @@ def is_echo(task_id: str) -> bool:
     return task_id.startswith(PREFIX) and task_id.removeprefix(PREFIX).isdigit()
 
 
-def asks_for_echo(call: Call) -> bool:
+def asks_for_echo(call: Effect) -> bool:
     return isinstance(call, Reconcile) and any(is_echo(task) for task, _ in call.tasks[:1])

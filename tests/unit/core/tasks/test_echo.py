@@ -1,5 +1,7 @@
 """Whatever stops an instance waits for the master's echo, and goes on when that comes."""
 
+import pytest
+
 from benchmarks import situations
 from holdfast.core import effects as ef
 from holdfast.core import events as ev
@@ -7,7 +9,14 @@ from holdfast.core.commands.news import LATE_SECONDS, WAIT_SECONDS
 from holdfast.core.errors import Outcome
 from holdfast.core.framework import scheduler
 from holdfast.core.settings import CoreSettings
-from holdfast.core.tasks.echo import AGAIN_SECONDS, VALID_SECONDS, Echo, asks_for_echo, is_echo
+from holdfast.core.tasks.echo import (
+    AGAIN_SECONDS,
+    STALL_SECONDS,
+    VALID_SECONDS,
+    Echo,
+    asks_for_echo,
+    is_echo,
+)
 from holdfast.mesos.messages import InverseOffer, TaskState, TaskStatus, Unavailability
 from tests.unit.core.tasks.test_backlog import version
 from tests.unit.core.world import World
@@ -74,6 +83,17 @@ def test_the_echo_for_an_earlier_question_does_not_let_a_command_pass():
     assert world.killed == []
     world.echo()
     assert world.replied["order"].outcome is Outcome.DONE
+
+
+def test_after_a_short_stall_the_master_has_time_to_hear_its_agents():
+    world = Stuck()
+    world.step(ev.RestartPod("db-0", id="order"))
+    world.echo(after=0.4)
+    assert world.killed == []
+    assert world.scheduler.wakes_at(world.now) == world.now + STALL_SECONDS
+    world.step(after=STALL_SECONDS)
+    world.echo(after=0.4)
+    assert world.killed == ["db-0-node"]
 
 
 def test_without_an_echo_only_a_forced_command_passes():
@@ -160,10 +180,13 @@ def test_echoes_that_are_always_slow_let_an_update_go_on():
     assert world.killed == ["db-0-node"]
 
 
-def test_a_command_that_has_waited_is_checked_against_other_services_again(monkeypatch):
+@pytest.mark.parametrize(
+    "guard", ["kept_for_others", "HostedService.refusal", "DrillRunner.refusal"]
+)
+def test_a_command_that_has_waited_is_checked_again(monkeypatch, guard):
     world = Stuck()
     world.step(ev.RestoreVolume("volume", id="order"))
-    monkeypatch.setattr(scheduler, "kept_for_others", lambda *_: "another has taken it")
+    monkeypatch.setattr(f"{scheduler.__name__}.{guard}", lambda *_: "another has taken it")
     world.echo()
     assert world.replied["order"].body["message"] == "another has taken it"
 
