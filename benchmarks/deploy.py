@@ -6,6 +6,7 @@ python -m benchmarks deploy
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
+from statistics import median
 
 import click
 
@@ -82,17 +83,19 @@ def play(folder: Path, load: Load, rounds: int) -> list[Round]:
 
 
 def rows(load: Load, played: list[Round]) -> list[Row]:
-    """What the calmest round says of times; for memory and transactions the worst of all."""
+    """Ratios are medians, and times of the calmest round; memory and transactions the worst."""
     calm = calmest(played)
     ours, all_ = calm.holdfast, [one.holdfast for one in played]
+    to_blind, to_bare = median(r.ratio for r in played), median(r.bare_ratio for r in played)
+    cpu_to_bare = median(r.holdfast.total.ours / r.bare.total.ours for r in played)
     return [
         Row("Holdfast, subscribed to all running", ours.seconds, "s"),
         Row("blind launcher, same tasks and executor", calm.blind.seconds, "s"),
         Row("blind launcher, bare executor", calm.bare.seconds, "s"),
-        Row("Holdfast / blind launcher", calm.ratio, "", RATIO_LIMIT, headline=True),
-        Row("the same in CPU seconds of all processes", calm.cpu_ratio),
-        Row("Holdfast / bare executor", calm.bare_ratio, "", BARE_RATIO_LIMIT, headline=True),
-        Row("Holdfast / bare executor, in CPU seconds", ours.total.ours / calm.bare.total.ours),
+        Row("Holdfast / blind launcher", to_blind, "", RATIO_LIMIT, headline=True),
+        Row("the same in CPU seconds of all processes", median(r.cpu_ratio for r in played)),
+        Row("Holdfast / bare executor", to_bare, "", BARE_RATIO_LIMIT, headline=True),
+        Row("Holdfast / bare executor, in CPU seconds", cpu_to_bare),
         Row("CPU of the scheduler per pod", ours.cpu / load.pods * 1000, "ms"),
         Row("memory of the scheduler", max(o.memory for o in all_), "MB", MEMORY_LIMIT_MB),
         Row(

@@ -18,13 +18,18 @@ def report(machines: int = MACHINES) -> Report:
     programs = control_plane.programs()
     rows = []
     for job in JOBS:
+        runs = [by_holdfast.place(job, machines)]
         theirs = by_kubernetes.place(programs, job, machines, scores_fewest=False)
+        runs.append(by_holdfast.place(job, machines))
         tuned = by_kubernetes.place(programs, job, machines, scores_fewest=True)
-        click.echo(f"{job.name}: kube-scheduler took {theirs.seconds:.1f} s", err=True)
-        ours = by_holdfast.place(job, machines)
+        runs.append(by_holdfast.place(job, machines))
+        took = ", ".join(f"{each.seconds:.1f}" for each in runs)
+        click.echo(f"{job.name}: kube-scheduler {theirs.seconds:.1f} s, Holdfast {took}", err=True)
         job.check("kube-scheduler", theirs, machines)
         job.check("kube-scheduler", tuned, machines)
-        job.check("Holdfast", ours, machines)
+        for each in runs:
+            job.check("Holdfast", each, machines)
+        ours = sorted(runs, key=lambda each: each.seconds)[1]
         rows += within(job.name, _rows(job, ours, theirs, tuned, machines))
     starting = by_holdfast.place(JOBS[0], machines, starts=True)
     name = f"{JOBS[0].name}: stored by Holdfast while its tasks start"
